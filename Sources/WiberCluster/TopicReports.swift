@@ -132,6 +132,12 @@ package final class TopicReports {
         groups[slot].isLeader ? report(slot) : states[slot].received
     }
 
+    /// Whether a mirror or a source has an error in ``current(_:)``.
+    package func isCopyingStopped(_ slot: Int) -> Bool {
+        guard groups[slot].configuration.stream.copying.hasOrigins else { return false }
+        return current(slot)?.origins.contains { $0.problem != nil } ?? false
+    }
+
     /// The number of consumers in ``current(_:)``, without the cost of a whole report.
     package func consumerCount(_ slot: Int) -> Int {
         let state = states[slot]
@@ -168,6 +174,7 @@ package final class TopicReports {
             replicas: Array(replicas.prefix(TopicReport.replicasMax))
         )
         report.firstTime = firstTime(slot) ?? .zero
+        report.trimmed = group.raft?.log.base.index ?? .zero
         report.consumers = states[slot].consumerCount
         report.origins = describeOrigins(slot)
         return report

@@ -20,10 +20,14 @@ package final class DiskHealth {
     /// The age at which a measurement is repeated, even far from the quota.
     private static let usageIntervalMax = Instant.Span.seconds(1)
 
+    /// The free space below which log jobs create no files, in WAL files.
+    private static let ampleFileCount = 16
+
     /// The reasons why publishes are refused; `nil` while the disk is healthy.
     package private(set) var fullDisk: FullDisk?
     /// The file system's free and total bytes, as last reported by the host.
-    package private(set) var diskSpace: (free: UInt64, size: UInt64)?
+    private var diskSpace: (free: UInt64, size: UInt64)?
+    private var emergency = EmergencySpace()
     private var usage = Usage()
 
     /// A measurement of the data directory.
@@ -42,6 +46,19 @@ package final class DiskHealth {
 
     /// Whether the disk is full or a write is overdue, which heartbeats report to the peers.
     package var isStalled: Bool { fullDisk != nil || log.isLogJobOverdue }
+
+    /// Whether the reserve, the quota or the file system's space is used up.
+    package var lacksSpace: Bool { fullDisk?.lacksSpace ?? false }
+
+    /// Whether the file system has no free space left for messages.
+    package var isExhausted: Bool { fullDisk?.isExhausted ?? false }
+
+    /// Whether work may write `bytes` in order to free more than that.
+    package func hasSpace(toFreeWith bytes: UInt64) -> Bool {
+        guard let fullDisk, !fullDisk.isQuota else { return true }
+        let usable = (diskSpace?.free ?? 0) &+ emergency.held
+        return fullDisk.isOnlyLow && usable > bytes &+ UInt64(log.withStore { $0.backlogBytes })
+    }
 
     /// The error text for publishers; empty while the disk is healthy.
     package var refusalText: String {
@@ -77,14 +94,34 @@ package final class DiskHealth {
     /// Compares the file system's free bytes with the reserve.
     ///
     /// Publishes resume only at a quarter more than the reserve, to avoid flapping.
-    package func updateDiskSpace(free: UInt64, size: UInt64) {
+    package func updateDiskSpace(free: UInt64, size: UInt64, emergency: EmergencySpace) {
         diskSpace = (free, size)
+        self.emergency = emergency
         let reserve = diskReserve
         if free < reserve {
             jobBlocked(.reserve, "the data directory")
-        } else if free - reserve >= reserve / 4 {
-            jobSucceeded(.reserve)
         }
+        checkBacklog()
+        if free >= reserve, free - reserve >= reserve / 4 { jobSucceeded(.reserve) }
+    }
+
+    /// Blocks publishes while the free space could not take the unflushed entries.
+    ///
+    /// A purge frees nothing until the entries before it are written. To avoid flapping, publishes
+    /// resume only with space for the next WAL file, and a quarter of one to spare.
+    package func checkBacklog() {
+        guard let free = diskSpace?.free else { return }
+        let (backlog, fileSize, hasSpare) = log.withStore {
+            (UInt64($0.backlogBytes), UInt64($0.options.walFileSize), $0.hasSpareFile)
+        }
+        if emergency.isInUse || free < backlog {
+            jobBlocked(.emergency, "the data directory")
+        } else if free - backlog >= fileSize / 4 + (hasSpare ? 0 : fileSize) {
+            jobSucceeded(.emergency)
+        }
+        let isAmple = free / fileSize >= Self.ampleFileCount
+        let isExhausted = fullDisk?.waiting.contains(.emergency) ?? false
+        log.store.setSpace(isExhausted ? .exhausted : isAmple ? .ample : .short)
     }
 
     /// Measures the data directory if due, and blocks or unblocks publishes by the quota.
@@ -142,6 +179,11 @@ package final class DiskHealth {
                 diskReserve
             ),
             .gauge(
+                "wiber_disk_emergency_bytes",
+                "Space that is set aside for deletions on a full disk, in bytes.",
+                emergency.held
+            ),
+            .gauge(
                 "wiber_disk_quota_bytes",
                 "Maximum size of the data directory, in bytes. 0 means no limit.",
                 shard.configuration.diskQuota ?? 0
@@ -156,7 +198,7 @@ extension DiskJob {
         switch self {
         case .reserve: "disk nearly full; refusing publishes"
         case .quota: "disk quota reached; refusing publishes"
-        case .log, .flush: "disk full; refusing publishes"
+        case .log, .flush, .emergency: "disk full; refusing publishes"
         case .hung: "disk not responding; refusing publishes"
         }
     }

@@ -9,8 +9,10 @@ package struct FullDisk {
     /// The blocked jobs and the exceeded limits; never empty.
     package internal(set) var waiting: Set<DiskJob>
 
-    /// Whether only the reserve or the quota is exceeded, so that jobs still succeed.
-    package var isOnlyLow: Bool { waiting.isSubset(of: [.reserve, .quota]) }
+    /// Whether only limits are exceeded, so that jobs still succeed.
+    package var isOnlyLow: Bool { waiting.isSubset(of: [.reserve, .emergency, .quota]) }
+    /// Whether the file system has no free space left for messages.
+    var isExhausted: Bool { !waiting.isDisjoint(with: [.log, .flush, .emergency]) }
     /// Whether the write-ahead log accepts entries.
     ///
     /// An entry that deletes messages frees space, which can unblock a flush.
@@ -28,7 +30,7 @@ package struct FullDisk {
         let cause =
             isQuota
             ? "the disk quota is reached"
-            : "the disk is \(isOnlyLow ? "nearly full" : "full") (\(path))"
+            : "the disk is \(isExhausted ? "full" : "nearly full") (\(path))"
         return cause + ": reads work, but publishes are refused"
     }
 
@@ -46,7 +48,7 @@ package struct FullDisk {
             let quota = configuration.diskQuota ?? 0
             cause = "Node \(node) has nearly reached its disk_quota of \(quota) bytes"
             remedy = "delete or purge topics on that node, or raise the quota"
-        } else if isOnlyLow {
+        } else if !isExhausted {
             cause = "Node \(node) has less than \(reserve) bytes free (disk_reserve)"
         }
         return "\(cause), and no other node can take over. The message was not stored. To resume"

@@ -201,6 +201,7 @@ final class Restorer {
             return false
         }
         return raft.refusal == nil && !log.store.mustWait(groups[slot].id)
+            && !groups.needsExhaustedReplica(slot)
     }
 
     /// Returns the next chunk to append, or `nil` if all messages and gaps are in the log.

@@ -75,6 +75,8 @@ package final class ConsumerLog {
 
         mutating func apply(_ chunk: Chunk) throws(CodecError) {
             growth &+= UInt64(chunk.header.length)
+            // The segment that ends here can be deleted only after a checkpoint, so one is due.
+            if TrimAnnouncement(chunk)?.startsSegment == true { growth = .max / 2 }
             consumers.positions.follow(chunk.id)
             guard chunk.header.kind == .state else { return }
             let entry = try StateEntry.apply(chunk, to: &consumers)

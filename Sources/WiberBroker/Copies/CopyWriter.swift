@@ -56,7 +56,9 @@ package final class CopyWriter {
     /// Returns why the topic takes no copies now, or `nil` if it takes messages and a position.
     package func obstacle(_ slot: Int) -> Outcome? {
         if groups[slot].configuration.stream.isSealed { return .refused(.sealed) }
-        if disk.fullDisk != nil || shard.clock.refusesPublishes(as: shard.selfID) {
+        if disk.fullDisk != nil || groups.needsExhaustedReplica(slot)
+            || shard.clock.refusesPublishes(as: shard.selfID)
+        {
             return .refused(.resources)
         }
         if admission.mayAdmit(slot), consumerLog.mayAppend(slot) { return nil }

@@ -86,6 +86,7 @@ final class PublishAdmission {
         let group = groups[slot]
         return !shard.isStopping && group.acceptsProposals && !topicSync.mayBeDeleted(slot)
             && !log.withStore { $0.mustWait(group.id) } && disk.fullDisk == nil
+            && !groups.needsExhaustedReplica(slot)
             && shard.clock.isReady(electedAt: group.electedAt) && isSafeFromIdleExpiry(slot)
             && (!group.configuration.isRestoring || meta.isCurrent)
     }

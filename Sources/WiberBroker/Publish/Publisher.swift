@@ -247,7 +247,7 @@ package final class Publisher {
                 admission.admit(slot, batch)
             } else if !batch.isRequests, refusesForFullDisk(slot) {
                 popOutbox(slot)
-                refuseForFullDisk(batch)
+                refuseForFullDisk(batch, slot)
             } else if case .peer(let node, let request) = batch.target, !groups[slot].isLeader {
                 if groups[slot].isFirstCandidate { return }
                 popOutbox(slot)
@@ -361,18 +361,23 @@ package final class Publisher {
         }
     }
 
-    /// Returns whether this node leads the group with a full disk and is not transferring
-    /// leadership.
+    /// Returns whether this node leads the group, is not transferring leadership, and lacks disk
+    /// space or a majority that has some.
     func refusesForFullDisk(_ slot: Int) -> Bool {
-        disk.fullDisk != nil && groups[slot].isLeader && groups[slot].raft?.refusal != .transferring
+        groups[slot].isLeader && (disk.fullDisk != nil || groups.needsExhaustedReplica(slot))
+            && groups[slot].raft?.refusal != .transferring
     }
 
-    private func refuseForFullDisk(_ batch: PublishBatch) {
+    func fullDiskText(_ slot: Int) -> String {
+        disk.fullDisk != nil ? disk.refusalText : groups.exhaustedText(slot)
+    }
+
+    private func refuseForFullDisk(_ batch: PublishBatch, _ slot: Int) {
         counters.refusedDiskFull += UInt64(batch.count)
         switch batch.target {
-        case .clients(let runs): commits.fail(runs, .diskFull, disk.refusalText)
+        case .clients(let runs): commits.fail(runs, .diskFull, fullDiskText(slot))
         case .peer(let node, let request):
-            commits.sendForwardReply(to: node, request, .diskFull, disk.refusalText, [])
+            commits.sendForwardReply(to: node, request, .diskFull, fullDiskText(slot), [])
         }
     }
 

@@ -2,7 +2,6 @@ package import WiberBase
 import WiberCluster
 import WiberReplica
 package import WiberShard
-import WiberStorage
 import WiberTransport
 import WiberWire
 
@@ -23,7 +22,6 @@ private struct PendingTopic {
 /// it.
 package final class TopicAutoCreation {
     private let shard: ShardContext
-    private let disk: DiskHealth
     private let peers: PeerTable
     private let clients: ClientTable
     private let groups: GroupTable
@@ -38,7 +36,6 @@ package final class TopicAutoCreation {
 
     init(_ lower: BrokerDependencies, _ publisher: Publisher) {
         shard = lower.shard
-        disk = lower.storage.disk
         peers = lower.transport.peers
         clients = lower.transport.clients
         groups = lower.replicas.groups
@@ -119,7 +116,7 @@ package final class TopicAutoCreation {
             guard let pending = pendingTopics[name] else { continue }
             let failure: (code: LineErrorCode, text: String)
             if publisher.refusesForFullDisk(GroupTable.metaSlot) {
-                failure = (.diskFull, disk.refusalText)
+                failure = (.diskFull, publisher.fullDiskText(GroupTable.metaSlot))
             } else if let text = placement.refusal(
                 ofAnotherTopic: ByteString(bytes: name)
             ) {
@@ -144,7 +141,7 @@ package final class TopicAutoCreation {
     ///
     /// The request is idempotent.
     private func requestTopic(_ name: [UInt8]) {
-        guard let pending = pendingTopics[name],
+        guard let pending = pendingTopics[name], !publisher.refusesForFullDisk(GroupTable.metaSlot),
             pending.lastRequest == .zero
                 || shard.now.since(pending.lastRequest) > .milliseconds(100)
         else { return }

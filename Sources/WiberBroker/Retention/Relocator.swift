@@ -132,9 +132,9 @@ package final class Relocator {
     /// A small pass also runs at the quota or the reserve, because it frees more than it needs.
     private func mayAppend(_ slot: Int) -> Bool {
         guard consumerLog.mayAppend(slot) else { return false }
-        guard let full = disk.fullDisk else { return true }
-        return full.isOnlyLow
-            && RelocationPass.cost(groups[slot].topic) <= UInt64(log.store.segmentSize)
+        guard disk.fullDisk != nil else { return true }
+        let cost = RelocationPass.cost(groups[slot].topic)
+        return cost <= UInt64(log.store.segmentSize) && disk.hasSpace(toFreeWith: cost)
     }
 
     // MARK: - Relocating

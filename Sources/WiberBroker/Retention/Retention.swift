@@ -1,4 +1,5 @@
 package import WiberBase
+import WiberCluster
 import WiberConsumer
 import WiberLog
 import WiberRaft
@@ -8,6 +9,7 @@ import WiberShard
 import WiberStorage
 import WiberTopic
 import WiberTransport
+import WiberWire
 
 /// Applies the limits of topics, and deletes the segments that have expired.
 ///
@@ -17,17 +19,21 @@ import WiberTransport
 package final class Retention {
     private let shard: ShardContext
     private let log: LogScheduler
+    private let disk: DiskHealth
     private let diskReads: DiskReads
     private let peers: PeerTable
     private let groups: GroupTable
     private let clocks: TopicClocks
     private let consensus: RaftDriver
+    private let lifecycle: ReplicaLifecycle
     private let eraser: Eraser
+    private let reports: TopicReports
     private let commits: CommitQueue
     private let consumerLog: ConsumerLog
     private let backups: Backups
     private let archiver: Archiver
     private let markers: MarkerWriter
+    private let closer: SegmentCloser
 
     /// The state of each group, indexed by slot.
     private var states: ContiguousArray<State> = []
@@ -63,17 +69,21 @@ package final class Retention {
     ) {
         shard = lower.shard
         log = lower.storage.log
+        disk = lower.storage.disk
         diskReads = lower.storage.diskReads
         peers = lower.transport.peers
         groups = lower.replicas.groups
         clocks = lower.replicas.clocks
         consensus = lower.replicas.consensus
+        lifecycle = lower.replicas.lifecycle
         eraser = lower.repair.eraser
+        reports = lower.cluster.reports
         self.commits = commits
         self.consumerLog = consumerLog
         self.backups = backups
         self.archiver = archiver
         self.markers = markers
+        closer = SegmentCloser(lower, consumerLog)
     }
 
     // MARK: - Expiring messages
@@ -138,20 +148,37 @@ package final class Retention {
     /// Returns whether messages or state entries have become unnecessary since the last
     /// announcement.
     private func isAnnouncementDue(_ slot: Int) -> Bool {
+        guard let stateFrom = consumerLog.lastEntry(slot)?.stateFrom else { return false }
+        if closer.lastStart(slot) > states[slot].replicatedTo
+            || closer.isDue(slot, stateFrom: stateFrom) || hasDeadSegment(slot, stateFrom)
+        {
+            return true
+        }
         let first = groups[slot].topic.firstSequence
         let relocation = groups.withTopic(slot) { $0.relocations.lastIndex }
-        guard first > Sequence(1) || relocation > .zero,
-            let stateFrom = consumerLog.lastEntry(slot)?.stateFrom
-        else { return false }
+        guard first > Sequence(1) || relocation > .zero else { return false }
         return first > states[slot].announcedFirst || stateFrom != states[slot].announcedStateFrom
             || relocation > states[slot].announcedRelocation
+    }
+
+    /// Returns whether the oldest segment is kept only because no announcement covers it.
+    ///
+    /// Consumers that come and go fill segments without any message being deleted.
+    private func hasDeadSegment(_ slot: Int, _ stateFrom: LogIndex) -> Bool {
+        let id = groups[slot].id
+        guard let oldest = log.withStore({ $0.closedSegment(id, after: .zero) }) else {
+            return false
+        }
+        let last = oldest.indices.upperBound
+        return oldest.nextSequence <= groups[slot].topic.firstSequence
+            && last >= states[slot].replicatedTo && (stateFrom == .zero || last < stateFrom)
     }
 
     /// Proposes an entry with the index that all replicas have, below which segments may be
     /// deleted.
     ///
-    /// A replica that has long been unreachable or out of disk space is ignored. It later receives
-    /// a snapshot. The index never passes the start of the consumer state.
+    /// A replica that is out of disk space, or has long been unreachable or stalled, is ignored. It
+    /// later receives a snapshot. The index never passes the start of the consumer state.
     private func announceReplicated(_ slot: Int) {
         states[slot].lastAnnouncement = shard.now
         // Seal first, because a busy topic always has an open chunk.
@@ -160,7 +187,9 @@ package final class Retention {
         else { return }
         var lowest = groups[slot].applied
         for node in groups[slot].members
-        where node.node != shard.selfID && !isAbsent(node, slot) && !peers.isStuck(node) {
+        where node.node != shard.selfID && !isAbsent(node, slot) && !peers.isStuck(node)
+            && !peers.isExhausted(node)
+        {
             lowest = min(lowest, raft.progress(of: node)?.match ?? .zero)
         }
         // If a follower lags, announce again later. Its missing entries may prevent a deletion.
@@ -172,16 +201,17 @@ package final class Retention {
         var kept = stateFrom
         if Mutant.stateTrimmed.isOn { kept = .zero }
         if kept > .zero { lowest = min(lowest, kept) }
-        guard lowest > states[slot].replicatedTo else { return }
-        var bytes: [UInt8] = []
-        bytes.appendInteger(lowest.rawValue)
+        let startsSegment = closer.isDue(slot, stateFrom: stateFrom)
+        guard lowest > states[slot].replicatedTo || startsSegment else { return }
+        let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)
+        if startsSegment { closer.didPropose(entry, slot) }
         consensus.propose(
             slot,
             groups[slot].topic.control(
                 .trim,
-                bytes,
+                TrimAnnouncement(replicated: lowest, startsSegment: startsSegment).encoded,
                 group: groups[slot].id,
-                entry: EntryID(index: raft.lastIndex.next, term: raft.currentTerm),
+                entry: entry,
                 wall: clocks.logTime(slot)
             )
         )
@@ -244,12 +274,9 @@ package final class Retention {
 
     /// Applies a committed trim entry, and deletes the segments that its announcement releases.
     package func applyTrim(_ slot: Int, _ chunk: Chunk) {
-        guard chunk.header.removalCount == 0 else { return }
-        let announced = chunk.bytes.withUnsafeBytes { bytes -> UInt64 in
-            var reader = ByteReader(bytes, at: ChunkHeader.size)
-            return (try? reader.integer(UInt64.self)) ?? 0
-        }
-        let through = LogIndex(min(announced, groups[slot].applied.rawValue))
+        guard let announcement = TrimAnnouncement(chunk) else { return }
+        if announcement.startsSegment { closer.didApply(chunk.header, slot) }
+        let through = min(announcement.replicated, groups[slot].applied)
         guard through > states[slot].replicatedTo else { return }
         states[slot].replicatedTo = through
         trimFiles(slot)
@@ -259,7 +286,16 @@ package final class Retention {
     ///
     /// Also compacts the Raft log.
     package func deleteExpiredFiles(_ slot: Int) {
-        if groups[slot].raft != nil, states[slot].replicatedTo > .zero { trimFiles(slot) }
+        if groups[slot].raft != nil, states[slot].replicatedTo > .zero {
+            closer.syncSuccessor(slot)
+            trimFiles(slot)
+        }
+        if disk.isExhausted, !groups[slot].isLeader, let trimmed = reports.received(slot)?.trimmed,
+            trimmed > .zero, !backups.isBackedUp(groups[slot].id)
+        {
+            eraser.willTrim(slot)
+            lifecycle.followTrim(through: trimmed, slot)
+        }
         consensus.compact(slot)
     }
 
@@ -288,11 +324,15 @@ package final class Retention {
     // MARK: - Lifecycle and metrics
 
     /// Clears the state of a slot that now holds another group, or none.
-    func reset(_ slot: Int) { states.store(State(), at: slot) }
+    func reset(_ slot: Int) {
+        states.store(State(), at: slot)
+        closer.reset(slot)
+    }
 
     /// Forgets the progress of a retired replica.
     func didRetire(_ slot: Int) {
         markers.didRetire(slot)
+        closer.reset(slot)
         states[slot].replicatedTo = .zero
         states[slot].isReadingHead = false
     }

@@ -19,8 +19,7 @@ extension LogStore {
         guard !groups[slot].isImpaired else { return false }
         groups[slot].eraseThrough = max(groups[slot].eraseThrough, entry)
         guard groups[slot].synced < entry else { return true }
-        if groups[slot].flushable > groups[slot].flushed { addDue(slot) }
-        isSyncRequested = true
+        flush(group)
         return false
     }
 

@@ -41,11 +41,13 @@ struct ActiveSegment: Equatable, Sendable {
         last == nil || madeLength + Int(chunk.length) <= limit
     }
 
-    /// Whether `chunk` starts a checkpoint, or erases a message that may be in this segment.
+    /// Whether `chunk` starts a checkpoint, asks for a new segment, or erases a message that may be
+    /// in this segment.
     ///
     /// The chunk then starts the next segment, so that this one can be deleted or compacted.
     func ends(before chunk: Chunk) -> Bool {
         if chunk.header.kind == .checkpoint, let last { return last.kind != .checkpoint }
+        if TrimAnnouncement(chunk)?.startsSegment == true { return last != nil }
         guard chunk.header.isErasing, last != nil else { return false }
         return chunk.removals.contains {
             $0.isErasing && (hasRelocation || $0.end > header.baseSequence)

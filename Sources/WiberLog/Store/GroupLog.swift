@@ -216,12 +216,15 @@ struct GroupLog: Sendable {
     }
 
     /// Forgets the first `count` segments, the last of which ends at `entry`.
-    mutating func trim(through entry: EntryID, count: Int) {
+    ///
+    /// - Returns: The size of their entries that were still cached in memory, in bytes.
+    mutating func trim(through entry: EntryID, count: Int) -> Int {
         closed.removeFirst(count)
         base = entry
         while runs.count > 1, runs[1].index <= entry.index.next { runs.removeFirst() }
         if let first = runs.first, first.index <= entry.index {
             runs[0] = EntryID(index: entry.index.next, term: first.term)
         }
+        return evict(through: entry.index)
     }
 }

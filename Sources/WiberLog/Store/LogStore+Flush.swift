@@ -66,7 +66,7 @@ extension LogStore {
     /// A cheap test for pending work, because most turns have nothing to flush.
     @inline(__always)
     private var hasFlushWork: Bool {
-        !due.isEmpty || isSyncRequested || !wal.full.isEmpty || wal.free.isEmpty
+        !due.isEmpty || isSyncRequested || !wal.full.isEmpty || wal.lacksFile
             || !wal.stale.isEmpty || !removals.isEmpty || !overwrites.isEmpty || !repairs.isEmpty
             || compaction != nil || !installs.isEmpty || removed.hasFlushWork
     }
@@ -102,7 +102,7 @@ extension LogStore {
             isPreparing = false
         }
         overwrites.removeAll { job.overwritten.contains($0.path) }
-        if !wal.free.isEmpty { hasMetFullDisk = false }
+        if !wal.lacksFile { hasMetFullDisk = false }
         counters.flushes += job.parts.isEmpty ? 0 : 1
         counters.flushedBytes += UInt64(job.byteCount)
         counters.syncs += job.isSync ? 1 : 0
@@ -127,7 +127,7 @@ extension LogStore {
         removalsAfterJob += gone.map(\.path)
         leaving.add(gone)
         overwriting.formUnion(unerased(gone, of: slot))
-        groups[slot].trim(through: last, count: count)
+        retainedBytes -= groups[slot].trim(through: last, count: count)
         groups[slot].hard.logStart = last.index.next
         changedEnds.insert(slot)
     }
@@ -162,16 +162,10 @@ extension LogStore {
 
     /// The number of full WAL files, oldest first, that are free once `parts` are synced.
     private func countReleasable(_ parts: Parts) -> Int {
-        var count = 0
-        for used in wal.full {
-            let isPinned = used.slots.contains { slot in
-                let flushed = parts.flushed[slot] ?? groups[slot].flushed
-                return groups[slot].isPinning(used.generation, flushedThrough: flushed)
-            }
-            guard !isPinned else { break }
-            count += 1
+        wal.releasableCount { slot, generation in
+            let flushed = parts.flushed[slot] ?? groups[slot].flushed
+            return groups[slot].isPinning(generation, flushedThrough: flushed)
         }
-        return count
     }
 
     /// Plans the writes of one group's committed entries, a few MiB at most.
@@ -213,8 +207,8 @@ extension LogStore {
     /// Creates the next WAL file ahead of time (docs/invariants.md, "File syncing").
     private mutating func prepareFile(_ parts: inout Parts) -> WALFile? {
         // On a full disk the log thread creates no files, and may lack space to record a release.
-        let isOneComing = !wal.releasing.isEmpty || !wal.overwriting.isEmpty
-        guard wal.free.isEmpty, !isPreparing, !isOneComing || hasMetFullDisk else { return nil }
+        let isNeeded = !wal.isFileComing || hasMetFullDisk || wal.awaitsFile
+        guard wal.lacksFile, !isPreparing, isNeeded else { return nil }
         let file = wal.newFile(size: options.walFileSize)
         parts.steps += file.creationSteps(salt: wal.salt)
         isPreparing = true
@@ -233,7 +227,9 @@ extension LogStore {
     }
 
     private mutating func evict() {
-        while retainedBytes > options.retainedBytes, let (slot, through) = retained.popFirst() {
+        // The list also has the flushes of trimmed and removed logs, which retain no bytes.
+        while max(retainedBytes, retained.count * 64) > options.retainedBytes {
+            guard let (slot, through) = retained.popFirst() else { break }
             retainedBytes -= groups[slot].evict(through: through)
         }
     }

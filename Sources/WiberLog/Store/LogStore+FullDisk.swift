@@ -8,6 +8,9 @@ extension LogStore {
     /// Records that the flush in flight found the disk full, so that log jobs create no files.
     public mutating func flushMetFullDisk() { hasMetFullDisk = true }
 
+    /// Records how much space the file system has.
+    public mutating func setSpace(_ level: SpaceLevel) { wal.space = level }
+
     /// Prepares the retry of a flush that failed on a full disk and is not running.
     ///
     /// The retry first deletes the files that have become obsolete. It skips the writes of groups

@@ -223,7 +223,8 @@ extension LogStore {
     /// Uses the file's headroom on a full disk, and returns whether it took any entries.
     private mutating func takeControlEntries(_ parts: inout Parts) -> Bool {
         // Markers must precede the entries of their groups.
-        guard hasMetFullDisk, marks.isEmpty, healing.isEmpty else { return false }
+        let isFull = hasMetFullDisk || wal.space == .exhausted
+        guard isFull, marks.isEmpty, healing.isEmpty else { return false }
         let (count, bytes) = QueueOrder.advanceControlEntries(
             in: &queue,
             hardStates: &changedHard,
@@ -252,10 +253,8 @@ extension LogStore {
         guard !hasRoom || wal.mustRoll(for: length) else { return true }
         var file = wal.takeFree(for: length)
         if file == nil {
-            let isFlushWaiting = hasMetFullDisk && flushInFlight != nil
-            guard !isPreparing, !isOutOfSpace, !isFlushWaiting else { return false }
-            let needed = WALFile.firstOffset + WALFile.padded(length)
-            let made = wal.newFile(size: max(options.walFileSize, needed))
+            guard !isPreparing, !hasMetFullDisk, wal.space == .ample else { return false }
+            let made = wal.newFile(size: options.walFileSize)
             parts.steps += made.creationSteps(salt: wal.salt)
             file = made
         }

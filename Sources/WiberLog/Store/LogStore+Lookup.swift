@@ -70,6 +70,12 @@ extension LogStore {
         return start ?? log.firstIndex
     }
 
+    /// The first index and the eventual size of the segment that takes new entries, if it exists.
+    public func openSegment(_ group: GroupID) -> (start: LogIndex, bytes: Int)? {
+        guard let slot = slots[group], let active = groups[slot].active else { return nil }
+        return (active.header.baseIndex, active.end + groups[slot].unflushedBytes)
+    }
+
     /// The size at which a segment is closed, in bytes.
     public var segmentSize: Int { options.segmentSize }
 
@@ -206,7 +212,7 @@ extension LogStore {
         now.filesToOverwrite = overwrites.count { $0.file == nil } + wal.stale.count
         now.segments = groups.reduce(0) { $0 + $1.closed.count + ($1.active == nil ? 0 : 1) }
         now.groups = groups.count
-        measure(&now)
+        now.measure(self)
         return now
     }
 

@@ -229,8 +229,21 @@ public struct LogStore: Sendable {
         }
     }
 
-    /// Whether the last flush found the disk full and the WAL has no free file.
-    public var isOutOfSpace: Bool { hasMetFullDisk && wal.free.isEmpty }
+    /// Moves one group's committed entries to segments, and syncs them.
+    public mutating func flush(_ group: GroupID) {
+        guard let slot = slots[group] else { return }
+        if groups[slot].flushable > groups[slot].flushed { addDue(slot) }
+        isSyncRequested = true
+    }
+
+    /// Whether the last flush found the disk full and the WAL needs another file.
+    public var isOutOfSpace: Bool { hasMetFullDisk && wal.lacksFile }
+
+    /// Whether a WAL file is ready to follow the active one.
+    public var hasSpareFile: Bool { !wal.free.isEmpty }
+
+    /// The size of the entries that segments have yet to take, in bytes.
+    public var backlogBytes: Int { unflushedBytes }
 
     func known(_ group: GroupID) -> Int {
         guard let slot = slots[group] else { fatalError("group \(group) is not registered") }

@@ -38,6 +38,9 @@ struct WriteAheadLog: Sendable {
     /// Whether the last batch is a seal.
     private(set) var isSealed = false
     var mark: DurableMark
+    var space = SpaceLevel.ample
+    /// The size of the file that waiting entries need, or 0 if none wait for a file.
+    private(set) var wantedSize = 0
     /// The slots of groups whose commit index has advanced since a batch recorded it.
     private(set) var unrecordedCommits = RingBuffer<Int>()
 
@@ -86,11 +89,23 @@ struct WriteAheadLog: Sendable {
         offset + WALFile.padded(length) <= active.file.size
     }
 
+    /// Whether entries wait for a file that is larger than every free one.
+    var awaitsFile: Bool { wantedSize > 0 && !free.contains { $0.size >= wantedSize } }
+
+    /// Whether a file should be created, for waiting entries or ahead of time.
+    var lacksFile: Bool { awaitsFile || free.isEmpty && space != .exhausted }
+
+    /// Whether a file will be free without any further flush.
+    var isFileComing: Bool { !releasing.isEmpty || !overwriting.isEmpty }
+
     /// Takes a free file that can hold a batch of `length` bytes, preferring one that is not stale.
+    ///
+    /// If there is none, ``wantedSize`` records the need.
     mutating func takeFree(for length: Int) -> WALFile? {
         let needed = WALFile.firstOffset + WALFile.padded(length)
         let clean = free.firstIndex { $0.size >= needed && !isStale($0) }
         guard let freeIndex = clean ?? free.firstIndex(where: { $0.size >= needed }) else {
+            wantedSize = max(wantedSize, needed)
             return nil
         }
         return free.remove(at: freeIndex)
@@ -130,9 +145,11 @@ struct WriteAheadLog: Sendable {
     }
 
     /// Reserves the number of a file that is about to be created.
+    ///
+    /// The file is larger than `size` if waiting entries need that.
     mutating func newFile(size: Int) -> WALFile {
         lastNumber += 1
-        return WALFile(number: lastNumber, size: size)
+        return WALFile(number: lastNumber, size: max(size, wantedSize))
     }
 
     /// Releases the number of a file whose creation was abandoned.
@@ -149,12 +166,19 @@ struct WriteAheadLog: Sendable {
         full[0].slots.removeAll { !isPinned($0, oldest.generation) }
     }
 
+    /// The number of full files, oldest first, that no group needs.
+    func releasableCount(_ isPinned: (_ slot: Int, _ generation: UInt64) -> Bool) -> Int {
+        full.firstIndex { used in used.slots.contains { isPinned($0, used.generation) } }
+            ?? full.count
+    }
+
     /// Makes `file` the active file.
     mutating func roll(to file: WALFile) {
         full.append(active)
         generation += 1
         active = Used(file: file, generation: generation)
         offset = WALFile.firstOffset
+        wantedSize = 0
     }
 
     /// Lists a group whose commit index has advanced.

@@ -26,7 +26,12 @@ extension ShardHost {
             } catch {
                 return self.failed(error, .flush) { self.run(self.core.renew(job)) }
             }
-            self.loop.execute { self.handle(.flushCompleted(job)) }
+            // Fast publishers fill a disk between two checks of the watchdog.
+            let space = self.watchdog.emergency?.measure()
+            self.loop.execute {
+                self.handle(.flushCompleted(job))
+                if let space { self.handle(space) }
+            }
         }
     }
 
@@ -83,12 +88,21 @@ extension ShardHost {
     }
 
     /// Retries after a full disk, and otherwise halts (docs/invariants.md, "Write errors").
+    ///
+    /// The job counts as blocked only once the emergency space is used up.
     private func failed(
         _ error: DiskError,
         _ job: DiskJob?,
         again: @escaping @Sendable () -> Void
     ) {
         guard error.isNoSpace else { return end(because: error) }
+        if let emergency = watchdog.emergency, emergency.release(), let space = emergency.measure()
+        {
+            return loop.execute {
+                self.handle(space)
+                again()
+            }
+        }
         loop.execute {
             if let job { self.handle(.diskFull(job, path: error.path)) }
             self.loop.scheduleTask(in: Self.fullDiskRetry, again)

@@ -9,8 +9,8 @@ public import WiberSecurity
 public import WiberShard
 
 // SAFETY: the shard and all variables are accessed only on `loop`. Public methods such as `start`,
-// `stop`, `close` and `inspect` hop there first. The threads use only `disk`, `callbacks` and
-// `firstFailure`.
+// `stop`, `close` and `inspect` hop there first. The threads use only `disk`, `callbacks`,
+// `watchdog` and `firstFailure`.
 /// Runs a shard on one event loop, with its sockets, its timer and its disk threads.
 public final class ShardHost: @unchecked Sendable {
     /// Handlers for the shard's log events and lifecycle.

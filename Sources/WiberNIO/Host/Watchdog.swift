@@ -39,6 +39,8 @@ final class Watchdog: Sendable {
     }
 
     private let disk: PosixDisk?
+    /// The disk's emergency space, which each check restores if it can.
+    let emergency: EmergencyFile?
     /// The directories that existed at the start.
     ///
     /// A repair may still have to create others.
@@ -53,6 +55,7 @@ final class Watchdog: Sendable {
     /// Without a `disk`, only the event loop is watched.
     init(disk: PosixDisk?, loop: any EventLoop, interval: DispatchTimeInterval = .seconds(1)) {
         self.disk = disk
+        emergency = disk.map(EmergencyFile.init)
         directories = ["wal", "meta", "topics"].filter { (try? disk?.size($0)) != nil }
         self.loop = loop
         self.interval = interval
@@ -144,10 +147,9 @@ final class Watchdog: Sendable {
             disk.fault(in: nextFiles(of: disk), directories: directories)
         }
         if let error { return fail(error) }
+        emergency?.restore()
         // Events must not pile up behind a stuck loop.
-        if loopDelay < Self.hungTicks, let space = disk.space() {
-            send(.diskSpace(free: space.free, of: space.size))
-        }
+        if loopDelay < Self.hungTicks, let space = emergency?.measure() { send(space) }
         state.withLock { $0.isChecking = false }
     }
 

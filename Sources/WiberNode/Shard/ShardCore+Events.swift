@@ -21,6 +21,7 @@ extension ShardCore {
         if !storage.log.hasFlushJob, !storage.log.store.isOutOfSpace {
             storage.disk.jobSucceeded(.flush)
         }
+        storage.disk.checkBacklog()
         storage.disk.checkQuota()
     }
 

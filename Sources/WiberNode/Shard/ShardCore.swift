@@ -152,7 +152,8 @@ public final class ShardCore {
         case .flushCompleted(let job): flushCompleted(job)
         case .markCompleted: storage.log.completeMark()
         case .diskFull(let job, let path): storage.disk.jobBlocked(job, path)
-        case .diskSpace(let free, let size): storage.disk.updateDiskSpace(free: free, size: size)
+        case .diskSpace(let free, let size, let emergency):
+            storage.disk.updateDiskSpace(free: free, size: size, emergency: emergency)
         case .diskResponds: storage.disk.jobSucceeded(.hung)
         case .clockError(let error): shard.clock.setKernelError(error)
         case .readCompleted(let token, let result): storage.diskReads.readCompleted(token, result)

@@ -1,8 +1,9 @@
 import WiberBase
+import WiberLog
 
 /// The current compaction, and the position of the search for the next segment.
 struct CompactionProgress {
-    /// The free space that compaction needs once the disk is below its reserve: two segments.
+    /// The space that a rewrite of a whole segment needs once the disk is below its reserve.
     static let freeBytesMin: UInt64 = 128 << 20
     /// The maximum number of segments examined in one sweep.
     static let scanMax = 64
@@ -19,6 +20,14 @@ struct CompactionProgress {
     var due = Instant.zero
     /// The time until which each segment with unrepairable damage is skipped, by path.
     var avoided: [String: Instant] = [:]
+
+    /// Estimates the size of a segment with only `live` of its bodies, generously, in bytes.
+    static func size(of segment: SegmentSummary, keeping live: UInt64) -> UInt64 {
+        let size = UInt64(segment.size)
+        let bodies = size / max(1, segment.roomCount) &* live
+        // Deleted messages keep their rows, and chunks their headers.
+        return min(size, bodies &+ bodies / 4 &+ segment.roomCount &* 16 &+ size / 32)
+    }
 
     /// Skips a segment for a while, so that it does not block the others.
     mutating func avoid(_ path: String, at now: Instant) {

@@ -64,11 +64,11 @@ final class Compactor {
             begin(damaged.group, damaged.segment, isRepair: true)
         }
         if progress.task != nil { return advance() }
-        guard shard.limits.compactionBytesPerSecond > 0, progress.due <= shard.now,
-            hasSpaceToCompact,
+        guard shard.limits.compactionBytesPerSecond > 0, progress.due <= shard.now, isDiskWritable,
             !log.isBusy
         else { return }
-        guard let found = nextUnerasedSegment() ?? nextSegment() else { return }
+        let unerased = hasSpaceToCompact ? nextUnerasedSegment() : nil
+        guard let found = unerased ?? nextSegment() else { return }
         begin(found.group, found.segment, isRepair: false)
         advance()
     }
@@ -77,7 +77,7 @@ final class Compactor {
     func advance() {
         guard let task = progress.task else { return }
         guard log.store.isCompacting else { return finish() }
-        let mustEnd = !hasSpaceToCompact || !task.isRepair && isBackedUp(task.group)
+        let mustEnd = !isDiskWritable || !task.isRepair && isBackedUp(task.group)
         let isStalled = shard.now.since(task.since) > repairClient.repairTimeout
         if isStalled { progress.avoid(task.segment.path, at: shard.now) }
         if mustEnd || isStalled { return abandon() }
@@ -149,7 +149,7 @@ final class Compactor {
                 continue
             }
             progress.after = segment.indices.lowerBound
-            if isSparse(segment, slot) || needsCompression(segment, slot) {
+            if isSparse(segment, slot) || hasSpaceToCompact && needsCompression(segment, slot) {
                 return (group, segment)
             }
         }
@@ -161,10 +161,10 @@ final class Compactor {
     /// Compaction continues when the quota or the reserve is reached, because it may free the space
     /// needed.
     private var hasSpaceToCompact: Bool {
-        guard let full = disk.fullDisk else { return true }
-        guard full.waiting.contains(.reserve) else { return full.isOnlyLow }
-        return full.isOnlyLow && disk.diskSpace?.free ?? 0 > CompactionProgress.freeBytesMin
+        disk.hasSpace(toFreeWith: CompactionProgress.freeBytesMin)
     }
+
+    private var isDiskWritable: Bool { disk.fullDisk?.isOnlyLow ?? true }
 
     private func mayCompact(_ slot: Int) -> Bool {
         groups[slot].raft != nil && groups[slot].id != .meta
@@ -201,8 +201,11 @@ final class Compactor {
         else { return false }
         let live = topic.liveCount(from: segment.baseSequence, to: segment.nextSequence)
         let deleted = topic.goneCount(from: segment.baseSequence, to: segment.nextSequence)
-        // Ignore messages deleted at the head, because retention will soon delete the whole file.
-        return segment.roomCount > 0 && live <= segment.roomCount / 2 && deleted >= max(1, live)
+        guard segment.roomCount > 0, live <= segment.roomCount / 2 else { return false }
+        // Messages deleted at the head count only if space is short, because retention will
+        // normally delete the whole file soon.
+        return (deleted >= max(1, live) || live > 0 && disk.lacksSpace)
+            && disk.hasSpace(toFreeWith: CompactionProgress.size(of: segment, keeping: live))
     }
 
     // MARK: Rewriting a segment

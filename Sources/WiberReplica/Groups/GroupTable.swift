@@ -1,5 +1,6 @@
 package import WiberBase
 import WiberLog
+import WiberRaft
 package import WiberShard
 import WiberStorage
 public import WiberTopic
@@ -253,6 +254,28 @@ package final class GroupTable {
         }
         let address = peers[peerIndex].address.forHTTPClients
         return .elsewhere(host: address.host, httpPort: address.port)
+    }
+
+    /// Whether a commit in this node's group needs a replica that has no space for messages.
+    ///
+    /// The leader must then admit none, because a purge could not commit behind them.
+    package func needsExhaustedReplica(_ slot: Int) -> Bool {
+        guard peers.isAnyShortOfSpace, groups[slot].members.contains(where: peers.isExhausted)
+        else { return false }
+        let isStorable = groups[slot].raft?.configuration.isQuorum {
+            peers.isUp($0) && !peers.isExhausted($0)
+        }
+        return isStorable == false
+    }
+
+    /// The error message for a publish while ``needsExhaustedReplica(_:)`` holds.
+    package func exhaustedText(_ slot: Int) -> String {
+        let nodes = groups[slot].members.filter(peers.isExhausted).map { peers.name(of: $0) }
+        let subject =
+            slot == Self.metaSlot ? "The cluster" : "Topic \(self[slot].configuration.name)"
+        return "\(subject) has no majority with disk space: the disk is full on"
+            + " \(nodes.joined(separator: " and ")). The message was not stored. To resume"
+            + " publishing, free disk space there."
     }
 
     /// The error message for a publish or a command that finds no leader.

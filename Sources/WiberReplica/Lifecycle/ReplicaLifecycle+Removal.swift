@@ -6,6 +6,9 @@ import WiberTopic
 
 // Only a committed meta entry removes a replica. Missing data never does.
 extension ReplicaLifecycle {
+    /// The most deleted topics whose files are kept for the whole delay.
+    private static let trashMax = 256
+
     /// Deactivates a replica, and leaves its files in place.
     ///
     /// The node behaves as if it had no replica until ``activate(_:)`` is called.
@@ -38,7 +41,25 @@ extension ReplicaLifecycle {
 
     /// Schedules the removal of the files of a deleted topic, which has no slot.
     package func removeDeletedReplica(_ id: GroupID, at index: LogIndex) {
-        removeReplica(id, at: index, keepingFilesFor: shard.configuration.cleanup.trashDelay)
+        let hasFiles =
+            log.store.openSegment(id) != nil || log.store.closedSpan(id, from: .zero) != nil
+            || log.store.isImpaired(id)
+        let delay = hasFiles ? shard.configuration.cleanup.trashDelay : .seconds(0)
+        removeReplica(id, at: index, keepingFilesFor: delay)
+    }
+
+    /// Deletes the segments that the leader has deleted, before the entries that allow it arrive.
+    ///
+    /// A follower without disk space can take neither those entries nor a snapshot. Like a replica
+    /// that has installed a snapshot, it serves no reads until it has caught up.
+    package func followTrim(through trimmed: LogIndex, _ slot: Int) {
+        let (id, isActive) = (groups[slot].id, groups[slot].raft != nil)
+        guard isActive || log.store.isInstalling(id) && log.store.recovery(of: id) == nil else {
+            return
+        }
+        let limit = isActive ? min(trimmed, groups[slot].applied) : trimmed
+        log.store.trim(id, below: Sequence(.max), index: limit.next)
+        if isActive { findMissingMessages(slot) }
     }
 
     /// Retires and removes a replica that the meta entry `index` has moved to another node.
@@ -59,14 +80,16 @@ extension ReplicaLifecycle {
     package func isRemoving(_ id: GroupID) -> Bool { removals[id] != nil }
 
     /// Retries removals that could not start, and deletes the files whose delay has passed.
+    ///
+    /// Beyond ``trashMax``, the files that have been kept the longest are deleted early.
     package func sweepRemovals() {
+        let ends = removals.values.compactMap(\.discardAt).filter { $0 > shard.now }.sorted()
+        let due = ends.dropLast(Self.trashMax).last ?? shard.now
         for id in removals.keys.sorted() {
             guard let removal = removals[id] else { continue }
             if !removal.hasBegun {
                 removals[id]?.hasBegun = log.store.remove(id, since: removal.cause)
-            } else if let end = removal.discardAt,
-                end <= shard.now || disk.fullDisk?.lacksSpace == true
-            {
+            } else if let end = removal.discardAt, end <= due || disk.lacksSpace {
                 log.store.discard(id)
                 removals[id] = nil
             }
@@ -83,7 +106,7 @@ extension ReplicaLifecycle {
         delegate?.willRemoveReplica(of: id)
         guard log.store.isRegistered(id) else { return }
         removals[id] = ReplicaRemoval(
-            delay: disk.fullDisk?.lacksSpace == true ? .seconds(0) : delay,
+            delay: disk.lacksSpace ? .seconds(0) : delay,
             cause: cause,
             hasBegun: log.store.remove(id, since: cause)
         )

@@ -120,6 +120,8 @@ package final class ReplicaLifecycle {
         groups.markActive(slot)
         guard removals[id] == nil else { return }
         let isNew = !log.store.isRegistered(id)
+        // A log job that could not extend the `groups` file would block all deletions.
+        if isNew, disk.lacksSpace, !disk.hasSpace(toFreeWith: 0) { return }
         if isNew, !register(slot, member) { return }
         guard ownMember(of: id) == member, !groups[slot].wasActivated else { return }
         groups[slot].wasActivated = true
@@ -362,12 +364,17 @@ package final class ReplicaLifecycle {
             }
             index = end.header.index.next
         }
-        if case .belowStart(let start) = log.store.index(id, of: .zero) {
+        findMissingMessages(slot)
+        findLastMessageTime(slot)
+        return true
+    }
+
+    /// Holds back reads if the log lacks messages that the applied entries have not deleted yet.
+    func findMissingMessages(_ slot: Int) {
+        if case .belowStart(let start) = log.store.index(groups[slot].id, of: .zero) {
             groups[slot].missingBefore = max(groups[slot].missingBefore, start)
         }
         groups[slot].checkMissing()
-        findLastMessageTime(slot)
-        return true
     }
 
     private func firstRemovals(_ id: GroupID, from index: LogIndex) -> LogIndex? {

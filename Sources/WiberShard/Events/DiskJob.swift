@@ -8,6 +8,10 @@ public enum DiskJob: Sendable {
     ///
     /// Jobs still succeed.
     case reserve
+    /// The emergency space is in use, or the unflushed entries will need it.
+    ///
+    /// Jobs still succeed.
+    case emergency
     /// The data directory has nearly reached its quota.
     ///
     /// Jobs still succeed.

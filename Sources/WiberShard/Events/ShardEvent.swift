@@ -50,7 +50,9 @@ public enum ShardEvent: Sendable {
     /// The disk call that was reported as ``DiskJob/hung`` has returned.
     case diskResponds
     /// The free and the total space of the data directory's file system, in bytes.
-    case diskSpace(free: UInt64, of: UInt64)
+    ///
+    /// The emergency space does not count as free.
+    indirect case diskSpace(free: UInt64, of: UInt64, emergency: EmergencySpace = EmergencySpace())
     /// The kernel's maximum error for the system clock; `nil` if the clock is not synchronized.
     case clockError(Instant.Span?)
     /// A `.runRead` has finished.

@@ -77,6 +77,7 @@ package final class FailureDetector {
             echo: last?.sentAt ?? 0,
             echoAge: last.map { shard.now.since($0.heardAt).nanoseconds } ?? 0
         )
+        heartbeat.space = disk.isExhausted ? .exhausted : disk.lacksSpace ? .low : .enough
         shard.clock.fill(&heartbeat)
         heartbeat.certificate = ownCertificate
         links.send(.heartbeat(heartbeat), to: index)
@@ -94,6 +95,7 @@ package final class FailureDetector {
         delegate?.peerAnnounced(heartbeat.level, by: index)
         peers.liveness.setDiskStalled(heartbeat.isDiskStalled, for: node)
         trackDiskStall(in: heartbeat, index)
+        peers.setSpace(heartbeat.space, index)
         peerCertificates[node] = heartbeat.certificate
         heartbeatsReceived += 1
         measureRoundTrip(of: heartbeat, index)

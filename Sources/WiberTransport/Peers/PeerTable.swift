@@ -1,6 +1,7 @@
 package import WiberBase
 package import WiberRaft
 import WiberShard
+import WiberWire
 
 /// The nodes of the cluster and their health, indexed by node number minus one.
 ///
@@ -15,6 +16,8 @@ package final class PeerTable {
     private(set) var peers: [Peer] = []
     /// The last contact with each node and the state of its disk, which all Raft groups share.
     package internal(set) var liveness = Liveness()
+    /// The nodes whose last heartbeat reported a lack of disk space, by index.
+    private var shortages: [Int: Heartbeat.Space] = [:]
 
     init(_ shard: ShardContext) {
         self.shard = shard
@@ -107,6 +110,26 @@ package final class PeerTable {
     /// Whether another node's disk has been full or stalled for `stuckAfter`.
     package func isStuck(_ node: NodeID) -> Bool {
         index(of: node).map { peers[$0].isStuck } ?? false
+    }
+
+    /// Whether the last heartbeat of any node reported a lack of disk space.
+    package var isAnyShortOfSpace: Bool { !shortages.isEmpty }
+
+    /// Whether another node is alive, and has used up its reserve, its quota or its disk.
+    package func lacksSpace(_ node: NodeID) -> Bool { space(of: node) != .enough }
+
+    /// Whether another node is alive, and has no free space left for messages.
+    package func isExhausted(_ node: NodeID) -> Bool { space(of: node) == .exhausted }
+
+    private func space(of node: NodeID) -> Heartbeat.Space {
+        guard let index = self.index(of: node), peers[index].health == .alive else {
+            return .enough
+        }
+        return shortages[index] ?? .enough
+    }
+
+    func setSpace(_ space: Heartbeat.Space, _ index: Int) {
+        shortages[index] = space == .enough ? nil : space
     }
 
     /// Whether another node is dead or unknown.

@@ -77,6 +77,16 @@ public struct Heartbeat: Sendable, Equatable {
         case committed
     }
 
+    /// How much disk space a node has.
+    public enum Space: UInt8, Sendable, CaseIterable {
+        /// The node is within its reserve and its quota.
+        case enough
+        /// The node has reached its reserve or its quota, and still stores what its leaders send.
+        case low
+        /// The node needs the space that is left for the entries that delete messages.
+        case exhausted
+    }
+
     /// The sender's incarnation.
     public var incarnation: UInt64
     /// The sender's monotonic clock, in nanoseconds.
@@ -85,6 +95,8 @@ public struct Heartbeat: Sendable, Equatable {
     public var wall: Timestamp
     /// Whether the sender's disk is unresponsive or full.
     public var isDiskStalled: Bool
+    /// How much disk space the sender has.
+    public var space = Space.enough
     /// How far the cluster's formation has progressed on the sender.
     public var formation: Formation
     /// The cluster's feature level, as the sender knows it.

@@ -189,6 +189,11 @@ public struct FrameReader: Sendable {
         )
         heartbeat.clockError = try reader.integer()
         heartbeat.clusterTime = try reader.identifier()
+        let level = try reader.integer(UInt8.self)
+        guard let space = Heartbeat.Space(rawValue: level) else {
+            throw .invalid(field: "space", value: UInt64(level))
+        }
+        heartbeat.space = space
         if flags & 2 != 0 { heartbeat.certificate = try CertificateExpiry(from: &reader) }
         return heartbeat
     }

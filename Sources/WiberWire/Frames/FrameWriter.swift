@@ -192,6 +192,7 @@ public enum FrameWriter {
         bytes.appendInteger(heartbeat.echoAge)
         bytes.appendInteger(heartbeat.clockError)
         bytes.appendInteger(heartbeat.clusterTime.rawValue)
+        bytes.append(heartbeat.space.rawValue)
         heartbeat.certificate?.encode(into: &bytes)
     }
 

@@ -38,6 +38,8 @@ public struct TopicReport: Sendable, Equatable {
     public var lastTime: Timestamp
     /// The oldest retained message's time; zero if the leader has not read it.
     public var firstTime = Timestamp.zero
+    /// The last entry that the leader has deleted from the start of its log.
+    public var trimmed = LogIndex.zero
     /// The number of consumers.
     public var consumers: UInt32 = 0
     /// The status of each replica.
@@ -75,6 +77,7 @@ public struct TopicReport: Sendable, Equatable {
         bytes.appendInteger(self.bytes)
         bytes.appendInteger(lastTime.rawValue)
         bytes.appendInteger(firstTime.rawValue)
+        bytes.appendInteger(trimmed.rawValue)
         bytes.appendInteger(consumers)
         bytes.append(UInt8(clamping: replicas.count))
         for replica in replicas {
@@ -98,6 +101,7 @@ public struct TopicReport: Sendable, Equatable {
             replicas: []
         )
         report.firstTime = try reader.identifier()
+        report.trimmed = try reader.identifier()
         report.consumers = try reader.integer()
         let count = try reader.integer(UInt8.self)
         guard count <= replicasMax else { throw .invalid(field: "replicas", value: UInt64(count)) }

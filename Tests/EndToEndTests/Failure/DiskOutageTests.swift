@@ -30,6 +30,24 @@ extension EndToEnd {
             }
         }
 
+        @Test func `a purge frees a disk that another program filled, without a restart`() throws {
+            let cluster = try Cluster.started(nodes: 1, volumeSize: 200)
+            let node = cluster.nodes[0]
+            let client = try node.client()
+            let payload = String(repeating: "x", count: 500_000)
+            for _ in 0..<100 { try client.store("notes", payload) }
+            try node.volume?.fill("ballast")
+            try eventually("publishes are refused") {
+                try client.request("PUB notes \(payload)").hasPrefix("ERR DISK_FULL")
+            }
+            // The topic has one segment, so the purge needs space before it can free any.
+            let purge = try node.wiber("topic", "purge", "notes", "--keep", "1", "--yes")
+            #expect(purge.isSuccess, "\(purge.errors)")
+            try eventually("a publish is stored again", within: .seconds(30)) {
+                try client.request("PUB notes again").hasPrefix("OK ")
+            }
+        }
+
         @Test func `an idle node reports a hung disk, and recovers with it`() throws {
             let cluster = try Cluster.started(nodes: 1, volumeSize: 64)
             let node = cluster.nodes[0]

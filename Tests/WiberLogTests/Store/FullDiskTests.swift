@@ -119,6 +119,23 @@ struct FullDiskTests {
         _ = try host.driver.reopen(host.driver.disk.afterPowerCut(seed: 2))
     }
 
+    @Test func `while space is short, entries wait for the flush thread to create a file`() throws {
+        var driver = try LogDriver(MemoryDisk(), seed: 44)
+        try driver.runJob()
+        driver.store.setSpace(.short)
+        driver.disk.setFull(true)
+        for _ in 0..<200 where !driver.store.hasUnwritten {
+            driver.append(group, count: 8)
+            try driver.runJob()
+        }
+        #expect(driver.store.hasUnwritten)
+        driver.store.setSpace(.exhausted)
+        driver.disk.setFull(false)
+        try driver.settle()
+        #expect(driver.models[group]?.durable == driver.store.lastIndex(group))
+        _ = try driver.reopen(driver.disk.afterPowerCut(seed: 2))
+    }
+
     @Test(arguments: [1, 16])
     func `a log whose entries wait for space is still sealed`(entriesInBatch: Int) throws {
         var host = try Host()

@@ -96,6 +96,7 @@ enum FrameSamples {
         status.problem = .full
         var report = report(replicas: 1)
         report.origins = [status]
+        report.trimmed = LogIndex(4)
         return report
     }
 
@@ -153,6 +154,7 @@ enum FrameSamples {
             echo: 999,
             echoAge: 12
         )
+        heartbeat.space = isDiskStalled ? .exhausted : .enough
         heartbeat.clockError = 10_000_000
         heartbeat.clusterTime = Timestamp(1_795_394_164_000_000_002)
         if isDiskStalled {

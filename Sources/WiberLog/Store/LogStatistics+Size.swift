@@ -3,18 +3,18 @@
 /// A file counts from when its creation is planned until it is deleted, so the figure is an upper
 /// bound. It excludes the files of damaged groups and the files that a previous process was about
 /// to delete. It also excludes quarantine, subject summaries, `logs/` and the small metadata files.
-extension LogStore {
+extension LogStatistics {
     /// Fills in the file sizes.
-    func measure(_ statistics: inout LogStatistics) {
-        statistics.walBytes = wal.byteCount + (isPreparing ? options.walFileSize : 0)
-        statistics.walFreeBytes = wal.free.reduce(0) { $0 + $1.size }
-        let others = leaving.byteCount + (compaction?.byteCount ?? 0)
-        statistics.segmentBytes = groups.reduce(others) { $0 + $1.segmentBytes }
-        for group in groups {
+    mutating func measure(_ store: LogStore) {
+        walBytes = store.wal.byteCount + (store.isPreparing ? store.options.walFileSize : 0)
+        walFreeBytes = store.wal.free.reduce(0) { $0 + $1.size }
+        let others = store.leaving.byteCount + (store.compaction?.byteCount ?? 0)
+        segmentBytes = store.groups.reduce(others) { $0 + $1.segmentBytes }
+        for group in store.groups {
             for segment in group.closed where segment.header.isCompressed {
-                statistics.compressedSegments += 1
-                statistics.compressedBytes += segment.size
-                statistics.expandedBytes += segment.trailer.fileSize
+                compressedSegments += 1
+                compressedBytes += segment.size
+                expandedBytes += segment.trailer.fileSize
             }
         }
     }

@@ -95,10 +95,17 @@ package final class MetaCheckpoints {
         let synced = log.withStore { $0.syncedIndex(.meta) }
         let checkpoint = latest.last <= synced ? latest : unsynced ?? latest
         unsynced = checkpoint.last > synced ? checkpoint : nil
-        guard unsynced == nil else { return }
+        guard unsynced == nil else {
+            // Otherwise the sync comes only with the next reuse of a WAL file.
+            if latest.followsManyDeletions { log.store.flush(.meta) }
+            return
+        }
         log.store.trim(.meta, below: Sequence(.max), index: checkpoint.first)
         consensus.compact(GroupTable.metaSlot)
-        if log.store.firstIndex(.meta) == checkpoint.first { start = checkpoint }
+        guard log.store.firstIndex(.meta) == checkpoint.first else { return }
+        start = checkpoint
+        // Slots can be released once the new start is durable, which it is at the next sweep.
+        nextRelease = shard.now + .milliseconds(1)
     }
 
     var metrics: [Metric] {

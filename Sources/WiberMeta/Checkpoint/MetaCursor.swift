@@ -11,6 +11,8 @@ public struct MetaCursor: Sendable {
         public let first: LogIndex
         /// The index of the last piece.
         public fileprivate(set) var last: LogIndex
+        /// Whether so many topics were deleted before it that their slots should be reused soon.
+        public fileprivate(set) var followsManyDeletions = false
         fileprivate var pieceCount: UInt32 = 0
         fileprivate var bytes = 0
         fileprivate var groups: Set<GroupID> = []
@@ -29,6 +31,9 @@ public struct MetaCursor: Sendable {
         var commands: [(command: MetaCommand, header: ChunkHeader)] = []
     }
 
+    /// The number of deleted topics that justifies a checkpoint, however small their entries are.
+    private static let deletionsMin = 64
+
     /// The last entry that was passed to ``apply(_:to:)``.
     public private(set) var index = LogIndex.zero
     /// The last complete checkpoint.
@@ -37,6 +42,8 @@ public struct MetaCursor: Sendable {
     private var load: Load?
     /// The size of the entries after ``checkpoint``, in bytes.
     private var growth = 0
+    /// The number of topics that those entries have deleted.
+    private var deletions = 0
 
     /// Creates a cursor before the first entry.
     public init() {}
@@ -44,9 +51,10 @@ public struct MetaCursor: Sendable {
     /// Whether entries were skipped, so that the state is older than ``index``.
     public var awaitsCheckpoint: Bool { load != nil }
 
-    /// Whether the log has grown by `minimum` bytes, and a checkpoint would about halve it.
+    /// Whether the log has grown by `minimum` bytes or many deletions, and a checkpoint would about
+    /// halve it.
     public func isCheckpointDue(for state: MetaState, minimum: Int) -> Bool {
-        guard growth >= minimum else { return false }
+        guard growth >= minimum || deletions >= Self.deletionsMin else { return false }
         guard let checkpoint, !checkpoint.groups.isEmpty else { return true }
         let count = checkpoint.groups.count
         let estimate = checkpoint.bytes / count * min(count, state.topicCount)
@@ -66,7 +74,9 @@ public struct MetaCursor: Sendable {
         guard header.kind == .meta else { return [] }
         guard let command = MetaCommand(chunk) else { return nil }
         guard awaitsCheckpoint else {
-            return state.apply(command, at: header.index, time: header.baseTime)
+            let changes = state.apply(command, at: header.index, time: header.baseTime)
+            for case .topicDeleted in changes { deletions += 1 }
+            return changes
         }
         if unfinished != nil { load?.commands.append((command, header)) }
         return []
@@ -91,7 +101,8 @@ public struct MetaCursor: Sendable {
             load?.deletedNames += piece.deletedNames
         }
         guard position.isLast else { return [] }
-        (checkpoint, unfinished, growth) = (unfinished, nil, 0)
+        unfinished?.followsManyDeletions = deletions >= Self.deletionsMin
+        (checkpoint, unfinished, growth, deletions) = (unfinished, nil, 0, 0)
         return finishLoad(into: &state)
     }
 

@@ -93,6 +93,8 @@ struct ClusterOverview {
         if leaderless + behind == 0, !topics.isEmpty {
             details.append("all topics fully replicated")
         }
+        let stopped = topics.count(where: \.isCopyingStopped)
+        if stopped > 0 { details.append("\(stopped) stopped \(stopped == 1 ? "copy" : "copies")") }
         let outliers = nodes.count { $0.isUp && $0.clock == "outlier" }
         if outliers > 0 { details.append("\(Units.count(outliers, "node")) with a wrong clock") }
         let expired = nodes.count { $0.certificate?.isExpired == true }
@@ -100,7 +102,8 @@ struct ClusterOverview {
         for (count, state) in [(expired, "expired"), (expiring, "expiring")] where count > 0 {
             details.append("\(Units.count(count, "node")) with an \(state) certificate")
         }
-        let word = down + leaderless + behind + outliers + expired == 0 ? "Healthy" : "Degraded"
+        let problems = down + leaderless + behind + stopped + outliers + expired
+        let word = problems == 0 ? "Healthy" : "Degraded"
         return "\(word): \(details.joined(separator: ", "))."
     }
 }

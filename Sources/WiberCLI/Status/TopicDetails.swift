@@ -82,11 +82,8 @@ struct TopicDetails {
 
     private var state: [Row] {
         let hasGaps = value(["removed"]) as? UInt64 ?? 0 > 0
-        let isStuck = (fields["origins"] as? [[String: Any]] ?? []).contains {
-            $0["error"] is String
-        }
         return [
-            ("Status", topic.status + (isStuck ? ", but copying has stopped (see below)" : "")),
+            ("Status", topic.status + (topic.isCopyingStopped ? " (see below)" : "")),
             ("Messages", Units.count(topic.messages)),
             ("Size", Units.bytes(topic.bytes)),
             ("First sequence", topic.messages == 0 ? nil : sequence("first")),

@@ -25,6 +25,8 @@ struct TopicOverview {
     let movingTo: [String]?
     let isRestoring: Bool
     let isLost: Bool
+    /// Whether the topic's mirror or one of its sources reports an error.
+    let isCopyingStopped: Bool
     let messages: UInt64
     let bytes: UInt64
     let lastSequence: UInt64
@@ -51,6 +53,7 @@ struct TopicOverview {
         movingTo = fields["moving_to"] as? [String]
         isRestoring = fields["restoring"] as? Bool ?? false
         isLost = fields["lost"] as? Bool ?? false
+        isCopyingStopped = fields["copying_stopped"] as? Bool ?? false
         messages = fields["messages"] as? UInt64 ?? 0
         bytes = fields["bytes"] as? UInt64 ?? 0
         lastSequence = fields["last_sequence"] as? UInt64 ?? 0
@@ -69,7 +72,8 @@ struct TopicOverview {
         switch health {
         case .lost: "LOST"
         case .leaderless: "NO LEADER"
-        case .underReplicated: "UNDER-REPLICATED"
+        case .underReplicated: "UNDER-REPLICATED" + (isCopyingStopped ? ", COPY STOPPED" : "")
+        case .healthy where isCopyingStopped: "COPY STOPPED"
         case .healthy: isRestoring ? "restoring" : movingTo == nil ? "ok" : "moving"
         }
     }

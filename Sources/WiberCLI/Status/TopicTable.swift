@@ -11,6 +11,11 @@ enum TopicTable {
             columns: [.text, .number, .number, .number, .number, .text, .text, .label],
             rows: [heading] + topics.map(row)
         ).print()
+        if let stopped = topics.first(where: \.isCopyingStopped) {
+            Terminal.say(
+                "\nA mirror or a source has stopped. Run `wiber topic info \(stopped.name)` to see why."
+            )
+        }
         let short = topics.count { $0.wantedReplicas != nil }
         guard short > 0 else { return }
         Terminal.say(

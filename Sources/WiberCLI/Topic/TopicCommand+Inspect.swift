@@ -7,6 +7,9 @@ extension TopicCommand {
             commandName: "ls",
             abstract: "List the topics.",
             discussion: """
+                The status COPY STOPPED marks a topic whose mirror or source reports an error, \
+                which `wiber topic info` shows.
+
                 Examples:
                   wiber topic ls
                   wiber topic ls --json

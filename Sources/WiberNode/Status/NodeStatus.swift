@@ -66,6 +66,7 @@ final class NodeStatus {
             json.field("bytes", totals.bytes)
             json.field("under_replicated_topics", totals.underReplicated)
             json.field("leaderless_topics", totals.leaderless)
+            json.field("stopped_copies", totals.stoppedCopies)
             json.object("lag_entries") { json in
                 for (peer, lag) in zip(transport.peers, totals.lagEntries)
                 where lag > 0 || transport.peers.isUp(peer.id) {
@@ -161,6 +162,7 @@ final class NodeStatus {
                 report: cluster.reports.received(slot),
                 replicas: replicaProgress(slot)
             )
+            if cluster.reports.isCopyingStopped(slot) { totals.stoppedCopies += 1 }
         }
         return totals
     }

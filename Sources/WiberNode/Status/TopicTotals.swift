@@ -17,6 +17,8 @@ struct TopicTotals {
     /// Topics that are placed on fewer nodes than they should be.
     private(set) var missingReplicas: UInt64 = 0
     private(set) var leaderless: UInt64 = 0
+    /// Topics whose mirror or one of whose sources reports an error.
+    var stoppedCopies: UInt64 = 0
     /// By node number minus one: the most committed entries that one of its replicas lacks.
     private(set) var lagEntries: [UInt64]
     /// These count as neither leaders nor in sync, because a report can be several seconds old.

@@ -113,7 +113,9 @@ extension TopicStatus {
             }
         }
         guard copying.hasOrigins else { return }
-        json.array("origins", OriginStatus.list(copying.origins, origins)) { json, entry in
+        let entries = OriginStatus.list(copying.origins, origins)
+        json.field("copying_stopped", entries.contains { $0.status.problem != nil })
+        json.array("origins", entries) { json, entry in
             let (origin, status) = entry
             json.object { json in
                 json.field("kind", configuration.isMirror ? "mirror" : "source")

@@ -33,7 +33,11 @@ extension EndToEnd {
                 return !output.contains("never") && !output.contains("Error")
             }
             _ = try node.wiber("topic", "rm", "news", "--yes")
-            try shows("copying has stopped")
+            try shows("The origin does not exist")
+            try shows("COPY STOPPED")
+            #expect(try node.wiber("topic", "ls").output.contains("COPY STOPPED"))
+            let status = try node.wiber("cluster", "status").output
+            #expect(status.contains("Degraded: ") && status.contains("1 stopped copy"))
             #expect(try node.wiber("topic", "promote", "copy").output.hasPrefix("Promoted copy."))
             #expect(try !node.wiber("topic", "info", "copy").output.contains("Mirror of"))
         }

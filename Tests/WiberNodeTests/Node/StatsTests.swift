@@ -52,6 +52,25 @@ struct StatsTests {
         }
     }
 
+    @Test(arguments: [#""mirror":{"name":"S"}"#, #""sources":[{"name":"S"}]"#])
+    func `every node lists a copy that has stopped`(origin: String) {
+        let harness = NodeHarness.stream(nodes: 3)
+        harness.stream("M", origin + #","num_replicas":2"#)
+        func expect(isStopped: Bool) {
+            harness.run(for: .seconds(2))
+            for nodeIndex in 0..<3 {
+                let topics = harness.ask(node: nodeIndex, "TOPICS").joined()
+                #expect(topics.contains(#""copying_stopped":true"#) == isStopped)
+                #expect(stat("stopped_copies", harness, nodeIndex) == (isStopped ? 1 : 0))
+            }
+        }
+        expect(isStopped: false)
+        #expect(harness.streams("DELETE.S").contains("success"))
+        expect(isStopped: true)
+        harness.stream("S", #""subjects":["s.>"]"#)
+        expect(isStopped: false)
+    }
+
     @Test func `every node sees a topic become under-replicated, then leaderless`() throws {
         let (harness, outsider) = try harnessWithOutsider()
         let leader = try #require(harness.leader("news"))

@@ -80,6 +80,7 @@ export interface Stats {
   bytes: number;
   under_replicated_topics: number;
   leaderless_topics: number;
+  stopped_copies: number;
   lag_entries: Record<string, number | undefined>;
   latency: Record<LatencyKind, Histogram>;
 }

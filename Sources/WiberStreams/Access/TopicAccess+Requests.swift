@@ -49,24 +49,21 @@ extension TopicAccess {
         func require(_ endpoint: Endpoint, _ topic: some UTF8Text) throws(Forbidden) {
             try checkPublish(to: "$JS.API.\(endpoint.row.prefix).\(topic)")
         }
-        func checkUpdate(_ name: String, subjects: [ByteString]?) throws(Forbidden) {
-            try require(.streamUpdate, name)
-            let old = configuration(of: ByteString(name))
-            try checkSettings(
-                of: ByteString(name),
-                subjects: subjects ?? old?.subjects ?? [],
-                copying: old?.stream.copying ?? .init(),
-                isNew: false
-            )
-        }
         switch command {
         case .createTopic(let topic):
             try require(topic.isRestoring ? .streamRestore : .streamCreate, topic.name)
             let (subjects, copying) = (topic.subjects, topic.stream.copying)
             try checkSettings(of: topic.name, subjects: subjects, copying: copying, isNew: true)
-        case .updateTopic(let name, let changes): try checkUpdate(name, subjects: changes.subjects)
-        case .moveTopic(let name, _), .setReplicas(let name, _):
-            try checkUpdate(name, subjects: nil)
+        case .updateTopic(let name, let changes):
+            try require(.streamUpdate, name)
+            let old = configuration(of: ByteString(name))
+            try checkSettings(
+                of: ByteString(name),
+                subjects: changes.subjects ?? old?.subjects ?? [],
+                copying: old?.stream.copying ?? .init(),
+                isNew: false
+            )
+        case .moveTopic(let name, _), .setReplicas(let name, _): try require(.streamUpdate, name)
         case .deleteTopic(let name): try require(.streamDelete, name)
         case .transfer(let name, _): try require(.streamStepDown, name)
         case .purge(let name, _), .keep(let name, _), .purgeSubject(let name, _, _, _):

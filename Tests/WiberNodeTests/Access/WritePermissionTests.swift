@@ -73,17 +73,12 @@ struct WritePermissionTests {
         #expect(blocks.contains { isForbidden(.importBlock(topic: "R", $0), noPublish) })
     }
 
-    @Test func `every change of a topic is refused if the topic stores a denied subject`() {
+    @Test func `an update without subjects is refused if the topic stores a denied subject`() {
         var changes = TopicChanges()
         changes.maxMessages = 1
-        let commands: [AdminCommand] = [
-            .updateTopic(name: "S", changes), .setReplicas(name: "S", 1),
-            .moveTopic(name: "S", nodes: ["n1"]),
-        ]
-        for command in commands {
-            #expect(isForbidden(command, Permissions(subscribe: .allowing(denying: "s.secret"))))
-            #expect(!isForbidden(command, Permissions(subscribe: .allowing(denying: "t"))))
-        }
+        let command = AdminCommand.updateTopic(name: "S", changes)
+        #expect(isForbidden(command, Permissions(subscribe: .allowing(denying: "s.secret"))))
+        #expect(!isForbidden(command, Permissions(subscribe: .allowing(denying: "t"))))
     }
 
     @Test(arguments: ["CONSUMER.INFO.S.C", "CONSUMER.LIST.S"])

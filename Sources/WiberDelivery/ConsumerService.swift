@@ -30,6 +30,9 @@ package final class ConsumerService: InterestOracle {
     /// The maximum number of topics in ``earlyCopies``.
     private static let earlyTopicsMax = 1 << 16
 
+    /// The change of cluster time that counts as a step, in nanoseconds.
+    private static let clockStepMin: UInt64 = 250_000_000
+
     private typealias Copy = (term: Term, consumers: ConsumerState)
 
     /// The consumers of each topic that this node leads and has taken over, indexed by slot.
@@ -41,6 +44,8 @@ package final class ConsumerService: InterestOracle {
     /// A leader sends them once, as soon as a restarted node connects. That node may not have
     /// replayed the meta log by then.
     private var earlyCopies: [GroupID: Copy] = [:]
+    /// Cluster time minus monotonic time after the last step, in nanoseconds modulo 2^64.
+    private var clockOffset: UInt64 = 0
 
     /// Creates the service on top of the lower layers.
     package init(
@@ -81,7 +86,9 @@ package final class ConsumerService: InterestOracle {
         if let topic = topics[slot] { return topic.followPolicy() }
         let group = groups[slot]
         guard group.electedAt != nil, group.id != .meta, group.isTermCommitted,
-            !group.configuration.isRestoring, let logged = consumerLog.consumers(slot)
+            !group.configuration.isRestoring, let logged = consumerLog.consumers(slot),
+            // The logged deadlines are in cluster time.
+            logged.count == 0 || context.shard.clock.isReady(electedAt: group.electedAt)
         else { return }
         let copied = copies.removeValue(forKey: slot)?.consumers ?? ConsumerState()
         topics[slot] = TopicConsumers(context, slot, logged: logged, copied: copied)
@@ -170,7 +177,15 @@ package final class ConsumerService: InterestOracle {
                 context.pushTargets.interestChanged(in: changes)
             }
         }
+        followClock()
         scheduler.beginTurn()
+    }
+
+    private func followClock() {
+        let offset = context.shard.clock.estimate.rawValue &- context.shard.now.nanoseconds
+        guard Int64(bitPattern: offset &- clockOffset).magnitude > Self.clockStepMin else { return }
+        clockOffset = offset
+        for topic in topics { topic?.clockDidStep() }
     }
 
     /// Whether ``run()`` has work in this turn.

@@ -93,7 +93,9 @@ extension Mutant {
             "invariant: Removal by consumers"
         case .everyRedeliveryLogged: "invariant: Idle consumers"
         case .refusedUpdateApplied: "invariant: Refused consumer commands"
-        case .keyReleasedBeforeCommit, .keysForgottenOnFailover: "invariant: Key order"
+        case .sentBeforeReserved, .keysForgottenOnFailover: "invariant: Key order"
+        case .progressNotLogged, .deadlineForgotten: "invariant: Leases"
+        case .deadlineRestarted: "invariant: Retry deadlines"
         }
     }
 }

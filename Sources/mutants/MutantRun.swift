@@ -133,7 +133,9 @@ extension Mutant {
         case .ackLoggedBeforeRemoval, .ackLoggedBeforeRead, .exhaustedNotNeeded,
             .unscannedNotNeeded, .changeNotSwept, .removedBeforeChangeLogged:
             .nodes(.queues)
-        case .keyReleasedBeforeCommit, .keysForgottenOnFailover: .nodes(.consumers)
+        case .sentBeforeReserved, .keysForgottenOnFailover, .progressNotLogged, .deadlineForgotten,
+            .deadlineRestarted:
+            .nodes(.consumers)
         default: .nodes(.swarm)
         }
     }

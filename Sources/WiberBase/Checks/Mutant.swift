@@ -297,8 +297,15 @@ package enum Mutant: String, CaseIterable, Sendable {
     case everyRedeliveryLogged
     /// An update that is refused has already changed the consumer.
     case refusedUpdateApplied
-    /// A key's next message is released before the acknowledgement of the last one is committed.
-    case keyReleasedBeforeCommit
+    /// A reserved message is sent before its reservation, and the acknowledgements before it, are
+    /// committed.
+    case sentBeforeReserved
+    /// A progress report extends a lease only in the leader's memory.
+    case progressNotLogged
+    /// A new leader takes all logged deadlines to have passed.
+    case deadlineForgotten
+    /// A new leader gives every open message a full ack wait.
+    case deadlineRestarted
     /// A new leader does not read the keys of the deliveries that it inherits.
     case keysForgottenOnFailover
     /// The position of a source counts even if the chunk after it was lost.

@@ -296,7 +296,7 @@ package final class ConsumerLog {
         let (group, state) = (groups[slot], states[slot])
         let id = EntryID(index: group.lastEntry.index.next, term: group.raft?.currentTerm ?? .zero)
         var entry = StateEntry(stateFrom: state.appendedFrom ?? state.replayed.lastEntry.stateFrom)
-        entry.isHandover = piece.isHandover
+        if piece.isHandover { entry.handedOverAt = shard.clock.estimate }
         if piece.startsCheckpoint { state.checkpointStart = id.index }
         if piece.endsCheckpoint { entry.stateFrom = state.checkpointStart }
         if Mutant.checkpointEndsAtOnce.isOn, piece.endsCheckpoint { entry.stateFrom = id.index }

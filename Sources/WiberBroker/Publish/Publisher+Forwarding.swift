@@ -15,8 +15,9 @@ struct OutstandingForward {
 
 /// Forwards publishes between nodes.
 ///
-/// A batch without a reply is never resent, because the leader may have stored it
-/// (docs/invariants.md, "Forwarding"). A batch that was refused with `notLeader` is retried.
+/// A publish without a reply is never resent, because the leader may have stored it
+/// (docs/invariants.md, "Forwarding"). A consumer's acknowledgement is, and so is a batch that was
+/// refused with `notLeader`.
 extension Publisher {
     // MARK: - On the leader
 
@@ -111,11 +112,7 @@ extension Publisher {
     /// Reports an unknown outcome for all batches sent to `node`, after a peer link to or from it
     /// closed.
     package func failForwards(to node: NodeID) {
-        for request in forwards.keys.sorted() {
-            guard let forward = forwards[request], forward.node == node else { continue }
-            removeForward(request)
-            failUnknown(forward)
-        }
+        failForwards(repeatsRequests: true) { $0.node == node }
     }
 
     /// Reports an unknown outcome for the group's batches that were sent to any node but `leader`.
@@ -126,24 +123,13 @@ extension Publisher {
         guard let slot = groups.slotOfGroup[group], states[slot].outstandingForwards > 0 else {
             return
         }
-        for request in forwards.keys.sorted() {
-            guard let forward = forwards[request], forward.group == group, forward.node != leader
-            else { continue }
-            removeForward(request)
-            failUnknown(forward)
-        }
+        failForwards(repeatsRequests: leader != .zero) { $0.group == group && $0.node != leader }
     }
 
     /// Reports an unknown outcome for the batches whose reply is overdue.
     package func expireForwards() {
         let wait = peers.adapted(shard.limits.answerWait)
-        for request in forwards.keys.sorted() {
-            guard let forward = forwards[request], shard.now.since(forward.sentAt) > wait else {
-                continue
-            }
-            removeForward(request)
-            failUnknown(forward)
-        }
+        failForwards(repeatsRequests: false) { shard.now.since($0.sentAt) > wait }
     }
 
     /// Tries the next replica if this node has none and cannot reach the presumed leader.
@@ -157,6 +143,22 @@ extension Publisher {
     }
 
     // MARK: - Helpers
+
+    private func failForwards(repeatsRequests: Bool, where isLost: (OutstandingForward) -> Bool) {
+        var repeated: [Int: [PublishBatch]] = [:]
+        for request in forwards.keys.sorted() {
+            guard let forward = forwards[request], isLost(forward) else { continue }
+            removeForward(request)
+            failUnknown(forward)
+            guard repeatsRequests, let slot = groups.slotOfGroup[forward.group],
+                let batch = repetition(of: forward.batch),
+                states[slot].outboxBytes + batch.byteCount <= shard.limits.outboxBytes
+            else { continue }
+            states[slot].outboxBytes += batch.byteCount
+            repeated[slot, default: []].append(batch)
+        }
+        for (slot, batches) in repeated.sorted(by: { $0.key < $1.key }) { restore(batches, slot) }
+    }
 
     private func removeForward(_ request: UInt64) {
         guard let forward = forwards.removeValue(forKey: request) else { return }
@@ -181,12 +183,18 @@ extension Publisher {
             groups[slot].leaderHint = nextReplica(slot, forward.node)
             states[slot].refusedTerm = max(states[slot].refusedTerm, target.term)
         }
-        var waiting = [forward.batch]
-        waiting[0].wasSent = true
+        var batch = forward.batch
+        batch.wasSent = true
+        states[slot].outboxBytes += batch.byteCount
+        restore([batch], slot)
+    }
+
+    /// Returns batches, whose bytes are already counted, to their original positions in the outbox.
+    private func restore(_ batches: [PublishBatch], _ slot: Int) {
+        var waiting = batches
         while let batch = states[slot].outbox.popFirst() { waiting.append(batch) }
         waiting.sort { $0.order < $1.order }
         for batch in waiting { states[slot].outbox.append(batch) }
-        states[slot].outboxBytes += forward.batch.byteCount
         states[slot].forwardTarget = nil  // Wait for the outstanding replies first.
         groups.retryLater(slot)
     }

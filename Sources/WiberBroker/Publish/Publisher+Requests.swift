@@ -10,6 +10,8 @@ package protocol RequestHandler: AnyObject {
     func perform(_ request: NATSPublish, _ slot: Int)
     /// Tells the client that no leader has received a request, or that the topic was deleted.
     func refuse(_ request: NATSPublish, isTopicDeleted: Bool)
+    /// Returns what to send again for a request that a leader may or may not have performed.
+    func repetition(of request: NATSPublish) -> NATSPublish?
     /// Called before requests leave for another node, which must know the client's subscriptions.
     func willForwardRequests()
 }
@@ -23,7 +25,9 @@ extension Publisher {
     /// The connection of publishes that no client waits for.
     private static let noConnection = ConnectionID(rawValue: .max)
 
-    /// Passes a request to the topic's leader, at most once.
+    /// Passes a request to the topic's leader.
+    ///
+    /// It arrives at most once, unless the ``RequestHandler`` has a repetition for it.
     package func submit(request: NATSPublish, _ slot: Int) {
         let state = states[slot]
         if state.outbox.isEmpty, state.outstandingForwards == 0, mayPerformRequests(slot) {
@@ -82,6 +86,18 @@ extension Publisher {
     /// Refuses a batch of requests that no leader has performed.
     func refuse(requests batch: PublishBatch, isTopicDeleted: Bool = false) {
         batch.visitRequests { requestHandler?.refuse($0, isTopicDeleted: isTopicDeleted) }
+    }
+
+    /// Returns the requests to send again from a forwarded batch that got no reply, if any.
+    func repetition(of batch: PublishBatch) -> PublishBatch? {
+        guard batch.isRequests else { return nil }
+        var again = PublishBatch(order: batch.order, since: shard.now)
+        (again.isRequests, again.wasSent) = (true, true)
+        batch.visitRequests { request in
+            guard let request = requestHandler?.repetition(of: request) else { return }
+            again.append(request.body, connection: Self.noConnection, ticket: 0)
+        }
+        return again.count > 0 ? again : nil
     }
 
     /// Adds a body to the outbox, or returns `false` if the outbox is full.

@@ -2,9 +2,6 @@ import WiberBase
 
 /// Acknowledgements and redelivery.
 extension Dispatcher {
-    /// The time after a failover from which inherited deliveries may be repeated early.
-    private static let inheritedWait = Instant.Span.seconds(2)
-
     /// Applies a client's verdict on a delivery, whose numbers come from the ack subject.
     ///
     /// Only an open message that was delivered can change, so a forged or stale subject never
@@ -40,13 +37,15 @@ extension Dispatcher {
             if let position, markDead(at: position, .terminated(reason)) { break }
             finish(delivery.sequence, at: position)
         case .nak(let delay):
-            guard let position else { break }
+            // The nak of an earlier delivery must not end the lease of another worker.
+            guard let position, tracker.progress.open[position].stage != .reserved,
+                delivery.count >= tracker.progress.open[position].deliveries
+            else { break }
             host.report(.naked(delivery))
             redeliver(at: position, after: delay, host)
         case .inProgress:
-            guard let position else { break }
-            let count = UInt64(tracker.progress.open[position].deliveries)
-            wait(at: position, until: now.adding(limit: ackWait(afterDelivery: count)))
+            guard let position, tracker.progress.open[position].stage != .reserved else { break }
+            extendLease(at: position, host)
         case .unknown: break
         }
         return true
@@ -60,6 +59,10 @@ extension Dispatcher {
         } else {
             tracker.finish(from: sequence, to: sequence.next)  // It may be exhausted.
         }
+        guard position != nil else { return }
+        hasUnloggedAcks = true
+        // If a failure lost this acknowledgement, the next message would wait for the ack wait.
+        if logsFirst { tracker.raise(to: .now) }
     }
 
     private mutating func sample(_ delivery: Delivery, at position: Int, _ host: any DispatchHost) {
@@ -85,19 +88,42 @@ extension Dispatcher {
     }
 
     /// Handles a nak.
-    ///
-    /// Its delay is logged only if a new leader would otherwise redeliver earlier.
     private mutating func redeliver(at position: Int, after delay: UInt64, _ host: any DispatchHost)
     {
-        guard delay > 0 else { return makeDue(at: position, host) }
-        wait(at: position, until: host.now.adding(limit: delay))
-        let count = UInt64(tracker.progress.open[position].deliveries)
-        guard delay > ackWait(afterDelivery: count) else { return }
-        let (until, isOver) = host.time.rawValue.addingReportingOverflow(delay)
-        tracker.update(at: position, .soon) { $0.notBefore = Timestamp(isOver ? .max : until) }
+        let urgency: LogUrgency = logsFirst ? .now : .soon
+        guard delay == 0 else {
+            return startTimer(at: position, .delay, span: delay, urgency, host)
+        }
+        tracker.update(at: position, urgency) { ($0.wait, $0.dueAt) = (.delay, .zero) }
+        makeDue(at: position, host)
     }
 
-    private mutating func wait(at position: Int, until deadline: Instant) {
+    /// Handles a progress report.
+    ///
+    /// The first one is urgent, because it makes a new leader allow for lost reports.
+    private mutating func extendLease(at position: Int, _ host: any DispatchHost) {
+        let open = tracker.progress.open[position]
+        let span = ackWait(afterDelivery: UInt64(open.deliveries))
+        var urgency: LogUrgency = open.wait == .progress ? .soon : .now
+        if Mutant.progressNotLogged.isOn { urgency = .none }
+        startTimer(at: position, .progress, span: span, urgency, host)
+    }
+
+    /// Makes a message due in `span` nanoseconds, for this leader and for later ones.
+    mutating func startTimer(
+        at position: Int,
+        _ wait: RetryTimer.Wait,
+        span: UInt64,
+        _ urgency: LogUrgency,
+        _ host: any DispatchHost
+    ) {
+        let deadline = host.now.adding(limit: span)
+        let dueAt = Timestamp(deadline: deadline, now: host.now, time: host.time)
+        tracker.update(at: position, urgency) { ($0.wait, $0.dueAt) = (wait, dueAt) }
+        setDeadline(at: position, deadline)
+    }
+
+    mutating func setDeadline(at position: Int, _ deadline: Instant) {
         tracker.update(at: position, .none) { ($0.deadline, $0.stage) = (deadline, .waiting) }
         ackDeadline = min(ackDeadline, deadline)
     }
@@ -110,14 +136,19 @@ extension Dispatcher {
             return host.report(.exhausted(open.sequence, deliveries: UInt64(open.deliveries)))
         }
         guard open.stage != .due else { return }
-        tracker.update(at: position, .none) { ($0.deadline, $0.stage) = (.distantFuture, .due) }
-        due.insert(open.sequence)
+        queue(at: position)
         guard due.count > 2 * tracker.progress.open.count + 64 else { return }
         due = Heap()
         tracker.progress.open.visitAll { if $0.stage == .due { due.insert($0.sequence) } }
     }
 
-    private func isLastDelivery(_ open: OpenMessage) -> Bool {
+    /// Lets a message go out before all others that are not due.
+    mutating func queue(at position: Int) {
+        tracker.update(at: position, .none) { ($0.deadline, $0.stage) = (.distantFuture, .due) }
+        due.insert(tracker.progress.open[position].sequence)
+    }
+
+    func isLastDelivery(_ open: OpenMessage) -> Bool {
         let most = definition.configuration.deliveriesMax
         return most > 0 && open.deliveries >= most
     }
@@ -157,81 +188,31 @@ extension Dispatcher {
     }
 
     /// Applies a shorter ack wait to the deliveries that are already waiting.
-    mutating func capAckDeadlines(_ now: Instant) {
-        forEachDelivered { dispatcher, position, open in
-            let latest = now.adding(
-                limit: dispatcher.ackWait(afterDelivery: UInt64(open.deliveries))
-            )
-            guard open.stage != .due, open.notBefore == .zero, latest < open.deadline else {
-                return
-            }
-            dispatcher.wait(at: position, until: latest)
+    mutating func capAckDeadlines(_ host: any DispatchHost) {
+        forEachOpen { dispatcher, position, open in
+            let span = dispatcher.ackWait(afterDelivery: UInt64(open.deliveries))
+            guard open.isTimed, open.wait != .delay, host.now.adding(limit: span) < open.deadline
+            else { return }
+            dispatcher.startTimer(at: position, open.wait, span: span, .soon, host)
         }
     }
 
     /// Ends the wait for the deliveries that went to a subscriber who is gone.
-    mutating func abandonDeliveries(at now: Instant) {
-        forEachDelivered { dispatcher, position, open in
-            guard open.stage != .due, open.notBefore == .zero, !dispatcher.isLastDelivery(open)
-            else { return }
-            dispatcher.wait(at: position, until: now)
-        }
-    }
-
-    // MARK: Deliveries of earlier leaders
-
-    /// Gives each inherited delivery a full ack wait, or its logged delay.
-    mutating func inheritDeliveries(mayHaveLostAcks: Bool, _ host: any DispatchHost) {
-        guard !tracker.progress.open.isEmpty else { return }
-        let (now, time) = (host.now, host.time.rawValue)
-        forEachDelivered { dispatcher, position, open in
-            let wait =
-                open.notBefore == .zero
-                ? dispatcher.ackWait(afterDelivery: UInt64(open.deliveries))
-                : max(1, open.notBefore.rawValue - min(time, open.notBefore.rawValue))
-            dispatcher.wait(at: position, until: now.adding(limit: wait))
-            guard open.notBefore == .zero, !dispatcher.isLastDelivery(open) else { return }
-            dispatcher.tracker.update(at: position, .none) { $0.stage = .inherited }
-        }
-        if mayHaveLostAcks { inheritedDeadline = now + Self.inheritedWait }
-        // The topic may have deleted messages before the earlier leader could log that.
-        var deleted: [Sequence] = []
-        tracker.progress.open.visitAll { open in
-            if host.firstKept(from: open.sequence) != open.sequence {
-                deleted.append(open.sequence)
+    mutating func abandonDeliveries(_ host: any DispatchHost) {
+        forEachOpen { dispatcher, position, open in
+            guard open.isTimed, open.wait != .delay, !dispatcher.isLastDelivery(open) else {
+                return
             }
+            dispatcher.redeliver(at: position, after: 0, host)
         }
-        for sequence in deleted { tracker.finish(from: sequence, to: sequence.next) }
     }
 
-    /// Repeats the inherited deliveries if they fill `max_ack_pending` while a client waits.
-    ///
-    /// Their acknowledgements were probably lost with the earlier leader.
-    ///
-    /// - Returns: Whether any message is now due.
-    mutating func repeatInherited(at now: Instant) -> Bool {
-        guard let deadline = inheritedDeadline, deadline <= now else { return false }
-        inheritedDeadline = nil
-        var inherited: UInt64 = 0
-        tracker.progress.open.visitAll { if $0.stage == .inherited { inherited += 1 } }
-        // If most of the limit is free for new deliveries, the consumer is only slowed down.
-        guard 2 * inherited > definition.configuration.ackPendingMax else { return false }
-        forEachDelivered { dispatcher, position, open in
-            guard open.stage == .inherited else { return }
-            dispatcher.tracker.update(at: position, .none) {
-                ($0.deadline, $0.stage) = (.distantFuture, .due)
-            }
-            dispatcher.due.insert(open.sequence)
-        }
-        return !due.isEmpty
-    }
-
-    /// Calls `body`, which must not remove messages, for each one that waits for an acknowledgement.
-    private mutating func forEachDelivered(_ body: (inout Dispatcher, Int, OpenMessage) -> Void) {
+    /// Calls `body`, which must not remove messages, for each open message that is not dead.
+    mutating func forEachOpen(_ body: (inout Dispatcher, Int, OpenMessage) -> Void) {
         var next = tracker.progress.open.position(from: .zero)
         while let position = next {
             let open = tracker.progress.open[position]
-            if open.deliveries > 0, open.stage != .dead { body(&self, position, open) }
+            if open.stage != .dead { body(&self, position, open) }
             next = tracker.progress.open.position(after: position)
         }
     }

@@ -21,11 +21,14 @@ extension Dispatcher {
     /// The values that stay known during a run, because the topic does not change meanwhile.
     struct Run {
         let now: Instant
+        let time: Timestamp
         let end: Sequence
         let hasMemory: Bool
         let readsAhead: Bool
         /// The number of matching messages from the cursor on.
         var unread: UInt64
+        /// The number of messages that may be reserved; 0 unless deliveries are logged first.
+        var demand: UInt64 = 0
         var budget = Dispatcher.runBytes
         var stop: Stop?
     }
@@ -50,6 +53,9 @@ extension Dispatcher {
         let pauseEnd = pauseEnd(host)
         stop = pauseEnd == nil ? deliver(host) : .paused
         if stop == .ackPendingFull, repeatInherited(at: now) { stop = deliver(host) }
+        if !reservations.isEmpty, stop == .caughtUp || stop == .ackPendingFull {
+            stop = .committing
+        }
         if !pulls.isEmpty,
             stop == .caughtUp || stop == .standingBy || stop == .paused && !hasMessages(host)
         {
@@ -58,6 +64,7 @@ extension Dispatcher {
         deadline = min(ackDeadline, pulls.deadline, push?.deadline ?? priority.deadline)
         if case .throttled(let until) = stop { deadline = min(deadline, until) }
         if stop == .ackPendingFull { deadline = min(deadline, inheritedDeadline ?? .distantFuture) }
+        if !reservations.isEmpty { expireReservations(at: now) }
         let next = pauseEnd ?? inactivityDeadline(host)
         if next <= now { stop = .inactive } else { deadline = min(deadline, next) }
     }
@@ -94,8 +101,7 @@ extension Dispatcher {
         }
         if lastActive.adding(limit: threshold) <= host.now, push == nil {
             tracker.progress.open.visitAll { message in
-                guard message.deliveries > 0, message.stage != .due else { return }
-                lastActive = max(lastActive, message.deadline)
+                if message.isTimed { lastActive = max(lastActive, message.deadline) }
             }
         }
         if !pulls.isEmpty, nextInterestCheck <= host.now {
@@ -112,11 +118,13 @@ extension Dispatcher {
         runCount += 1
         var run = Run(
             now: host.now,
+            time: host.time,
             end: host.nextSequence,
             hasMemory: host.hasMemory,
             readsAhead: backlog?.candidates.isDense(64, within: 256) ?? true,
             unread: unreadCount(host)
         )
+        if logsFirst { run.demand = min(Reservations.countMax, push == nil ? pulls.demand : .max) }
         while run.stop == nil {
             guard run.budget > 0 else { return .yielded }
             if let stop = obstacle(run, host) { return stop }
@@ -147,8 +155,12 @@ extension Dispatcher {
 
     /// Redeliveries go first, oldest first, and are exempt from `max_ack_pending`.
     private mutating func nextStep(_ run: Run, _ host: any DispatchHost) -> Step {
+        if !reservations.isEmpty {
+            if let position = nextGranted() { return .deliverOpen(position) }
+            if reservations.count >= max(1, run.demand) { return .stop(.committing) }
+        }
         if !due.isEmpty, let position = nextDue() { return .deliverOpen(position) }
-        let ackPending = UInt64(tracker.progress.open.deliveredCount)
+        let ackPending = UInt64(tracker.progress.open.deliveredCount) + reservations.count
         if ackPending > 0, run.unread > 0 || tracker.progress.open.heldCount > 0 {
             let most = definition.configuration.ackPendingMax
             if most > 0, ackPending >= most { return .stop(.ackPendingFull) }
@@ -180,14 +192,17 @@ extension Dispatcher {
 
     private mutating func nextReleased() -> Int? {
         while let sequence = order?.next {
-            if let position = tracker.progress.open.position(of: sequence),
-                tracker.progress.open[position].deliveries == 0
-            {
-                return position
-            }
-            order?.removeNext()  // It was delivered, or the topic has deleted it.
+            if let position = heldPosition(of: sequence) { return position }
+            order?.removeNext()  // It was delivered or reserved, or the topic has deleted it.
         }
         return nil
+    }
+
+    /// Returns the position of a message that waits for its turn in event-time or key order.
+    func heldPosition(of sequence: Sequence) -> Int? {
+        guard let position = tracker.progress.open.position(of: sequence) else { return nil }
+        let open = tracker.progress.open[position]
+        return open.deliveries == 0 && open.stage == .waiting ? position : nil
     }
 
     private mutating func noteWatermark() {
@@ -251,7 +266,7 @@ extension Dispatcher {
         }
     }
 
-    private mutating func take(_ sequence: Sequence, keeping open: OpenMessage?, _ run: inout Run) {
+    mutating func take(_ sequence: Sequence, keeping open: OpenMessage?, _ run: inout Run) {
         tracker.take(sequence, keeping: open)
         backlog?.remove(from: .zero, to: sequence.next)
         run.unread -= 1
@@ -271,12 +286,13 @@ extension Dispatcher {
         let count = UInt64(open?.deliveries ?? 0) + 1
         var notes = DeliveryNotes(isLate: open?.isLate ?? false)
         if definition.configuration.priority.policy == .pinnedClient {
-            notes.pin = priority.pinID(at: host.time)
+            notes.pin = priority.pinID(at: run.time)
         }
         if let until = pacer?.earliest(for: message, isFirstDelivery: count == 1), until > run.now {
             run.stop = .throttled(until: until)
             return
         }
+        if run.demand > 0, open?.stage != .reserved { return reserve(message, at: position, &run) }
         let delivery = Delivery(
             count: count,
             sequence: message.sequence,
@@ -296,6 +312,12 @@ extension Dispatcher {
         let size = host.send(message, delivery, notes: notes, to: push?.subject ?? pulls.inbox)
         run.budget -= size + 32
         lastDelivery = run.now
+        if open?.stage == .reserved {
+            reservations.popFirst()
+            reservations.lastUse = run.now
+            // The demand stays above 0, so that no message goes out without a reservation.
+            if push == nil, run.demand > 1 { run.demand -= 1 }
+        }
         record(delivery, length: UInt32(clamping: message.length), at: position, &run)
         pacer?.didDeliver(message, size: size, isFirstDelivery: count == 1, at: run.now)
         if push == nil {
@@ -324,7 +346,9 @@ extension Dispatcher {
         at position: Int?,
         _ run: inout Run
     ) {
-        let urgency = urgency(ofDelivery: delivery.count)
+        var urgency = LogUrgency.soon
+        if let position { urgency = self.urgency(ofDeliveryAfter: tracker.progress.open[position]) }
+        if urgency == .whenever, isLogTrusted { (urgency, isLogTrusted) = (.soon, false) }
         tracker.updateMarks(urgency) { marks in
             marks.delivered.consumer = delivery.consumerSequence
             marks.delivered.stream = max(marks.delivered.stream, delivery.sequence)
@@ -338,10 +362,11 @@ extension Dispatcher {
         }
         let deadline = run.now.adding(limit: ackWait(afterDelivery: delivery.count))
         ackDeadline = min(ackDeadline, deadline)
+        let dueAt = Timestamp(deadline: deadline, now: run.now, time: run.time)
         func mark(_ open: inout OpenMessage) {
             if delivery.count == 1 { open.firstDelivery = delivery.consumerSequence }
             (open.deliveries, open.length) = (UInt32(clamping: delivery.count), length)
-            (open.deadline, open.notBefore, open.stage) = (deadline, .zero, .waiting)
+            (open.deadline, open.dueAt, open.wait, open.stage) = (deadline, dueAt, .ack, .waiting)
         }
         if let position { return tracker.update(at: position, urgency, mark) }
         var open = OpenMessage(sequence: delivery.sequence)
@@ -349,13 +374,17 @@ extension Dispatcher {
         take(delivery.sequence, keeping: open, &run)
     }
 
-    /// A redelivery is logged if a setting depends on its count, or else when the count doubles.
-    private func urgency(ofDelivery count: UInt64) -> LogUrgency {
-        guard count > 1 else { return .soon }
+    /// Returns how soon the next delivery of an open message must be in the log.
+    ///
+    /// A redelivery after a plain ack wait is logged only when its count doubles, unless a setting
+    /// depends on the count.
+    func urgency(ofDeliveryAfter open: OpenMessage) -> LogUrgency {
+        let count = UInt64(open.deliveries) + 1
+        guard count > 1, !logsFirst else { return .soon }
         if Mutant.everyRedeliveryLogged.isOn { return .now }
-        let isNeeded =
-            definition.configuration.deliveriesMax > 0
-            || count <= definition.configuration.backoff.count
-        return isNeeded || count.nonzeroBitCount == 1 ? .now : .whenever
+        let steps = definition.configuration.backoff.count
+        if definition.configuration.deliveriesMax > 0 || count <= steps { return .now }
+        if count.nonzeroBitCount == 1 { return .now }
+        return steps > 0 || open.wait != .ack ? .soon : .whenever
     }
 }

@@ -41,6 +41,7 @@ extension Dispatcher {
 
     mutating func hasMessages(_ host: any DispatchHost) -> Bool {
         nextDue() != nil || backlog?.scanPosition != nil || pendingCount(host) > 0
+            || !reservations.isEmpty
     }
 
     private mutating func condition(
@@ -50,7 +51,7 @@ extension Dispatcher {
         if let until = configuration.pauseUntil, until > host.time { return .paused(until: until) }
         if backlog?.scanPosition != nil { return .scanning }
         if push?.isBound == false { return .noSubscriber }
-        if nextDue() == nil {
+        if nextDue() == nil, reservations.isEmpty {
             let most = configuration.ackPendingMax
             if most > 0, info.ackPending >= most { return .ackPendingFull }
             if info.pending == 0 { return .caughtUp(nextRedelivery: nextRedelivery(host.now)) }

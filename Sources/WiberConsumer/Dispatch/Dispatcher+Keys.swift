@@ -2,16 +2,8 @@ import WiberBase
 
 /// Order by key.
 extension Dispatcher {
-    /// The number of closed messages whose keys stay blocked until ``releaseKeys(count:)``.
-    public var blockedKeyCount: Int { keys?.uncommittedCount ?? 0 }
-
-    /// Unblocks keys, once the state of the moment at which ``blockedKeyCount`` was `count` is
-    /// committed.
-    public mutating func releaseKeys(count: Int) { keys?.didCommit(count: count) }
-
     mutating func noteClosedKeys() {
         for sequence in tracker.takeClosed() { keys?.close(sequence) }
-        if Mutant.keyReleasedBeforeCommit.isOn { releaseKeys(count: blockedKeyCount) }
     }
 
     mutating func nextKeyedStep(_ run: Run, _ host: any DispatchHost) -> Step {
@@ -28,7 +20,6 @@ extension Dispatcher {
         if heldCount < KeyOrder.heldMax, let sequence = nextUnread(run, host) {
             return .hold(sequence)
         }
-        if heldCount > 0, blockedKeyCount > 0 { return .stop(.committing) }
         return .stop(heldCount < KeyOrder.heldMax ? catchUp(run) : .caughtUp)
     }
 
@@ -40,11 +31,7 @@ extension Dispatcher {
 
     private mutating func nextUnblocked() -> Int? {
         while let sequence = keys?.next {
-            if let position = tracker.progress.open.position(of: sequence),
-                tracker.progress.open[position].deliveries == 0
-            {
-                return position
-            }
+            if let position = heldPosition(of: sequence) { return position }
             keys?.removeNext()
         }
         return nil

@@ -2,8 +2,9 @@ public import WiberBase
 
 /// A consumer on its topic's leader: decides which message goes to which client, and when.
 ///
-/// The dispatcher delivers first and logs afterwards. Its owner calls ``run(_:)`` after every input
-/// and at ``deadline``, and writes the changes by their ``urgency`` (decision 33).
+/// The dispatcher delivers first and logs afterwards, unless it serves one worker at a time or orders
+/// by key (decision 51). Its owner calls ``run(_:)`` after every input and at ``deadline``, and
+/// writes the changes by their ``urgency`` (decision 33).
 public struct Dispatcher {
     /// The way in which a consumer came to this leader.
     public enum Origin: Sendable {
@@ -11,7 +12,7 @@ public struct Dispatcher {
         case created
         /// It is in the log, and the earlier leader may have lost acknowledgements.
         case failover
-        /// It is in the log, and the earlier leader logged everything.
+        /// It is in the log, and the earlier leader has just logged everything.
         case handover
         /// It is volatile, and this is a copy that may be out of date.
         case copy
@@ -29,7 +30,7 @@ public struct Dispatcher {
         case caughtUp
         /// Requests wait, but the priority policy serves none of them. A commit may change that.
         case standingBy
-        /// Held messages wait until the acknowledgements before them are committed.
+        /// The next messages wait until their reservations are committed.
         case committing
         /// The matching messages are still being searched.
         case scanning
@@ -77,8 +78,14 @@ public struct Dispatcher {
     var due = Heap<Sequence>()
     /// No acknowledgement is overdue before this time.
     var ackDeadline = Instant.distantFuture
-    /// The time from which inherited deliveries are repeated if they block the consumer.
+    /// The time from which recent deliveries of the last leader are repeated if they block others.
     var inheritedDeadline: Instant?
+    var reservations = Reservations()
+    /// Whether a message was acknowledged since the changes were last written.
+    var hasUnloggedAcks = false
+    /// Whether the log may end with a handover, so that a new leader would not expect a redelivery
+    /// to be missing from it.
+    var isLogTrusted: Bool
     var isStarted: Bool
     var wasPaused = false
     var runCount: UInt64 = 0
@@ -100,6 +107,7 @@ public struct Dispatcher {
         tracker = ProgressTracker(stored.progress, ordersByKey: keys != nil)
         isStarted = origin != .created
         isDefinitionLogged = origin == .failover || origin == .handover
+        isLogTrusted = origin == .handover
         lastActive = host.now
         push = configuration.isPush ? PushTarget(configuration.push) : nil
         pacer = Pacer(configuration, end: host.nextSequence, now: host.now)
@@ -107,7 +115,7 @@ public struct Dispatcher {
             order = EventTimeOrder(window: configuration.reorderWindow, stored.progress)
         }
         restartScan(host)
-        inheritDeliveries(mayHaveLostAcks: origin == .failover, host)
+        inheritDeliveries(isHandover: origin == .handover, host)
         releaseDeadLetters()
         // Even after a handover, a leader may have delivered more than it has logged.
         guard origin != .created, configuration.isVolatile else { return }
@@ -126,6 +134,7 @@ public struct Dispatcher {
     public var memoryBytes: Int {
         tracker.memoryBytes + pulls.memoryBytes + (backlog?.memoryBytes ?? 0)
             + (order?.memoryBytes ?? 0) + (keys?.memoryBytes ?? 0) + due.count * 8
+            + Int(reservations.count) * 8
     }
 
     // MARK: Commands
@@ -149,12 +158,12 @@ public struct Dispatcher {
             restartScan(host)
         }
         if new.push != old.push { push = new.isPush ? PushTarget(new.push) : nil }
-        if new.push.subject != old.push.subject { abandonDeliveries(at: host.now) }
+        if new.push.subject != old.push.subject { abandonDeliveries(host) }
         if new.push.rateMax != old.push.rateMax {
             pacer = Pacer(new, end: host.nextSequence, now: host.now)
         }
         if new.priority != old.priority { unpin(host) }
-        if new.ackWait != old.ackWait || new.backoff != old.backoff { capAckDeadlines(host.now) }
+        if new.ackWait != old.ackWait || new.backoff != old.backoff { capAckDeadlines(host) }
         releaseDeadLetters()
     }
 
@@ -289,7 +298,7 @@ public struct Dispatcher {
 
     /// Turns a volatile consumer into a logged one with this ID.
     ///
-    /// - Precondition: ``writeChanges(to:_:)`` was called since the last change.
+    /// - Precondition: The changes were written since the last one.
     public mutating func beginLogging(id: UInt64) {
         definition.id = id
         isDefinitionLogged = false
@@ -297,17 +306,29 @@ public struct Dispatcher {
     }
 
     /// Writes the records for all changes since the last call.
-    public mutating func writeChanges(to writer: inout RecordWriter, _ host: any DispatchHost) {
+    ///
+    /// If the records are not `isFinal`, because nothing waits for them, they may leave the leases of
+    /// the newest deliveries to the next ones. The ``urgency`` then stays above `none`.
+    public mutating func writeChanges(
+        to writer: inout RecordWriter,
+        isFinal: Bool = true,
+        _ host: any DispatchHost
+    ) {
         if !isDefinitionLogged { writer.append(.define(definition)) }
         isDefinitionLogged = true
-        if tracker.urgency > .none { refreshMarks(host) }
+        guard tracker.urgency > .none else { return }
+        refreshMarks(host)
+        let recentFrom = isFinal ? 0 : firstRecentDelivery
+        tracker.updateMarks(.none) { $0.recentFrom = recentFrom }
         tracker.writeChanges(id: definition.id, to: &writer)
+        hasUnloggedAcks = false
+        if recentFrom > 0 { tracker.raise(to: .soon) }
     }
 
     /// Writes the consumer's entire state.
     ///
-    /// - Precondition: ``writeChanges(to:_:)`` was called since the last change, unless the reader
-    ///   discards what it knew.
+    /// - Precondition: The changes were written since the last one, unless the reader discards
+    ///   what it knew.
     public mutating func writeCheckpoint(to writer: inout RecordWriter, _ host: any DispatchHost) {
         refreshMarks(host)
         writer.restate(definition, tracker.progress)

@@ -3,8 +3,8 @@ import WiberBase
 /// Lets each key have one message in flight, and releases the messages of a key in log order.
 ///
 /// The open messages of a key form a linked list, of which only the first may be delivered. A
-/// message leaves its list once the log has committed that it is closed, so that no later leader
-/// delivers it after its successor (docs/invariants.md, "Key order").
+/// message leaves its list when it is closed. The log records that no later than the reservation of
+/// its successor, so no later leader delivers it after that one (docs/invariants.md, "Key order").
 ///
 /// Keys are hashes. Two keys with the same hash only wait for each other.
 struct KeyOrder {
@@ -22,21 +22,14 @@ struct KeyOrder {
     private var tails: [UInt64: Sequence] = [:]
     /// The messages that may be delivered, and some that were delivered or deleted meanwhile.
     private var ready = Heap<Sequence>()
-    /// The closed messages whose closing is not known to be committed, oldest first.
-    private var closed = RingBuffer<Sequence>()
-    /// The number of first ``closed`` messages that must be committed before any first delivery.
-    private var barrier = 0
     /// The sequence from which the keys of inherited open messages must still be read.
     private(set) var resumeFrom: Sequence?
 
     init(_ progress: ConsumerProgress) { resumeFrom = progress.open.isEmpty ? nil : .zero }
 
     /// The oldest message that may be delivered.
-    var next: Sequence? { barrier == 0 ? ready.first : nil }
-    var uncommittedCount: Int { closed.count }
-    var memoryBytes: Int {
-        links.capacity * 56 + tails.capacity * 16 + (ready.count + closed.count) * 8
-    }
+    var next: Sequence? { ready.first }
+    var memoryBytes: Int { links.capacity * 56 + tails.capacity * 16 + ready.count * 8 }
 
     mutating func removeNext() { ready.popFirst() }
 
@@ -51,30 +44,15 @@ struct KeyOrder {
 
     mutating func finishResuming() { resumeFrom = nil }
 
-    /// Notes that a message is no longer open.
+    /// Notes that a message is no longer open, and releases its successor.
     mutating func close(_ sequence: Sequence) {
-        if let resumeFrom, sequence >= resumeFrom {
-            // Its key was never read, so any message might be its successor.
-            closed.append(sequence)
-            barrier = closed.count
-        } else if links[sequence] != nil {
-            closed.append(sequence)
-        }
-    }
-
-    /// Releases the successors of the `count` oldest closed messages.
-    mutating func didCommit(count: Int) {
-        barrier = max(0, barrier - count)
-        for _ in 0..<count {
-            guard let sequence = closed.popFirst(), let link = links.removeValue(forKey: sequence)
-            else { continue }
-            if let previous = link.previous { links[previous]?.next = link.next }
-            guard let next = link.next else {
-                tails[link.key] = link.previous
-                continue
-            }
+        guard let link = links.removeValue(forKey: sequence) else { return }
+        if let previous = link.previous { links[previous]?.next = link.next }
+        if let next = link.next {
             links[next]?.previous = link.previous
             if link.previous == nil { ready.insert(next) }
+        } else {
+            tails[link.key] = link.previous
         }
         if links.isEmpty, links.capacity > 2_048 { (links, tails) = ([:], [:]) }
     }

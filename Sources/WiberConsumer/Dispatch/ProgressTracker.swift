@@ -39,6 +39,9 @@ struct ProgressTracker {
         loggedCounts = progress.deadLetterCounts
     }
 
+    /// The consumer sequence of the last delivery that was written.
+    var loggedDelivery: UInt64 { logged.delivered.consumer }
+
     var memoryBytes: Int {
         progress.open.memoryBytes + progress.exhausted.memoryBytes
             + changedRoom.slots(for: changed.count) * 8
@@ -97,7 +100,7 @@ struct ProgressTracker {
 
     /// Stops delivering an open message, which stays open until it has a copy.
     mutating func markDead(at position: Int, _ cause: DeathCause) {
-        update(at: position, .now) { $0.notBefore = .zero }
+        update(at: position, .now) { ($0.wait, $0.dueAt) = (.ack, .zero) }
         progress.open.markDead(at: position, cause)
         newDeaths.append(progress.open[position].sequence)
     }

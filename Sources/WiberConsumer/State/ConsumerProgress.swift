@@ -17,6 +17,9 @@ struct ProgressMarks: Equatable, Sendable {
     var oldestTime = Timestamp(.max)
     /// The watermark of event-time order.
     var watermark = Timestamp.zero
+    /// The consumer sequence from which the open deliveries are probably acknowledged before the
+    /// next record; 0 if there are none (decision 51).
+    var recentFrom: UInt64 = 0
 
     init(start: Sequence) {
         cursor = start
@@ -48,7 +51,8 @@ struct ProgressRun: Equatable, Sendable {
     /// The first message's ``OpenMessage/firstDelivery``; each later one is one more, unless it is 0.
     var firstDelivery: UInt64 = 0
     var deliveries: UInt32 = 0
-    var notBefore = Timestamp.zero
+    var wait = RetryTimer.Wait.ack
+    var dueAt = Timestamp.zero
     /// The cause of a run that is ``Kind/dead``.
     var cause: DeathCause?
 
@@ -66,7 +70,7 @@ struct ProgressRun: Equatable, Sendable {
         )
         firstDelivery = message.firstDelivery
         deliveries = message.deliveries
-        notBefore = message.notBefore
+        (wait, dueAt) = (message.wait, message.dueAt)
         guard message.stage == .dead else { return }
         (kind, cause) = (.dead, open.cause(ofDeath: message.sequence))
         if Mutant.deadLoggedAsDone.isOn { self = Self(.done, first: first, end: end) }
@@ -77,7 +81,8 @@ struct ProgressRun: Equatable, Sendable {
     /// Extends the run by the one that follows it, if the two make the same statement.
     mutating func merge(_ next: ProgressRun) -> Bool {
         guard next.first == end, next.kind == kind, length + next.length <= Self.lengthMax,
-            next.deliveries == deliveries, next.notBefore == notBefore, next.cause == cause,
+            next.deliveries == deliveries, next.wait == wait, next.dueAt == dueAt,
+            next.cause == cause,
             next.firstDelivery == (firstDelivery == 0 ? 0 : firstDelivery &+ length)
         else { return false }
         end = next.end
@@ -158,7 +163,7 @@ public struct ConsumerProgress: Sendable {
                 var message = OpenMessage(sequence: Sequence(run.first.rawValue + offset))
                 message.firstDelivery = run.firstDelivery == 0 ? 0 : run.firstDelivery &+ offset
                 message.deliveries = run.deliveries
-                message.notBefore = run.notBefore
+                (message.wait, message.dueAt) = (run.wait, run.dueAt)
                 message.isLate = run.kind == .late
                 open.insert(message)
                 if let cause = run.cause, let position = open.position(of: message.sequence) {

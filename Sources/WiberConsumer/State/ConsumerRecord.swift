@@ -9,14 +9,17 @@ import WiberBase
 ///               settings as a blob
 ///     delete    2, id u64
 ///     progress  3, id u64, the eight numbers of `ProgressMarks` as u64, count u32, runs
+///               4, the same with `recentFrom` u64 before the count
 ///     counts    8, id u64, copied dead letters u64, lost dead letters u64
 ///     position  16, key u64, origin u64, next u64, lastTime u64, awaitsChunk u8
 ///
 ///     run       kind u8, first u64, then for `done`: end u64
 ///                                   for `exhausted`: length u16
 ///                                   otherwise: length u16, deliveries u32, firstDelivery u64,
-///                                              notBefore u64
+///                                              dueAt u64
 ///               and then for `dead`: 0 if exhausted, or 1 and the client's text as a blob
+///
+/// The upper four bits of a run's kind are its ``RetryTimer/Wait``.
 enum ConsumerRecord: Equatable {
     /// Creates or updates the consumer with this ID, and replaces any other of the same name.
     case define(ConsumerDefinition)
@@ -54,7 +57,7 @@ enum ConsumerRecord: Equatable {
             bytes.append(2)
             bytes.appendInteger(id)
         case .progress(let id, let marks, let runs):
-            bytes.append(3)
+            bytes.append(marks.recentFrom == 0 ? 3 : 4)
             for number in [
                 id, marks.cursor.rawValue, marks.scanFrom.rawValue, marks.delivered.consumer,
                 marks.delivered.stream.rawValue, marks.ackFloor.consumer,
@@ -62,6 +65,7 @@ enum ConsumerRecord: Equatable {
             ] {
                 bytes.appendInteger(number)
             }
+            if marks.recentFrom > 0 { bytes.appendInteger(marks.recentFrom) }
             bytes.appendInteger(UInt32(runs.count))
             for run in runs { Self.encode(run, into: &bytes) }
         case .deadLetterCounts(let id, let counts):
@@ -71,14 +75,14 @@ enum ConsumerRecord: Equatable {
     }
 
     private static func encode(_ run: ProgressRun, into bytes: inout [UInt8]) {
-        bytes.append(run.kind.rawValue)
+        bytes.append(run.kind.rawValue | run.wait.rawValue << 4)
         bytes.appendInteger(run.first.rawValue)
         guard run.kind != .done else { return bytes.appendInteger(run.end.rawValue) }
         bytes.appendInteger(UInt16(run.length))
         guard run.kind != .exhausted else { return }
         bytes.appendInteger(run.deliveries)
         bytes.appendInteger(run.firstDelivery)
-        bytes.appendInteger(run.notBefore.rawValue)
+        bytes.appendInteger(run.dueAt.rawValue)
         guard run.kind == .dead else { return }
         guard case .terminated(let text) = run.cause else { return bytes.append(0) }
         bytes.append(1)
@@ -103,13 +107,14 @@ enum ConsumerRecord: Equatable {
             (definition.firstStart, definition.latestBefore) = (firstStart, latestBefore)
             return .define(definition)
         case 2: return .delete(id: id)
-        case 3:
+        case 3, 4:
             var marks = ProgressMarks(start: try sequence(&reader))
             marks.scanFrom = try sequence(&reader)
             marks.delivered = try position(&reader)
             marks.ackFloor = try position(&reader)
             marks.oldestTime = try reader.identifier()
             marks.watermark = try reader.identifier()
+            if tag == 4 { marks.recentFrom = try reader.integer() }
             let count = try reader.integer(UInt32.self)
             guard count <= runsMax else { throw .invalid(field: "runs", value: UInt64(count)) }
             var runs: [ProgressRun] = []
@@ -132,9 +137,9 @@ enum ConsumerRecord: Equatable {
 
     private static func run(_ reader: inout ByteReader) throws(CodecError) -> ProgressRun {
         let number = try reader.integer(UInt8.self)
-        guard let kind = ProgressRun.Kind(rawValue: number) else {
-            throw .invalid(field: "run", value: UInt64(number))
-        }
+        guard let kind = ProgressRun.Kind(rawValue: number & 15),
+            let wait = RetryTimer.Wait(rawValue: number >> 4)
+        else { throw .invalid(field: "run", value: UInt64(number)) }
         let first = try sequence(&reader)
         let end =
             kind == .done
@@ -147,7 +152,8 @@ enum ConsumerRecord: Equatable {
         guard kind != .done, kind != .exhausted else { return run }
         run.deliveries = try reader.integer()
         run.firstDelivery = try reader.integer()
-        run.notBefore = try reader.identifier()
+        run.wait = wait
+        run.dueAt = try reader.identifier()
         guard kind == .dead else { return run }
         guard run.deliveries > 0 else { throw .invalid(field: "deliveries", value: 0) }
         run.cause = try cause(&reader)

@@ -6,8 +6,11 @@ struct OpenMessage: Sendable {
     enum Stage: Sendable {
         /// The message waits for its first delivery, or for an acknowledgement.
         case waiting
-        /// The message was delivered by an earlier leader, and waits for an acknowledgement.
+        /// An earlier leader delivered the message just before it failed, and may have lost the
+        /// acknowledgement (``ProgressMarks/recentFrom``).
         case inherited
+        /// The message is in the dispatcher's ``Reservations``.
+        case reserved
         /// The message must be delivered again.
         case due
         /// The message waits for its copy in the dead-letter topic.
@@ -19,19 +22,23 @@ struct OpenMessage: Sendable {
     var sequence: Sequence
     /// The consumer sequence of the first delivery; 0 before it.
     var firstDelivery: UInt64 = 0
-    /// The cluster time before which a nak forbids a redelivery; zero if the ack wait is longer.
-    var notBefore = Timestamp.zero
+    /// The ``deadline`` in cluster time, for later leaders; zero if it has passed or is unknown.
+    var dueAt = Timestamp.zero
     /// The time at which the leader redelivers the message.
     var deadline = Instant.distantFuture
-    /// The number of deliveries; 0 while the message is held for event-time order.
+    /// The number of deliveries; 0 while the message is held or reserved.
     var deliveries: UInt32 = 0
     /// The size of the message's body, in bytes; 0 unless this leader has delivered it.
     var length: UInt32 = 0
     /// Whether the message arrived too late for event-time order.
     var isLate = false
+    var wait = RetryTimer.Wait.ack
     var stage = Stage.waiting
     /// Whether the message is in the leader's list of changes to log.
     var isChanged = false
+
+    /// Whether the message was delivered, and its ``deadline`` is running.
+    var isTimed: Bool { deliveries > 0 && (stage == .waiting || stage == .inherited) }
 }
 
 /// A consumer's open messages, sorted by sequence.

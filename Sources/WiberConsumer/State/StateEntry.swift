@@ -4,25 +4,35 @@ public import WiberBase
 ///
 ///     byte  size  field
 ///     0     8     stateFrom
-///     8     1     flags      1: the leader hands over
-///     9     …     records    see `ConsumerRecord`
+///     8     1     flags         2: the leader hands over
+///     9     8     handedOverAt  only with that flag
+///     …     …     records       see `ConsumerRecord`
 public struct StateEntry: Equatable, Sendable {
     /// The index from which a replay yields the complete state; zero if there are no consumers.
     public var stateFrom: LogIndex
-    /// Whether the leader has logged all acknowledgements before it handed over leadership.
-    public var isHandover = false
+    /// The cluster time at which the leader had logged everything, and began to hand over.
+    public var handedOverAt: Timestamp?
 
-    private static let size = 9
+    private static let sizeMax = 17
+    /// The longest time without a leader that still counts as a handover, in nanoseconds.
+    private static let handoverMax: UInt64 = 1_000_000_000
 
     /// Creates the fixed part of an entry.
     public init(stateFrom: LogIndex) { self.stateFrom = stateFrom }
 
+    /// Returns whether a leader that takes over at `time` follows this entry without a gap.
+    public func isHandover(at time: Timestamp) -> Bool {
+        guard let start = handedOverAt else { return false }
+        return max(start, time).rawValue - min(start, time).rawValue <= Self.handoverMax
+    }
+
     /// Returns the control bytes for one piece of a ``RecordWriter``.
     public func encoded(with records: [UInt8]) -> [UInt8] {
         var bytes: [UInt8] = []
-        bytes.reserveCapacity(Self.size + records.count)
+        bytes.reserveCapacity(Self.sizeMax + records.count)
         bytes.appendInteger(stateFrom.rawValue)
-        bytes.append(isHandover ? 1 : 0)
+        bytes.append(handedOverAt == nil ? 0 : 2)
+        if let handedOverAt { bytes.appendInteger(handedOverAt.rawValue) }
         bytes += records
         return bytes
     }
@@ -38,7 +48,9 @@ public struct StateEntry: Equatable, Sendable {
             Result { () throws(CodecError) in
                 var reader = ByteReader(bytes, at: ChunkHeader.size)
                 var entry = StateEntry(stateFrom: try reader.identifier())
-                entry.isHandover = try reader.integer(UInt8.self) & 1 != 0
+                if try reader.integer(UInt8.self) & 2 != 0 {
+                    entry.handedOverAt = try reader.identifier(Timestamp.self)
+                }
                 try state.apply(try reader.slice(reader.remaining))
                 if entry.stateFrom == .zero { state = ConsumerState() }
                 return entry

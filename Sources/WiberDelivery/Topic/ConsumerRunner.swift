@@ -27,8 +27,8 @@ package final class ConsumerRunner: Job {
     private var chargedBytes = 0
     /// The pause before a full connection is tried again, which doubles while it stays full.
     private var congestionPause = Instant.Span.milliseconds(1)
-    /// Whether the consumer waits for a commit that unblocks keys.
-    private var isReleasingKeys = false
+    /// Whether the consumer waits for a commit that grants reservations.
+    private var isCommitting = false
     /// Whether the consumer is in its topic's list of those that wait for messages.
     var isWaitingForMessages = false
     /// Whether the consumer is in the list of those with changes to log or to copy.
@@ -149,20 +149,20 @@ package final class ConsumerRunner: Job {
             ? min(congestionPause.scaled(by: 2), .seconds(1)) : .milliseconds(1)
         scheduler.wake(self, by: dispatcher.deadline)
         if dispatcher.urgency > .whenever { topic.noteChanges(of: self) }
-        if dispatcher.blockedKeyCount > 0, !isReleasingKeys { releaseKeys() }
+        if !isCommitting, let end = dispatcher.uncommittedReservations { commit(before: end) }
         charge()
     }
 
-    /// Commits the acknowledgements so far, and then lets the next messages of their keys go out.
-    private func releaseKeys() {
-        isReleasingKeys = true
-        topic.whenCommitted([self]) { [self, count = dispatcher.blockedKeyCount] isCommitted in
-            isReleasingKeys = false
+    /// Commits the reservations so far, and then lets their messages go out.
+    private func commit(before end: UInt64) {
+        isCommitting = true
+        topic.whenCommitted([self]) { [self] isCommitted in
+            isCommitting = false
             guard !isCancelled else { return }
             guard isCommitted else {
                 return context.scheduler.wake(self, by: context.shard.now + .milliseconds(50))
             }
-            dispatcher.releaseKeys(count: count)
+            dispatcher.grantReservations(before: end)
             context.scheduler.wake(self)
         }
     }
@@ -212,7 +212,21 @@ package final class ConsumerRunner: Job {
         isVolatile = false
     }
 
-    func writeChanges(to writer: inout RecordWriter) { dispatcher.writeChanges(to: &writer, host) }
+    /// Logs the deadlines again, and recomputes the end of a pause.
+    func clockDidStep() {
+        dispatcher.restateDeadlines(host)
+        context.scheduler.wake(self)
+    }
+
+    func prepareHandover() {
+        dispatcher.prepareHandover()
+        context.scheduler.wake(self)  // The handover may fail.
+    }
+
+    func writeChanges(to writer: inout RecordWriter, isFinal: Bool = true) {
+        dispatcher.writeChanges(to: &writer, isFinal: isFinal, host)
+        if dispatcher.urgency > .whenever { context.scheduler.wake(self) }
+    }
 
     func writeCheckpoint(to writer: inout RecordWriter) {
         dispatcher.writeCheckpoint(to: &writer, host)

@@ -41,7 +41,6 @@ final class StateWriter: Job {
     /// The number of entries that are applied once the last checkpoint is.
     private var checkpointEnd: UInt64 = 0
     private var isCheckpointDue = false
-    private var isHandedOver = false
 
     init(_ context: DeliveryContext, _ slot: Int) {
         self.context = context
@@ -111,12 +110,14 @@ final class StateWriter: Job {
         context.scheduler.wake(self)
     }
 
-    /// Logs everything, and marks the entry so that the next leader repeats nothing early.
+    /// Logs everything, and marks the entry so that the next leader trusts its deadlines.
     func handOver() {
         guard areRemovalsQueued else { return }
-        for consumer in sortedConsumers where consumer.urgency > .none { noteChanges(of: consumer) }
-        let isNeeded =
-            !isHandedOver && consumers.values.contains { $0.progress.ackPendingCount > 0 }
+        for consumer in sortedConsumers {
+            consumer.prepareHandover()
+            if consumer.urgency > .none { noteChanges(of: consumer) }
+        }
+        let isNeeded = consumers.values.contains { $0.progress.ackPendingCount > 0 }
         makePieces(isHandover: true, evenIfEmpty: isNeeded)
         appendPieces()
     }
@@ -164,9 +165,10 @@ final class StateWriter: Job {
 
     private func makePieces(isHandover: Bool, evenIfEmpty: Bool) {
         var writer = recordWriter
+        let isFinal = isHandover || !unwritten.isEmpty
         for consumer in changed {
             consumer.isListedAsChanged = false
-            if !consumer.isCancelled { consumer.writeChanges(to: &writer) }
+            if !consumer.isCancelled { consumer.writeChanges(to: &writer, isFinal: isFinal) }
         }
         // Deletions come last, so that the log never lacks a consumer that was only reset.
         for id in deleted { writer.delete(id: id) }
@@ -175,7 +177,6 @@ final class StateWriter: Job {
         enqueue(records) { last in
             (last.isHandover, last.leavesNone) = (isHandover, consumers.isEmpty)
         }
-        if !records.isEmpty { isHandedOver = isHandover }
         for completion in unwritten { waiters.append((counts.made, completion)) }
         unwritten = []
     }
@@ -191,7 +192,7 @@ final class StateWriter: Job {
         let first = pieces.count
         enqueue(writer.pieces) { $0.endsCheckpoint = true }
         pieces[first].startsCheckpoint = true
-        (checkpointEnd, isHandedOver) = (counts.made, false)
+        checkpointEnd = counts.made
         context.counters.checkpoints += 1
     }
 

@@ -42,7 +42,8 @@ package final class TopicConsumers {
         self.slot = slot
         groups = context.lower.replicas.groups
         firstSequence = groups.withTopic(slot) { $0.firstSequence }
-        let isHandover = context.lower.broker.consumerLog.lastEntry(slot)?.isHandover == true
+        let last = context.lower.broker.consumerLog.lastEntry(slot)
+        let isHandover = last?.isHandover(at: context.shard.clock.estimate) == true
         for stored in logged.all { insert(stored, origin: isHandover ? .handover : .failover) }
         for stored in copied.all where logged[stored.definition.configuration.name] == nil {
             noteDefinition(of: insert(stored, origin: .copy))
@@ -278,6 +279,10 @@ package final class TopicConsumers {
     }
 
     func didCommit() { writer?.didCommit(through: groups[slot].applied) }
+
+    func clockDidStep() {
+        for consumer in ordered where !consumer.isCancelled { consumer.clockDidStep() }
+    }
 
     func sweep() { copies?.checkMembers() }
 

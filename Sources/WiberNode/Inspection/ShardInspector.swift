@@ -62,6 +62,15 @@ package final class ShardInspector {
         replicas.groups.slotOfGroup[group].flatMap { consumers[$0]?.count }
     }
 
+    /// A consumer that this node runs, including the changes that are not logged yet.
+    package func runningConsumer(
+        _ name: String,
+        of group: GroupID
+    ) -> (id: UInt64, progress: ConsumerProgress)? {
+        let consumer = replicas.groups.slotOfGroup[group].flatMap { consumers[$0]?[name] }
+        return consumer.map { ($0.definition.id, $0.progress) }
+    }
+
     /// The memory that is charged to `consumer_memory`, in bytes.
     package var consumerBytes: Int { consumers.memoryBytes }
 
@@ -377,6 +386,9 @@ package final class ShardInspector {
     package var erasures: Int { repair.eraser.totalPendingCount }
 
     // MARK: Clocks
+
+    /// The monotonic time and the cluster time of the last event.
+    package var clocks: (now: Instant, time: Timestamp) { (shard.now, shard.clock.estimate) }
 
     /// The state of the cluster clock.
     package var timeStatus: TimeStatus { replicas.clocks.timeStatus }

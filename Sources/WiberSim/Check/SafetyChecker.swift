@@ -92,6 +92,7 @@ final class SafetyChecker {
             machine.id = core.inspector.nodeNumber
         }
         if !core.inspector.isClockConfirmed { machine.unconfirmedAt = now }
+        if world.settings.scenario.hasConsumers { consumers.deadlines.measure(machine, world) }
         checkLevel(of: core, on: machine, world)
         let excess = core.inspector.turnOverLimit(effects)
         require(excess == nil, "work in one turn", "\(machine.name): \(excess ?? "")")

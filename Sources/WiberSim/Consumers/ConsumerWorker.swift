@@ -207,10 +207,32 @@ final class ConsumerWorker {
         case 0...14: acknowledge(delivery, of: plan, "+ACK", world)
         case 15: acknowledge(delivery, of: plan, "+TERM", world)
         case 16:
-            let delayed = "-NAK {\"delay\":\(random.draw(1...PlannedConsumer.waitMax))}"
-            let verdict = random.pick(["-NAK", "+WPI", delayed]) ?? delayed
-            session.publish(plan.ackSubject(of: delivery), Array(verdict.utf8), world)
+            let delay = random.chance(perMille: 300) ? 0 : random.draw(1...PlannedConsumer.waitMax)
+            answer(delivery, of: plan, delay: delay, pulledBy: checker, world)
+        case 17:
+            world.after(random.draw(0...plan.configuration.ackWait)) { [self, plan] world in
+                guard mode == .random, session.isOpen else { return }
+                answer(delivery, of: plan, delay: nil, pulledBy: checker, world)
+            }
         default: ignored = ignored.suffix(15) + [(plan, delivery)]
+        }
+    }
+
+    /// Sends a nak with a delay, or else a progress report, and often asks for a confirmation.
+    private func answer(
+        _ delivery: Delivery,
+        of plan: PlannedConsumer,
+        delay: UInt64?,
+        pulledBy checker: RequestChecker?,
+        _ world: World
+    ) {
+        let answer = PlannedConsumer.Answer(sentAt: world.now, delay: delay)
+        plan.answers[delivery.sequence, default: []].append(answer)
+        let verdict = delay.map { $0 == 0 ? "-NAK" : "-NAK {\"delay\":\($0)}" } ?? "+WPI"
+        let (subject, payload) = (plan.ackSubject(of: delivery), Array(verdict.utf8))
+        guard random.chance(perMille: 700) else { return session.publish(subject, payload, world) }
+        session.request(subject, payload, world) { reply, world in
+            if reply.status == nil { checker?.confirmed(answer, to: delivery, world) }
         }
     }
 

@@ -43,6 +43,7 @@ final class ConsumerWorkload {
     /// Compares the replicas ten times a second, and sometimes gives a worker another consumer.
     private func watch(_ world: World) {
         world.checker.consumers.checkReplicas(world)
+        world.checker.consumers.checkDeadlines(world)
         if !world.areFaultsOver, random.chance(perMille: 30) {
             random.pick(workers)?.adopt(nextPlan(world), world)
         }
@@ -107,7 +108,7 @@ final class ConsumerWorkload {
         for reader in readers { reader.isStopped = true }
         var settings = ConsumerConfiguration()
         (settings.name, settings.isDurable, settings.push.subject) = ("idle", true, "push.idle")
-        (settings.ackPolicy, settings.ackWait, settings.ackPendingMax) = (.explicit, 100_000_000, 1)
+        (settings.ackPolicy, settings.ackWait, settings.ackPendingMax) = (.explicit, 100_000_000, 2)
         let plan = PlannedConsumer(settings, topic: OrderedSubscription.topic)
         let idler = ConsumerWorker(name: "idle", plan, seed: random.next())
         idler.mode = .ignoring

@@ -9,6 +9,14 @@ final class PlannedConsumer {
     /// The longest ack wait or nak delay, in nanoseconds.
     static let waitMax: UInt64 = 3_000_000_000
 
+    /// A nak or a progress report.
+    struct Answer {
+        /// The true time at which a client sent it.
+        let sentAt: UInt64
+        /// The delay of a nak in nanoseconds, or `nil` for a progress report.
+        let delay: UInt64?
+    }
+
     let topic: String
     private(set) var configuration: ConsumerConfiguration
     /// The subjects that all requested filters match, and those that any of them matches.
@@ -21,12 +29,18 @@ final class PlannedConsumer {
     /// committed dead letter.
     private var acknowledged: Set<UInt64> = []
     private var highestAcknowledged: UInt64 = 0
+    /// The naks and progress reports that clients have sent for each message.
+    var answers: [Sequence: [Answer]] = [:]
+    /// Whether deliveries are logged before they are sent, or `nil` if an update may change that.
+    private(set) var logsFirst: Bool?
+    private var shortestAckWait: UInt64
 
     init(_ configuration: ConsumerConfiguration, topic: String) {
         self.topic = topic
         self.configuration = configuration
         let matching = SubjectSet(filters: configuration.filters)
         subjects = (matching, matching)
+        (logsFirst, shortestAckWait) = (Self.logsFirst(configuration), configuration.ackWait)
     }
 
     /// Chooses a durable consumer.
@@ -85,6 +99,8 @@ final class PlannedConsumer {
     func change(_ random: inout RandomSource) {
         if configuration.ackPolicy != .none, configuration.backoff.isEmpty {
             Self.drawLimits(&configuration, &random)
+            if logsFirst != Self.logsFirst(configuration) { logsFirst = nil }
+            shortestAckWait = min(shortestAckWait, configuration.ackWait)
         }
         // With other filters, the last message would be ambiguous.
         guard ![.last, .lastPerSubject].contains(configuration.deliverPolicy),
@@ -95,7 +111,16 @@ final class PlannedConsumer {
         subjects = (subjects.certain.intersection(matching), subjects.possible.union(matching))
     }
 
+    private static func logsFirst(_ settings: ConsumerConfiguration) -> Bool {
+        settings.ackPendingMax == 1 || settings.keySource != nil
+    }
+
     // MARK: Acknowledgements
+
+    /// Returns the shortest lease that any requested settings give the delivery with this count.
+    func shortestWait(afterDelivery count: UInt64) -> UInt64 {
+        count > 1 ? configuration.backoff.last ?? shortestAckWait : shortestAckWait
+    }
 
     /// Returns the ack subject of a delivery, which need not have happened.
     func ackSubject(of delivery: Delivery) -> String {
@@ -150,6 +175,6 @@ final class PlannedConsumer {
         _ random: inout RandomSource
     ) {
         settings.ackWait = random.pick([300_000_000, 1_000_000_000, waitMax]) ?? waitMax
-        settings.ackPendingMax = random.pick([2, 10, 50]) ?? 10
+        settings.ackPendingMax = random.pick([1, 2, 10, 50]) ?? 10
     }
 }

@@ -29,6 +29,8 @@ package struct Statistics: Sendable {
     package var deliveries = 0
     package var confirmedAcks = 0
     package var checkpoints = 0
+    /// The number of redeliveries that were checked against the lease of the delivery before.
+    package var keptLeases = 0
     /// The number of committed copies of dead messages.
     package var deadLetters = 0
     /// The number of complete checkpoints in the meta log.

@@ -113,6 +113,14 @@ package final class LeaderRequests: RequestHandler {
         }
     }
 
+    /// Acknowledgements of all kinds are repeated, because a lost one blocks its message.
+    package func repetition(of request: NATSPublish) -> NATSPublish? {
+        guard JetStreamSubject(request.subject)?.endpoint == .acknowledge else { return nil }
+        guard request.payload.starts(with: "+NXT".utf8) else { return request }
+        // The client gets a status for the pull request, and sends another.
+        return NATSPublish(subject: request.subject, payload: .init(start: nil, count: 0))
+    }
+
     package func willForwardRequests() { output.outlet?.flushInterest() }
 
     // MARK: - Waiting requests

@@ -82,7 +82,11 @@ package final class RequestRouter {
                 streams.perform(APIRequest(subject, message))
             }
         case .leader, .replica:
-            sendToTopic(message, subject, access, inbox: endpoint == .pull ? inbox() : nil)
+            let isPull =
+                endpoint == .pull
+                || endpoint == .acknowledge && message.reply != nil
+                    && message.payload.starts(with: "+NXT".utf8)
+            sendToTopic(message, subject, access, inbox: isPull ? inbox() : nil)
         case .unsupported:
             let error = APIError.unsupported("$JS.API.\(endpoint.row.prefix)")
             responder.refuse(message, endpoint, error, or: .noResponders)

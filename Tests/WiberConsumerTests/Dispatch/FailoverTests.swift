@@ -18,6 +18,8 @@ struct FailoverTests {
             if seed % 2 == 0 { configuration.filterSubject = "a" }
             if seed % 3 == 0 { configuration.deliveriesMax = 3 }
             if seed % 4 == 1 { configuration.reorderWindow = FakeHost.second }
+            if seed % 5 == 2 { configuration.ackPendingMax = 1 }
+            if seed % 8 == 3 { configuration.metadata["wiber.key"] = "subject" }
         }
         try rig.flush()
         var (acked, confirmed) = (Set<UInt64>(), Set<UInt64>())

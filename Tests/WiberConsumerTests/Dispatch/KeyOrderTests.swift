@@ -13,26 +13,21 @@ import WiberBase
         (rig.run() + rig.pull(100_000)).map { String($0.prefix { $0 != "/" }) }
     }
 
-    private func commit() throws {
-        rig.run()
-        let count = rig.dispatcher.blockedKeyCount
-        try rig.flush()
-        rig.dispatcher.releaseKeys(count: count)
-    }
-
     @Test func `a key's next message waits until the acknowledgement is committed`() throws {
         rig.publish("a", "a", "b", "-", "-", "a")
         #expect(pull() == ["s1", "s3", "s4", "s5"])
         #expect(rig.info.pending == 2)
         #expect(rig.info.condition == .keysBusy(held: 2))
+        rig.commitsAtOnce = false
         rig.ack(1)
         #expect(pull() == [])
         #expect(rig.dispatcher.stop == .committing)
-        try commit()
+        try rig.commit()
+        #expect(rig.log["C"]?.progress.isFinished(Sequence(1)) == true)
         #expect(rig.run() == ["s2/c5/d1/p1"])
     }
 
-    @Test func `a message that fails blocks only its own key, until it is given up`() throws {
+    @Test func `a message that fails blocks only its own key, until it is given up`() {
         rig.create { ($0.metadata["wiber.key"], $0.deliveriesMax) = ("subject", 2) }
         rig.publish("a", "a")
         #expect(pull() == ["s1"])
@@ -40,7 +35,6 @@ import WiberBase
         rig.publish("b")
         #expect(pull() == ["s1", "s3"])
         rig.ack(1, .nak(delay: 0))
-        try commit()
         #expect(pull() == ["s2"])
     }
 
@@ -51,19 +45,16 @@ import WiberBase
         #expect(rig.info.condition == .keysBusy(held: 1))
     }
 
-    @Test func `deleted messages leave their key's queue`() throws {
+    @Test func `deleted messages leave their key's queue`() {
         rig.publish("a", "a", "a", "a")
         #expect(pull() == ["s1"])
         rig.delete(2..<3)
         rig.delete(4..<5)
-        try commit()
         rig.publish("a")
         #expect(pull() == [])
         rig.delete(1..<2)
-        try commit()
         #expect(pull() == ["s3"])
         rig.ack(3)
-        try commit()
         #expect(pull() == ["s5"])
     }
 
@@ -75,7 +66,6 @@ import WiberBase
         try rig.failOver()
         #expect(pull() == ["s5"])
         rig.ack(2)
-        try commit()
         #expect(pull() == ["s4"])
     }
 
@@ -86,9 +76,10 @@ import WiberBase
         #expect(pull() == ["s1"])
         try rig.flush()
         try rig.failOver()
+        rig.commitsAtOnce = false
         rig.ack(1)
         #expect(pull() == [])
-        try commit()
+        try rig.commit()
         #expect(pull() == ["s2"])
     }
 }

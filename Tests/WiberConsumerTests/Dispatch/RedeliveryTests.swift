@@ -25,14 +25,14 @@ struct RedeliveryTests {
         #expect(rig.floor == "c2/s2")
     }
 
-    @Test func `work in progress restarts the ack wait, and is not logged`() throws {
+    @Test func `work in progress restarts the ack wait`() throws {
         rig.publish("a")
         rig.create()
         rig.pull(2) { _ in }
         try rig.flush()
         rig.wait(milliseconds: 20_000)
         rig.ack(1, .inProgress)
-        #expect(rig.dispatcher.urgency == .none)
+        #expect(rig.dispatcher.urgency == .now)
         #expect(rig.wait(milliseconds: 29_000).isEmpty)
         #expect(rig.wait(milliseconds: 1_000) == ["s1/c2/d2/p0"])
     }
@@ -59,24 +59,8 @@ struct RedeliveryTests {
         rig.wait(milliseconds: 10_000)
         try rig.failOver()
         rig.pull(1) { _ in }
-        #expect(rig.wait(milliseconds: 89_000).isEmpty)
-        #expect(rig.wait(milliseconds: 1_000) == ["s1/c2/d2/p0"])
-    }
-
-    @Test(arguments: [(Dispatcher.Origin.failover, 2), (.handover, 0)])
-    func `inherited deliveries that block a client come again early only after a failure`(
-        origin: Dispatcher.Origin,
-        repeated: Int
-    ) throws {
-        rig.publish("a", "a", "a")
-        rig.create { $0.ackPendingMax = 2 }
-        rig.pull(2)
-        try rig.flush()
-        try rig.failOver(origin)
-        rig.pull(5) { _ in }
-        #expect(rig.info.condition == .ackPendingFull)
-        #expect(rig.wait(milliseconds: 1_900).isEmpty)
-        #expect(rig.wait(milliseconds: 200).count == repeated)
+        #expect(rig.wait(milliseconds: 89_999).isEmpty)
+        #expect(rig.wait(milliseconds: 100) == ["s1/c2/d2/p0"])
     }
 
     @Test func `an exhausted message stays exhausted after a failover, until a late ack`() throws {

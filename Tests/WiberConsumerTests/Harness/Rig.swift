@@ -28,7 +28,9 @@ final class FakeHost: DispatchHost {
     var statuses: [ConsumerStatus] = []
     var events: [ConsumerEvent] = []
 
-    var time: Timestamp { Timestamp(1_000 * Self.second + now.nanoseconds) }
+    /// Cluster time at the monotonic time 0, in nanoseconds.
+    var epoch = 1_000 * second
+    var time: Timestamp { Timestamp(epoch + now.nanoseconds) }
 
     func firstKept(from start: Sequence) -> Sequence {
         Sequence(
@@ -91,6 +93,8 @@ final class Rig {
     /// The consumer, once ``create(start:latestBefore:_:)`` has been called.
     private var created: Dispatcher?
     var pieceBytes = 256 << 10
+    /// Whether each run commits its reservations, and sends their messages.
+    var commitsAtOnce = true
 
     var dispatcher: Dispatcher {
         get {
@@ -162,6 +166,10 @@ final class Rig {
     func run() -> [String] {
         let count = host.deliveries.count
         repeat { dispatcher.run(host) } while dispatcher.stop == .yielded
+        if commitsAtOnce, dispatcher.uncommittedReservations != nil {
+            #expect(throws: Never.self) { try commit() }
+            run()
+        }
         return host.deliveries[count...].map { _, delivery, _ in
             "s\(delivery.sequence)/c\(delivery.consumerSequence)/d\(delivery.count)/p\(delivery.pending)"
         }
@@ -203,11 +211,19 @@ final class Rig {
 
     /// Writes the changes, of which the log keeps at most the first `kept` pieces.
     @discardableResult
-    func flush(kept: Int = .max) throws -> Int {
+    func flush(kept: Int = .max, isFinal: Bool = true) throws -> Int {
         var writer = RecordWriter(pieceBytes: pieceBytes)
-        dispatcher.writeChanges(to: &writer, host)
+        dispatcher.writeChanges(to: &writer, isFinal: isFinal, host)
         for piece in writer.pieces.prefix(kept) { try log.apply(piece) }
         return writer.pieces.count
+    }
+
+    /// Writes the changes, and grants the reservations.
+    func commit() throws {
+        try flush()
+        if let end = dispatcher.uncommittedReservations {
+            dispatcher.grantReservations(before: end)
+        }
     }
 
     /// Replaces the dispatcher with one that knows only the log.

@@ -59,6 +59,7 @@ struct SimulationTests {
     @Test func `the consumers scenario has confirmed acks, checkpoints and dead letters`() {
         let report = Simulation.run(seed: 9, SimulationOptions(.consumers))
         #expect(report.statistics.deliveries > 200 && report.statistics.confirmedAcks > 10)
+        #expect(report.statistics.keptLeases > 0)
         #expect(report.statistics.checkpoints > 0 && report.statistics.deadLetters > 0)
         #expect(report.violation == nil)
     }

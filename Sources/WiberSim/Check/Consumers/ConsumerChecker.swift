@@ -20,6 +20,7 @@ final class ConsumerChecker {
     }
 
     let deadLetters = DeadLetterChecker()
+    var deadlines = DeadlineChecker()
     /// The topics of the scenario `consumers`, by name.
     private var topics: [String: Topic] = [:]
     /// The descriptions of the requests that were refused, and of those that are committed.
@@ -66,6 +67,11 @@ final class ConsumerChecker {
     func committed(_ chunk: Chunk, _ view: GroupView, _ world: World) {
         guard world.settings.scenario.hasConsumers else { return }
         let topic = topic(view.name)
+        if chunk.id.term > topic.messages.lastEntry.term {
+            for consumer in topic.plans.compactMap({ topic.consumers[$0.name] }) {
+                consumer.leases.beginTerm(consumer.stored.progress)
+            }
+        }
         topic.messages.apply(chunk)
         if view.name == RemovalChecker.topic { removalChecker(world).checkRemovals(world) }
         if chunk.header.kind == .trim, chunk.header.removalCount == 0, topic.stateFrom > .zero {
@@ -149,6 +155,22 @@ final class ConsumerChecker {
                     "\(machine.name) has other consumers of \(name) at \(view.applied) than a replay"
                         + " from entry 1: \(state.count) instead of \(topic.state.count), or other progress"
                 )
+            }
+        }
+    }
+
+    /// Checks the timers of each leader that has not been replaced.
+    func checkDeadlines(_ world: World) {
+        for machine in world.machines { deadlines.measure(machine, world) }
+        for (name, topic) in topics.sorted(by: { $0.key < $1.key }) where !topic.plans.isEmpty {
+            for machine in world.machines {
+                guard let inspector = machine.core?.inspector, let view = inspector.view(of: name),
+                    view.term == topic.messages.lastEntry.term,
+                    inspector.runningConsumerCount(of: view.id) != nil
+                else { continue }
+                for consumer in topic.plans.compactMap({ topic.consumers[$0.name] }) {
+                    deadlines.check(consumer.stored, of: view, on: inspector, world)
+                }
             }
         }
     }

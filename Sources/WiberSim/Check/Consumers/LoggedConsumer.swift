@@ -4,6 +4,7 @@ import WiberConsumer
 /// A consumer in the committed log, from its creation until it is reset or deleted.
 final class LoggedConsumer {
     let plan: PlannedConsumer
+    let leases: LeaseChecker
     private(set) var stored: StoredConsumer
     /// The messages before `latestBefore` that were the last of their subject, or of all matches.
     private var latest: Set<UInt64> = []
@@ -16,6 +17,7 @@ final class LoggedConsumer {
     init(_ stored: StoredConsumer, _ plan: PlannedConsumer, _ messages: MessageLedger) {
         self.stored = stored
         self.plan = plan
+        leases = LeaseChecker(plan)
         let definition = stored.definition
         examined = definition.start.rawValue
         var wanted = plan.subjects.certain

@@ -12,12 +12,15 @@ final class RequestChecker {
     private let start: (consumer: LoggedConsumer, progress: ConsumerProgress, index: LogIndex)?
     /// Whether a deposed leader still ran consumers, and may thus answer a pull or an ack.
     private let hasDeposedLeader: Bool
+    /// The true time at which the request was sent.
+    private let sentAt: UInt64
     /// The event time of the last first delivery that was not late.
     private var lastEventTime: UInt64 = 0
 
     /// Notes the committed state, just before a request is sent.
     init(_ plan: PlannedConsumer, _ world: World) {
         self.plan = plan
+        sentAt = world.now
         let last = world.checker.consumers.messages(of: plan.topic).lastEntry
         start = world.checker.consumers.consumer(plan).map { ($0, $0.stored.progress, last.index) }
         hasDeposedLeader = world.machines.contains { machine in
@@ -67,6 +70,12 @@ final class RequestChecker {
         )
     }
 
+    /// Notes the confirmation of a nak or a progress report for a delivery to this pull request.
+    func confirmed(_ answer: PlannedConsumer.Answer, to delivery: Delivery, _ world: World) {
+        guard let start, isSameConsumer(world), !hasDeposedLeader else { return }
+        start.consumer.leases.confirmed(answer, to: delivery, world)
+    }
+
     /// Checks a delivery for a pull request.
     func check(_ delivery: Delivery, isLate: Bool, _ world: World) {
         guard let start, isSameConsumer(world), !hasDeposedLeader else { return }
@@ -84,6 +93,9 @@ final class RequestChecker {
             "committed deliveries",
             "\(name) delivered \(sequence), which was deleted or replaced before the request"
         )
+        if plan.configuration.ackPolicy != .none {
+            start.consumer.leases.check(delivery, start: sentAt, start.progress, world)
+        }
         if let expected = start.consumer.isLate(sequence, in: world.checker.eventLog) {
             checkOrder(delivery, isLate: isLate, expected: expected, world)
         }

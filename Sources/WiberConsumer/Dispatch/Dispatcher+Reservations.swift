@@ -1,0 +1,74 @@
+import WiberBase
+
+/// Deliveries that are logged before they are sent (docs/invariants.md, "Leases").
+extension Dispatcher {
+    /// The time for which reservations wait for a client, such as one whose request has expired.
+    private static let reservationWait = Instant.Span.seconds(5)
+
+    /// Whether users rely on one worker at a time, so that no delivery may precede its record.
+    var logsFirst: Bool {
+        definition.configuration.ackPolicy != .none
+            && (keys != nil || definition.configuration.ackPendingMax == 1)
+    }
+
+    /// The argument for ``grantReservations(before:)``, or `nil` if no message waits for a commit.
+    public var uncommittedReservations: UInt64? {
+        reservations.awaitsCommit ? reservations.end : nil
+    }
+
+    /// Lets reserved messages go out, once the state of the moment at which
+    /// ``uncommittedReservations`` was `end` is committed.
+    public mutating func grantReservations(before end: UInt64) { reservations.grant(before: end) }
+
+    /// Reserves a message, which is open at `position` or else is the next unread one.
+    mutating func reserve(_ message: Message, at position: Int?, _ run: inout Run) {
+        func mark(_ open: inout OpenMessage) {
+            (open.stage, open.wait, open.dueAt) = (.reserved, .send, .zero)
+        }
+        // The next leader must accept the acknowledgement.
+        tracker.updateMarks(.now) { $0.oldestTime = min($0.oldestTime, message.time) }
+        if let position {
+            tracker.update(at: position, .now, mark)
+        } else {
+            var open = OpenMessage(sequence: message.sequence)
+            mark(&open)
+            take(message.sequence, keeping: open, &run)
+        }
+        reservations.append(message.sequence)
+        reservations.lastUse = run.now
+        run.budget -= 64
+        if Mutant.sentBeforeReserved.isOn { reservations.grant(before: reservations.end) }
+    }
+
+    /// Returns the position of the oldest reserved message, if it may be sent.
+    mutating func nextGranted() -> Int? {
+        while let sequence = reservations.granted {
+            if let position = reservedPosition(of: sequence) { return position }
+            reservations.popFirst()
+        }
+        return nil
+    }
+
+    /// Gives up the reservations that no client wants, because a failure would delay their messages.
+    mutating func expireReservations(at now: Instant) {
+        guard stop == .noClient || stop == .standingBy || stop == .paused else { return }
+        let end = reservations.lastUse + Self.reservationWait
+        if end <= now { releaseReservations() } else { deadline = min(deadline, end) }
+    }
+
+    /// Logs that the reserved messages were not sent.
+    mutating func releaseReservations() {
+        while let sequence = reservations.popFirst() {
+            guard let position = reservedPosition(of: sequence) else { continue }
+            tracker.update(at: position, .soon) { $0.wait = .delay }
+            queue(at: position)
+        }
+    }
+
+    private func reservedPosition(of sequence: Sequence) -> Int? {
+        guard let position = tracker.progress.open.position(of: sequence),
+            tracker.progress.open[position].stage == .reserved
+        else { return nil }
+        return position
+    }
+}

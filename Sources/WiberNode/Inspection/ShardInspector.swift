@@ -64,7 +64,7 @@ package final class ShardInspector {
 
     /// A consumer that this node runs, including the changes that are not logged yet.
     package func runningConsumer(
-        _ name: String,
+        _ name: ByteString,
         of group: GroupID
     ) -> (id: UInt64, progress: ConsumerProgress)? {
         let consumer = replicas.groups.slotOfGroup[group].flatMap { consumers[$0]?[name] }

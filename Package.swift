@@ -490,7 +490,8 @@ let package = Package(
                 "TestDisk", "WiberBackup", "WiberBase", "WiberBroker", "WiberCluster",
                 "WiberConsumer", "WiberFrontend", "WiberJetStream", "WiberLog", "WiberMeta",
                 "WiberNode", "WiberRaft", "WiberRepair", "WiberReplica", "WiberShard",
-                "WiberStorage", "WiberTime", "WiberTopic", "WiberTransport", "WiberWire",
+                "WiberStorage", "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport",
+                "WiberWire",
             ]
         ),
         tests(

@@ -256,7 +256,22 @@ package final class ConsumerService: InterestOracle {
                 "Memory for messages that consumers and direct gets have read from disk, in bytes.",
                 context.cache.byteCount
             ),
-        ] + deadLetterMetrics + directGets.metrics + labelledMetrics
+        ] + filterMetrics + deadLetterMetrics + directGets.metrics + labelledMetrics
+    }
+
+    private var filterMetrics: [Metric] {
+        [
+            .gauge(
+                "wiber_consumer_index_bytes",
+                "Memory for the indexes in which filtered consumers find their messages, in bytes.",
+                context.rangeIndexes.byteCount
+            ),
+            .counter(
+                "wiber_consumer_scanned_bytes_total",
+                "Bytes of the log that were read to build the indexes for filtered consumers.",
+                context.counters.scannedBytes
+            ),
+        ]
     }
 
     private var deadLetterMetrics: [Metric] {

@@ -22,6 +22,7 @@ final class DeliveryContext {
     let output = ClientOutput()
     let scheduler: Scheduler
     let cache: ChunkCache
+    let rangeIndexes: RangeIndexCache
     let pushTargets: PushTargets
     /// An estimate of the memory that all consumers use, in bytes.
     var memoryBytes = 0
@@ -36,6 +37,7 @@ final class DeliveryContext {
         var deadLetterFailures: UInt64 = 0
         var deadLettersLost: UInt64 = 0
         var checkpoints: UInt64 = 0
+        var scannedBytes: UInt64 = 0
     }
 
     init(_ lower: DeliveryDependencies) {
@@ -43,6 +45,7 @@ final class DeliveryContext {
         shard = lower.shard
         scheduler = Scheduler(lower.shard)
         cache = ChunkCache(lower, scheduler)
+        rangeIndexes = RangeIndexCache(limit: lower.shard.configuration.memory.consumers / 2)
         pushTargets = PushTargets(lower.shard, scheduler)
     }
 

@@ -50,16 +50,42 @@ public enum Subject {
         _ left: UnsafeRawBufferPointer,
         _ right: UnsafeRawBufferPointer
     ) -> Bool {
-        guard isValid(left), isValid(right) else { return false }
-        var lefts = SubjectTokens(left)
-        var rights = SubjectTokens(right)
-        while let one = lefts.next() {
-            guard let other = rights.next() else { return false }
-            if one.isOnly(rest) || other.isOnly(rest) { return true }
-            if one.isOnly(any) || other.isOnly(any) { continue }
-            if !one.isEqual(to: other) { return false }
+        var compared = 0
+        return overlaps(left, right, compared: &compared)
+    }
+
+    /// The same test, which adds the number of bytes that it has looked at to `compared`.
+    ///
+    /// It stops at the first byte that rules out an overlap.
+    public static func overlaps(
+        _ left: UnsafeRawBufferPointer,
+        _ right: UnsafeRawBufferPointer,
+        compared: inout Int
+    ) -> Bool {
+        func isEnd(_ pattern: UnsafeRawBufferPointer, _ offset: Int) -> Bool {
+            offset >= pattern.count || pattern[offset] == separator
         }
-        return rights.next() == nil
+        func isToken(_ byte: UInt8, _ pattern: UnsafeRawBufferPointer, _ offset: Int) -> Bool {
+            pattern[offset] == byte && isEnd(pattern, offset + 1)
+        }
+        var (one, other) = (0, 0)
+        defer { compared += one + other }
+        while one < left.count, other < right.count {
+            if isToken(rest, left, one) || isToken(rest, right, other) { break }
+            if isToken(any, left, one) || isToken(any, right, other) {
+                while !isEnd(left, one) { one += 1 }
+                while !isEnd(right, other) { other += 1 }
+            } else {
+                while !isEnd(left, one), other < right.count, left[one] == right[other] {
+                    (one, other) = (one + 1, other + 1)
+                }
+                guard isEnd(left, one), isEnd(right, other) else { return false }
+            }
+            guard (one == left.count) == (other == right.count) else { return false }
+            (one, other) = (one + 1, other + 1)
+        }
+        (one, other) = (left.count, right.count)
+        return isValid(left) && isValid(right)
     }
 
     /// Whether some subject matches both patterns; `false` if either pattern is invalid.

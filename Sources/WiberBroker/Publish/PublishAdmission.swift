@@ -318,6 +318,7 @@ final class PublishAdmission {
             ? nil : groups.withTopic(slot) { $0.digest(of: body, shard.digester) }
         let previous = republisher.previousSequence(of: body, slot)
         let admission = group.topic.admit(body, digest: digest, wall: time, conditions: conditions)
+        shard.work.charge(steps: groups.subjectBudget.takeSteps())
         guard case .accepted(let sequence, let timestamp) = admission else { return admission }
         shard.clock.merge(LogicalTime(hlc: timestamp, lamport: 0))
         clocks.updatedClock(slot)

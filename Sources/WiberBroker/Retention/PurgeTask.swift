@@ -36,6 +36,9 @@ struct PurgeTask {
     /// its state is stale (docs/invariants.md, "Linearizable reads").
     var confirmation: UInt64?
 
+    /// The last round in which a purge by subject has taken a step.
+    var round: UInt64?
+
     var isBySubject: Bool {
         if case .subject = work { return true }
         return false

@@ -30,6 +30,7 @@ package final class Purger {
     /// The state of each group, indexed by slot.
     private var states: ContiguousArray<State> = []
     private var purgeCount: UInt64 = 0
+    private var rounds = PurgeRounds()
 
     private final class State {
         /// The commands in progress, in order of arrival.
@@ -61,7 +62,7 @@ package final class Purger {
         if let text = refusal(of: command, slot) { return refuseAsLeader(origin, text, slot) }
         purgeCount += 1
         enqueue(work(for: command, slot), slot, origin)
-        advance(slot)
+        advance(slot, isSweep: false)
         shard.requestTopicSweep()
     }
 
@@ -171,7 +172,9 @@ package final class Purger {
     // MARK: - Deleting messages
 
     /// Continues the topic's purges, if this node is the leader.
-    package func advance(_ slot: Int) {
+    package func advance(_ slot: Int) { advance(slot, isSweep: true) }
+
+    private func advance(_ slot: Int, isSweep: Bool) {
         guard groups[slot].isLeader, !states[slot].purges.isEmpty else { return }
         if groups[slot].topic.isIndexTooLarge { refuseSubjectPurges(slot) }
         refuseHeldPurges(slot)
@@ -192,7 +195,14 @@ package final class Purger {
                 states[slot].purges[index].work = .erasure(sequence, advanceErasure(sequence, slot))
             case .subject(let purge, var progress):
                 guard !progress.isDecided else { continue }
+                // A new command adds only its own first step to the turn.
+                let isNew = index == states[slot].purges.count - 1 && !shard.work.isExhausted
+                guard isSweep ? rounds.admit(&states[slot].purges[index], at: shard.now) : isNew
+                else { continue }
                 groups[slot].topic.purge(purge, &progress)
+                let steps = groups.subjectBudget.takeSteps()
+                shard.work.charge(steps: steps)
+                rounds.charge(steps: steps)
                 states[slot].purges[index].work = .subject(purge, progress)
             }
         }

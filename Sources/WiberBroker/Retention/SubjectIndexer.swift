@@ -13,6 +13,7 @@ import WiberTopic
 /// A rollup may delete more messages than
 /// one chunk can list. If its leader fails before all are listed, the next leader finishes it.
 package final class SubjectIndexer {
+    private let work: WorkMeter
     private let log: LogScheduler
     private let disk: DiskHealth
     private let diskReads: DiskReads
@@ -45,6 +46,7 @@ package final class SubjectIndexer {
     }
 
     init(_ lower: BrokerDependencies, _ commits: CommitQueue) {
+        work = lower.shard.work
         log = lower.storage.log
         disk = lower.storage.disk
         diskReads = lower.storage.diskReads
@@ -63,11 +65,14 @@ package final class SubjectIndexer {
             guard groups.withTopic(slot, { $0.readsMessages }), groups[slot].raft != nil else {
                 continue
             }
+            // The rotation lets each topic be the first, which makes progress in any case.
+            guard step == 0 || !work.isExhausted else { break }
             if groups[slot].topic.lacksMessages { buildIndex(slot) } else { summarize(slot) }
             guard remaining > 0 else { continue }
             let isLeader = groups[slot].isLeader
             let limit = min(remaining, Self.subjectsPerSweep.perTopic)
             let visited = groups[slot].topic.sweepSubjects(most: limit, isLeader: isLeader)
+            work.charge(steps: groups.subjectBudget.takeSteps())
             remaining -= visited
             if visited > 0 { groups.markActive(slot) }
         }
@@ -86,7 +91,7 @@ package final class SubjectIndexer {
     private func loadChunks(_ slot: Int) {
         var budget = Self.indexBudget
         while states[slot].indexRead == nil, let next = groups[slot].topic.indexNeeds() {
-            guard budget > 0 else { return }
+            guard budget == Self.indexBudget || budget > 0 && !work.isExhausted else { return }
             budget -= Self.chunkOverhead
             switch groups.locate(of: next, slot) {
             case .chunk(let chunk):
@@ -144,6 +149,8 @@ package final class SubjectIndexer {
 
     /// Adds the next chunk, and skips any gap in the sequences before it.
     private func addToIndex(_ chunk: Chunk, _ slot: Int) {
+        work.charge(bytes: chunk.bytes.count)
+        work.charge(steps: 2 * Int(chunk.header.count))
         groups[slot].topic.skipIndex(to: chunk.header.baseSequence)
         groups[slot].topic.feedIndex(chunk)
     }
@@ -181,6 +188,7 @@ package final class SubjectIndexer {
             let end = pages.first.flatMap { page in
                 try? SummaryPage.forEachMessage(in: page) { group.topic.feedIndex($0) }
             }
+            work.charge(bytes: 16 * (pages.first?.bytes.count ?? 0))
             if end == nil { states[slot].unsummarized = segment }
             group.topic.finishFeeding(before: end ?? .zero)
             buildIndex(slot)
@@ -220,6 +228,7 @@ package final class SubjectIndexer {
             groups[slot].topic.finishRollups(in: chunk) { body in
                 body.headers.flatMap { try? PublishHeaders.rollup($0) } == .subject
             }
+            work.charge(steps: groups.subjectBudget.takeSteps())
             groups.markActive(slot)
         }
     }

@@ -2,7 +2,7 @@ import WiberBase
 
 /// The messages of a filtered consumer that match and have not been delivered yet.
 ///
-/// The set is built from the subject index or by one reading of the log, and then follows the applied chunks.
+/// A search of the stored messages builds the set, which then follows the applied chunks.
 struct Backlog {
     private(set) var candidates = SequenceBitmap()
     /// The first sequence that the reading has not reached; `nil` once it has caught up.
@@ -35,14 +35,21 @@ struct Backlog {
 
     /// Adds a message that matches the filters, and without a subject is known to be wanted.
     mutating func add(_ sequence: Sequence, subject: UnsafeRawBufferPointer?) {
+        guard sequence < latestBefore, let subject else { return candidates.insert(sequence) }
+        let key = isPerSubject ? Array(subject) : []
+        let older = latest[key]
+        guard older ?? .zero < sequence else { return }
+        latest[key] = sequence
         candidates.insert(sequence)
-        guard sequence < latestBefore, let subject else { return }
-        if let older = latest.updateValue(sequence, forKey: isPerSubject ? Array(subject) : []) {
-            if older != sequence { candidates.remove(from: older, to: older.next) }
-        } else {
-            latestBytes += 80 + subject.count
-        }
+        if let older { candidates.remove(from: older, to: older.next) }
+        if older == nil { latestBytes += 80 + subject.count }
     }
+
+    /// Adds messages that are known to be wanted.
+    mutating func add(_ bits: UInt64, inWord word: UInt64) { candidates.insert(bits, inWord: word) }
+
+    /// Starts another reading, unless one is under way.
+    mutating func resumeScan(from start: Sequence) { scanPosition = scanPosition ?? start }
 
     /// Records that the reading has reached `position`, where `end` follows the last message.
     mutating func advanceScan(to position: Sequence, end: Sequence) {
@@ -53,5 +60,10 @@ struct Backlog {
 
     mutating func remove(from start: Sequence, to end: Sequence) {
         candidates.remove(from: start, to: end)
+    }
+
+    /// Removes the messages in `range` that `deleted` lists, and returns the words looked at.
+    mutating func remove(in range: Range<Sequence>, deleted: (UInt64) -> UInt64) -> Int {
+        candidates.remove(from: range.lowerBound, to: range.upperBound, chosen: deleted)
     }
 }

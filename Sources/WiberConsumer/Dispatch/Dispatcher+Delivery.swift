@@ -127,7 +127,9 @@ extension Dispatcher {
         if logsFirst { run.demand = min(Reservations.countMax, push == nil ? pulls.demand : .max) }
         while run.stop == nil {
             guard run.budget > 0 else { return .yielded }
+            let steps = pulls.steps
             if let stop = obstacle(run, host) { return stop }
+            run.budget -= 16 * (pulls.steps - steps)
             if !perform(nextStep(run, host), &run, host) { return .reading }
         }
         return run.stop ?? .yielded
@@ -255,15 +257,20 @@ extension Dispatcher {
                 keys?.add(sequence, key: host.key(of: message))
                 take(sequence, keeping: open, &run)
                 noteWatermark()
-                run.budget -= 64
+                run.budget -= Self.cost(ofHolding: message)
             }
         case .resume(let open):
             return host.withMessage(at: open.sequence, readsAhead: true) { message in
                 order?.resume(message, isLate: open.isLate)
                 keys?.add(open.sequence, key: host.key(of: message))
-                run.budget -= 64
+                run.budget -= Self.cost(ofHolding: message)
             }
         }
+    }
+
+    /// The key of a message is found in its subject or its headers.
+    private static func cost(ofHolding message: Message) -> Int {
+        64 + (message.body.subject?.count ?? 0) + (message.body.headers?.count ?? 0)
     }
 
     mutating func take(_ sequence: Sequence, keeping open: OpenMessage?, _ run: inout Run) {
@@ -301,8 +308,9 @@ extension Dispatcher {
             pending: run.unread + UInt64(tracker.progress.open.heldCount) - (count == 1 ? 1 : 0)
         )
         if push == nil, pulls.bytesLeft > 0,
-            host.size(of: message, delivery, notes: notes) > pulls.bytesLeft
+            case let size = host.size(of: message, delivery, notes: notes), size > pulls.bytesLeft
         {
+            run.budget -= 256 + (message.body.headers?.count ?? 0)
             return pulls.refuseForSize(host)
         }
         if let id = notes.pin {

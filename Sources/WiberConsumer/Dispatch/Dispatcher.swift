@@ -137,6 +137,9 @@ public struct Dispatcher {
             + Int(reservations.count) * 8
     }
 
+    /// Returns the number of waiting pull requests that were looked at since the last call.
+    public mutating func takeSteps() -> Int { pulls.takeSteps() }
+
     // MARK: Commands
 
     /// Allows deliveries, once the client has the response to its create request.
@@ -222,10 +225,8 @@ public struct Dispatcher {
         if let status = priority.admit(request, definition.configuration.priority, at: host.now) {
             return status
         }
-        let most = host.hasMemory ? limits.waitingMax : 1
-        if most > 0, pulls.count >= most {
-            pulls.dropAbandoned(host)
-            if pulls.count >= most { return .tooManyWaiting }
+        guard pulls.makeSpace(limit: host.hasMemory ? limits.waitingMax : 1, host) else {
+            return .tooManyWaiting
         }
         guard request.isNoWait, request.expiry == 0, !pulls.isEmpty,
             definition.configuration.priority.policy == .none

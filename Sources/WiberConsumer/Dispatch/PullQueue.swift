@@ -26,37 +26,69 @@ struct PullQueue {
             nextHeartbeat = now.adding(limit: request.heartbeat)
             remainder = .init(messages: max(1, request.batch), bytes: request.bytesMax)
         }
+
+        /// Counts a delivery of `size` bytes, and returns what is left.
+        mutating func take(
+            size: Int,
+            at now: Instant
+        ) -> (ConsumerStatus.Remainder, hasByteLimit: Bool) {
+            remainder.messages -= 1
+            remainder.bytes -= min(remainder.bytes, UInt64(size))
+            nextHeartbeat = now.adding(limit: request.heartbeat)
+            return (remainder, request.bytesMax > 0)
+        }
     }
 
-    private var pulls: [Pull] = []
-    /// The index of the request whose turn it is.
-    private var turn = 0
+    /// The maximum number of requests, because a timer or a deletion may answer all in one turn.
+    private static let countMax: UInt64 = 1 << 16
+    /// The number of messages up to which one request counts in ``demand``.
+    private static let demandMax: UInt64 = 1 << 32
+
+    /// The requests, starting with the one whose turn it is.
+    private var pulls = RingBuffer<Pull>()
     private var noWaitCount = 0
     /// No request expires or needs a heartbeat before this time.
     private(set) var deadline = Instant.distantFuture
     private(set) var memoryBytes = 0
+    /// The number of messages that all requests still ask for.
+    private(set) var demand: UInt64 = 0
+    /// The number of requests that were looked at since ``takeSteps()``.
+    private(set) var steps = 0
+    /// The time before which a full queue is not checked for abandoned requests again.
+    private var nextSpaceCheck = Instant.zero
 
     var count: Int { pulls.count }
     var isEmpty: Bool { pulls.isEmpty }
 
-    /// The number of messages that all requests still ask for.
-    var demand: UInt64 { pulls.reduce(0) { $0 + min($1.remainder.messages, 1 << 32) } }
-
     /// The inbox of the request whose turn it is.
-    var inbox: [UInt8] { pulls[turn].inbox }
+    var inbox: [UInt8] { pulls[0].inbox }
     /// The bytes that this request may still receive, or 0 if it has no limit.
-    var bytesLeft: UInt64 { pulls[turn].remainder.bytes }
+    var bytesLeft: UInt64 { pulls[0].remainder.bytes }
 
     /// Adds a request behind all others.
     mutating func append(_ pull: Pull) {
-        if turn == 0 {
-            pulls.append(pull)
-        } else {
-            pulls.insert(pull, at: turn)
-            turn += 1
-        }
+        pulls.append(pull)
         tally(pull, 1)
         deadline = min(deadline, pull.expiry, pull.nextHeartbeat)
+    }
+
+    /// Returns whether another request may wait, after dropping abandoned ones if necessary.
+    ///
+    /// A `limit` of 0 stands for ``countMax``.
+    mutating func makeSpace(limit: UInt64, _ host: any DispatchHost) -> Bool {
+        let most = limit == 0 ? Self.countMax : min(limit, Self.countMax)
+        guard count >= most else { return true }
+        guard nextSpaceCheck <= host.now else { return false }
+        dropAbandoned(host)
+        // The check visits every request, so it may take only a small share of the time.
+        let pause = Instant.Span(nanoseconds: 2_000 * UInt64(count))
+        if count > 64 { nextSpaceCheck = host.now + pause }
+        return count < most
+    }
+
+    mutating func takeSteps() -> Int {
+        defer { steps = 0 }
+        return steps
     }
 
     /// Gives the turn to the next request that can be reached, and drops those without a subscriber.
@@ -65,13 +97,13 @@ struct PullQueue {
     mutating func findReachable(_ host: any DispatchHost, run: UInt64) -> Reach {
         var congested = 0
         while congested < pulls.count {
-            if pulls[turn].checkedIn == run { return .open }
-            switch host.reach(of: pulls[turn].inbox, .anyone) {
-            case .open: pulls[turn].checkedIn = run
+            if pulls[0].checkedIn == run { return .open }
+            switch host.reach(of: pulls[0].inbox, .anyone) {
+            case .open: pulls[0].checkedIn = run
             case .none: removeCurrent()
             case .congested:
-                congested += 1
-                turn = (turn + 1) % pulls.count
+                (congested, steps) = (congested + 1, steps + 1)
+                passTurn()
             }
         }
         return pulls.isEmpty ? .none : .congested
@@ -90,13 +122,13 @@ struct PullQueue {
             var (unvisited, hasLater) = (pulls.count, false)
             while unvisited > 0 {
                 unvisited -= 1
-                let place = rank(pulls[turn].request)
+                let place = rank(pulls[0].request)
                 hasLater = hasLater || place ?? 0 > wanted
                 if place == wanted {
-                    if pulls[turn].checkedIn == run { return .open }
+                    if pulls[0].checkedIn == run { return .open }
                     switch host.reach(of: inbox, .anyone) {
                     case .open:
-                        pulls[turn].checkedIn = run
+                        pulls[0].checkedIn = run
                         return .open
                     case .congested: result = .congested
                     case .none:
@@ -104,7 +136,8 @@ struct PullQueue {
                         continue
                     }
                 }
-                turn = (turn + 1) % pulls.count
+                steps += 1
+                passTurn()
             }
             guard hasLater else { break }
         }
@@ -113,8 +146,8 @@ struct PullQueue {
 
     /// Gives the current request a pin, and returns its group.
     mutating func pinCurrent(_ id: UInt64) -> ByteString {
-        pulls[turn].request.pin = id
-        return pulls[turn].request.group
+        pulls[0].request.pin = id
+        return pulls[0].request.group
     }
 
     /// Ends the requests that carry a pin.
@@ -127,24 +160,21 @@ struct PullQueue {
 
     /// Charges a delivery of `size` bytes to the current request, and passes the turn on.
     mutating func didDeliver(size: Int, at now: Instant, _ host: any DispatchHost) {
-        let hasByteLimit = pulls[turn].request.bytesMax > 0
-        pulls[turn].remainder.messages -= 1
-        pulls[turn].remainder.bytes -= min(pulls[turn].remainder.bytes, UInt64(size))
-        pulls[turn].nextHeartbeat = now.adding(limit: pulls[turn].request.heartbeat)
-        let remainder = pulls[turn].remainder
+        let (remainder, hasByteLimit) = pulls[0].take(size: size, at: now)
+        if remainder.messages < Self.demandMax { demand -= 1 }
         if remainder.messages == 0 {
             if remainder.bytes > 0 { host.send(.batchCompleted(remainder), to: inbox) }
             removeCurrent()
         } else if hasByteLimit, remainder.bytes == 0 {
             removeCurrent()
-        } else if pulls.count > 1 {
-            turn = (turn + 1) % pulls.count
+        } else {
+            passTurn()
         }
     }
 
     /// Ends the current request, because the next message exceeds its remaining bytes.
     mutating func refuseForSize(_ host: any DispatchHost) {
-        host.send(.messageTooLarge(pulls[turn].remainder), to: inbox)
+        host.send(.messageTooLarge(pulls[0].remainder), to: inbox)
         removeCurrent()
     }
 
@@ -165,7 +195,7 @@ struct PullQueue {
             return host.reach(of: pull.inbox, .anyone) == .none
         }
         deadline = .distantFuture
-        for index in pulls.indices {
+        for index in 0..<pulls.count {
             if pulls[index].nextHeartbeat <= now {
                 host.send(.heartbeat(last: last, stalledOn: nil), to: pulls[index].inbox)
                 pulls[index].nextHeartbeat = now.adding(limit: pulls[index].request.heartbeat)
@@ -196,26 +226,29 @@ struct PullQueue {
 
     /// Ends all requests with a status.
     mutating func endAll(with status: ConsumerStatus, _ host: any DispatchHost) {
-        for pull in pulls { host.send(status, to: pull.inbox) }
+        while let pull = pulls.popFirst() { host.send(status, to: pull.inbox) }
         self = PullQueue()
     }
 
+    private mutating func passTurn() {
+        if pulls.count > 1, let pull = pulls.popFirst() { pulls.append(pull) }
+    }
+
     private mutating func removeCurrent() {
-        tally(pulls.remove(at: turn), -1)
-        if turn >= pulls.count { turn = 0 }
+        if let pull = pulls.popFirst() { tally(pull, -1) }
         if pulls.isEmpty { deadline = .distantFuture }
     }
 
     private mutating func removeAll(where isEnded: (Pull) -> Bool) {
-        let inTurn = pulls[turn...] + pulls[..<turn]
-        (pulls, turn) = ([], 0)
-        for pull in inTurn {
-            if isEnded(pull) { tally(pull, -1) } else { pulls.append(pull) }
+        steps += pulls.count
+        for _ in 0..<pulls.count {
+            if isEnded(pulls[0]) { removeCurrent() } else { passTurn() }
         }
-        if pulls.isEmpty { deadline = .distantFuture }
     }
 
     private mutating func tally(_ pull: Pull, _ step: Int) {
+        let messages = min(pull.remainder.messages, Self.demandMax)
+        demand = step > 0 ? demand + messages : demand - messages
         if pull.request.isNoWait { noWaitCount += step }
         memoryBytes += step * (224 + pull.inbox.count)
     }

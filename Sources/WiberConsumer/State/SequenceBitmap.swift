@@ -34,10 +34,11 @@ struct SequenceBitmap: Sendable {
         return nil
     }
 
-    func contains(_ sequence: Sequence) -> Bool {
-        let index = position(of: sequence.rawValue >> 6)
-        return index < words.count && words[index].key == sequence.rawValue >> 6
-            && words[index].bits & 1 << (sequence.rawValue & 63) != 0
+    func contains(_ sequence: Sequence) -> Bool { bits(inWord: sequence.word) & sequence.bit != 0 }
+
+    func bits(inWord key: UInt64) -> UInt64 {
+        let index = position(of: key)
+        return index < words.count && words[index].key == key ? words[index].bits : 0
     }
 
     /// Whether the `most` first members lie within `span` sequences.
@@ -51,36 +52,48 @@ struct SequenceBitmap: Sendable {
         return false
     }
 
-    mutating func insert(_ sequence: Sequence) {
-        let (key, bit) = (sequence.rawValue >> 6, UInt64(1) << (sequence.rawValue & 63))
+    mutating func insert(_ sequence: Sequence) { insert(sequence.bit, inWord: sequence.word) }
+
+    mutating func insert(_ bits: UInt64, inWord key: UInt64) {
+        guard bits != 0 else { return }
         let index =
             !isEmpty && words[words.count - 1].key == key ? words.count - 1 : position(of: key)
         if index == words.count || words[index].key != key {
-            words.insert(Word(key: key, bits: bit), at: index)
-        } else {
-            guard words[index].bits & bit == 0 else { return }
-            if words[index].bits == 0 { emptyCount -= 1 }
-            words[index].bits |= bit
+            words.insert(Word(key: key, bits: 0), at: index)
+        } else if words[index].bits == 0 {
+            emptyCount -= 1
         }
-        count += 1
+        count += UInt64((bits & ~words[index].bits).nonzeroBitCount)
+        words[index].bits |= bits
     }
 
     /// Removes the members in `start..<end`, and returns whether there were any.
     @discardableResult
     mutating func remove(from start: Sequence, to end: Sequence) -> Bool {
-        guard let first, first < end, start < end else { return false }
         let before = count
+        _ = remove(from: start, to: end) { _ in .max }
+        return count < before
+    }
+
+    /// Removes the members in `start..<end` that `chosen` lists for their word.
+    ///
+    /// - Returns: The number of words that this has looked at.
+    mutating func remove(from start: Sequence, to end: Sequence, chosen: (UInt64) -> UInt64) -> Int
+    {
+        guard let first, first < end, start < end else { return 0 }
+        var steps = 0
         var index = start <= first ? head : position(of: start.rawValue >> 6)
         while index < words.count, words[index].key << 6 < end.rawValue {
-            let removed = words[index].bits & Self.mask(words[index].key, from: start, to: end)
+            let key = words[index].key
+            let removed = words[index].bits & Self.mask(key, from: start, to: end) & chosen(key)
             words[index].bits ^= removed
             count -= UInt64(removed.nonzeroBitCount)
             if removed != 0, words[index].bits == 0 { emptyCount += 1 }
-            index += 1
+            (index, steps) = (index + 1, steps + 1)
         }
         while head < words.count, words[head].bits == 0 { head += 1 }
         if emptyCount > words.count / 2 { compact() }
-        return count < before
+        return steps
     }
 
     /// Calls `visit` for each range of consecutive members, in order.

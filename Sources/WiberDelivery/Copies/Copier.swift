@@ -235,7 +235,7 @@ final class Copier: Job {
             offset = bytes.count - reader.remaining
             while (try? OriginReply.message(&reader)) != nil { rest += 1 }
         }
-        context.scheduler.charge(bytes: offset - start)
+        context.scheduler.charge(bytes: offset - start + 16 * Int(rest))
         (status.lag, status.sequence) = (reply.remaining &+ rest, position.next.previous)
         switch outcome {
         case .done:
@@ -243,7 +243,7 @@ final class Copier: Job {
             report(nil)
         case .chunkFull:
             phase = .storing(reply, offset: offset)
-            context.scheduler.wake(self)
+            context.scheduler.requeue(self)
         case .later: phase = .storing(reply, offset: offset)
         case .refused(let problem): pause(problem)
         }
@@ -267,6 +267,11 @@ final class Copier: Job {
                 outcome = .refused(.unavailable)
                 break
             }
+            guard count == 0 || context.scheduler.hasBudget else {
+                outcome = .chunkFull
+                break
+            }
+            context.scheduler.charge(bytes: rules.cost(of: message))
             outcome = store(message)
             guard case .done = outcome else { break }
             (reader, count) = (after, count + 1)

@@ -52,10 +52,12 @@ final class CopyConsumers {
         (settings.filterSubjects, settings.pull.waitingMax) = (request.filters, 512)
         settings.description = "Acknowledges the messages that topic \(copy) has copied."
         settings.metadata[Self.copyKey] = copy
-        let others = topic.sorted.map(\.definition.configuration.filters)
+        let others = topic.all.map(\.definition.configuration.filters)
+        var work = 0
+        defer { topic.context.shard.work.charge(bytes: work) }
         guard topic.hasMemory, stream.consumersMax == 0 || topic.count < stream.consumersMax,
             stream.retentionPolicy != .workQueue
-                || (try? WorkQueueRules.check(settings, besides: others)) != nil
+                || (try? WorkQueueRules.check(settings, besides: others, work: &work)) != nil
         else { return .consumerRefused }
         let start = request.committed > .zero ? request.committed : request.from
         topic.create(settings, start: start, latestBefore: .zero).start()
@@ -81,7 +83,7 @@ final class CopyConsumers {
     func reset(_ slot: Int) { if !checkedAt.isEmpty { checkedAt[slot] = nil } }
 
     private func orphans(in topic: TopicConsumers) -> [ConsumerRunner] {
-        topic.sorted.filter { consumer in
+        topic.all.filter { consumer in
             let settings = consumer.definition.configuration
             guard settings.name.starts(with: Self.prefix),
                 let copy = settings.metadata[Self.copyKey]

@@ -16,7 +16,7 @@ final class OriginReader: Job {
     private let slot: Int
     private let request: OriginRequest
     private let node: NodeID
-    private let filters: [SubjectTransform]
+    private let filters: PatternSet
     private let deadline: Instant
     private let completion: (OriginReply) -> Void
 
@@ -41,7 +41,9 @@ final class OriginReader: Job {
         self.node = node
         self.completion = completion
         groups = context.lower.replicas.groups
-        filters = request.filters.compactMap { try? SubjectTransform(.init(source: $0)) }
+        let patterns = request.filters.map { Array($0.utf8) }
+        filters = PatternSet(patterns, seed: groups.subjectBudget.seed)
+        context.shard.work.charge(steps: patterns.reduce(0) { $0 + $1.count })
         deadline = context.shard.now + OriginRequest.waitMax
         reply = OriginReply(request: request.request)
         reply.next = request.from
@@ -105,24 +107,28 @@ final class OriginReader: Job {
                 let chunk = context.cache.chunk(containing: next, slot, readsAhead: true, for: self)
             else { return false }
             budget -= 256 + chunk.bytes.count
-            examine(chunk)
+            examine(chunk, budget: &budget)
         }
         return true
     }
 
-    private func examine(_ chunk: Chunk) {
+    private func examine(_ chunk: Chunk, budget: inout Int) {
+        var steps = 0
+        defer { budget -= steps * WorkMeter.step }
         let first = reply.next
         reply.next = max(first.next, chunk.header.nextSequence)
         groups[slot].ownSubject.withUnsafeBytes { ownSubject in
             chunk.forEachMessage(from: first) { message in
-                guard reply.messages.count < Self.replyBytes else {
+                guard reply.messages.count < Self.replyBytes,
+                    steps * WorkMeter.step < Self.stepBytes
+                else {
                     reply.next = message.sequence
                     return false
                 }
                 reply.lastTime = message.time
                 let subject = message.body.subject ?? ownSubject
                 guard message.time >= request.since,
-                    filters.contains(where: { $0.matches(subject) }),
+                    filters.matches(subject, steps: &steps),
                     !groups.withTopic(slot, { $0.isRemoved(message.sequence) })
                 else { return true }
                 var copy = message

@@ -28,6 +28,12 @@ struct OriginRules {
         self.isSource = isSource
     }
 
+    /// Returns the most work that the copy of a message needs besides its payload, in bytes.
+    func cost(of message: Message) -> Int {
+        let subject = message.body.subject?.count ?? 0
+        return rules.count * (16 + subject) + (isSource ? 3 * description.count : 0)
+    }
+
     /// Lends the copy of a message to `body`; `origin` is the time at which the origin was created.
     func withCopy<Value>(
         of message: Message,

@@ -71,6 +71,7 @@ final class OriginServer {
 
     private func sortedReaders(_ slot: Int) -> [OriginReader] {
         guard !readers.isEmpty, let found = readers[slot] else { return [] }
+        context.shard.work.charge(steps: 4 * found.count)
         return found.sorted { $0.key < $1.key }.map(\.value)
     }
 

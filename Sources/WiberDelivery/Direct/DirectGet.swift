@@ -4,6 +4,7 @@ import WiberConsumer
 import WiberJetStream
 import WiberReplica
 import WiberShard
+import WiberSubject
 import WiberTopic
 import WiberWire
 
@@ -24,8 +25,10 @@ final class DirectGet: Job {
     private static let runBytes = 256 << 10
     /// The size up to which a single message is sent without a look at the connection, in bytes.
     private static let smallBytes = 4 << 10
-    /// The bytes that a search charges to the turn for each subject or message that it looks at.
-    private static let searchCost = 256
+    /// The number of steps that a search takes in one run.
+    private static let searchSteps = 2_048
+    /// The same for `multi_last`, which must see 4,096 subjects at one moment.
+    private static let snapshotSteps = 10 * 4_096
 
     private enum Stage {
         case new
@@ -44,6 +47,8 @@ final class DirectGet: Job {
     private var deadline = Instant.distantFuture
     /// The search for a request by subject.
     private var search: MessageSearch?
+    /// A search for `multi_last` that starts again if the first, short run does not finish it.
+    private var unstarted: MessageSearch?
     /// The sequences that the search covers, or without one those that are left to send.
     private var range = Sequence.zero..<Sequence.zero
     /// The next message, and whether the request has already waited for it to be read.
@@ -99,18 +104,20 @@ final class DirectGet: Job {
     /// Updates the memory that is charged for the request, or returns `false` if there is none.
     func charge() -> Bool {
         let bytes =
-            640 + reply.count + 2 * original.subject.count + 24 * original.payload.count
-            + (search?.byteCount ?? 0)
+            640 + reply.count + 2 * original.subject.count + patternBytes + (search?.byteCount ?? 0)
         guard service.reserve(bytes - chargedBytes) else { return false }
         chargedBytes = bytes
         return true
     }
 
+    /// The memory for the parsed request, in which two bytes can become a node of a trie.
+    private var patternBytes: Int { (request.isLastOfEach ? 64 : 24) * original.payload.count }
+
     /// Ends the request, with a status unless the last reply has been sent.
     func finish(_ status: DirectGetStatus?) {
         if let status { context.output.send(headers: status.headers, to: reply) }
         _ = service.reserve(-chargedBytes)
-        (stage, search, chargedBytes) = (.finished, nil, 0)
+        (stage, search, unstarted, chargedBytes) = (.finished, nil, nil, 0)
         context.scheduler.cancel(self)
     }
 
@@ -169,6 +176,8 @@ final class DirectGet: Job {
             )
         }
         if request.batch != nil {
+            let blocks = groups.withTopic(slot) { $0.removalByteCount } / 512
+            context.scheduler.charge(steps: blocks)
             position.pending = groups.withTopic(slot) {
                 $0.liveCount(from: range.lowerBound, to: range.upperBound)
             }
@@ -181,20 +190,25 @@ final class DirectGet: Job {
         _ patterns: [SubjectPattern],
         in range: Range<Sequence>
     ) {
-        search = MessageSearch(goal, matching: patterns.map { $0.bytes }, in: range)
+        let walks = SubjectWalk.covering(patterns.map(\.bytes), seed: groups.subjectBudget.seed)
+        context.scheduler.charge(bytes: patternBytes)
+        search = MessageSearch(goal, walks: walks, in: range)
+        if request.isLastOfEach { unstarted = search }
         (self.range, stage) = (range, .searching)
     }
 
     private func advanceSearch(_ slot: Int) {
-        let cost = groups.withTopic(slot) { search?.advance(in: $0) } ?? 0
-        context.scheduler.charge(bytes: cost * Self.searchCost)
+        let most = request.isLastOfEach && unstarted == nil ? Self.snapshotSteps : Self.searchSteps
+        let cost = groups.withTopic(slot) { search?.advance(in: $0, most: most) } ?? 0
+        if cost > 0, let fresh = unstarted.take(), search?.isDone == false { search = fresh }
+        context.scheduler.charge(steps: cost)
         let count = search?.count ?? 0
         guard charge() else { return finish(.tooManyRequests) }
         if request.isLastOfEach, count > DirectGetRequest.subjectsMax {
             return finish(.tooManyResults)
         }
         guard search?.isDone == true else {
-            return cost > 0 ? context.scheduler.yield(self) : awaitIndex(slot)
+            return cost > 0 ? context.scheduler.requeue(self) : awaitIndex(slot)
         }
         guard count > 0 else { return finish(request.isLastOfEach ? .noResults : .messageNotFound) }
         position.pending = UInt64(count)
@@ -222,6 +236,7 @@ final class DirectGet: Job {
         }
         while let next = search?.popFirst() {
             if next >= first { return next }
+            context.scheduler.charge(steps: 1)
             position.pending -= 1
         }
         return nil

@@ -15,21 +15,26 @@ final class Reaper: Job {
     private let groups: GroupTable
     private let slot: Int
     private unowned let topic: TopicConsumers
-    private let isWorkQueue: Bool
+    /// The consumers of an interest topic; `nil` for a work queue.
+    let interest: InterestTable?
 
-    /// The number of questions to consumers that one step of a sweep may ask.
-    private static let stepQuestions = 1 << 15
+    /// The steps that one run of a sweep may take, or one question while the turn has time for it.
+    private static let runSteps = 4_096
+    /// The steps that any question may take.
+    private static let questionSteps = 32
     private static let retryPause = Instant.Span.milliseconds(50)
 
     /// The finished messages whose size must be read before they can be removed.
     private var unsized = Heap<Sequence>()
-    private var sweep = SweepPlan()
+    private var plan = SweepPlan()
     /// The sequence after the last new message that was checked, or that a sweep will check.
     private var checkedEnd: Sequence
-    /// Whether a change that makes consumers need fewer messages is not in the log yet.
+    /// The first message that may wait for a change of a consumer to reach the log, if there is one.
     ///
     /// A crash would undo the change, so nothing may be removed meanwhile.
-    private var awaitsLog = false
+    private var awaitsLogFrom: Sequence?
+    /// The first message that was kept for a consumer whose scan had not finished.
+    private var awaitsScanFrom: Sequence?
     /// The chunk from which the last size was read, which is kept until the step ends.
     private var cursor: MessageCursor?
     /// An empty array for ``collect(from:)``.
@@ -40,7 +45,7 @@ final class Reaper: Job {
         groups = context.lower.replicas.groups
         slot = topic.slot
         self.topic = topic
-        self.isWorkQueue = isWorkQueue
+        interest = isWorkQueue ? nil : InterestTable()
         checkedEnd = topic.horizon
     }
 
@@ -72,32 +77,40 @@ final class Reaper: Job {
     func isWanted(_ sequence: Sequence, subject: UnsafeRawBufferPointer?) -> Bool {
         schedule(from: checkedEnd, to: sequence)
         checkedEnd = sequence.next
-        return awaitsLog || topic.hasConsumer(for: sequence, subject: subject)
+        guard !awaitsLog(sequence) else { return true }
+        if let isWanted = topic.hasConsumer(for: sequence, subject: subject) { return isWanted }
+        schedule(from: sequence, to: sequence.next)
+        return true
     }
 
     /// Checks the applied messages that did not pass ``isWanted(_:subject:)``, and resumes a sweep.
     func didApply(through end: Sequence) {
         schedule(from: checkedEnd, to: end)
         checkedEnd = max(checkedEnd, end)
-        if sweep.current != nil { context.scheduler.wake(self) }
+        if plan.current != nil { context.scheduler.wake(self) }
     }
 
     /// Stops removing, because a consumer was deleted, reset or given other filters.
-    func awaitLog() {
-        if Mutant.removedBeforeChangeLogged.isOn { return sweepAll() }
-        awaitsLog = !isWorkQueue
+    ///
+    /// The consumer needed no message before `start`.
+    func awaitLog(from start: Sequence) {
+        if Mutant.removedBeforeChangeLogged.isOn { return sweep(from: start) }
+        if interest != nil { awaitsLogFrom = min(awaitsLogFrom ?? start, start) }
     }
 
     /// Resumes removing, because the log has all changes of the consumers.
     func didLogChanges() {
-        guard awaitsLog else { return }
-        awaitsLog = false
+        guard let start = awaitsLogFrom.take() else { return }
+        if plan.current != nil { context.scheduler.wake(self) }
         if Mutant.changeNotSwept.isOn { return }
-        sweepAll()
+        sweep(from: start)
     }
 
-    /// Schedules a check of all messages.
-    func sweepAll() { schedule(from: .zero, to: topic.horizon) }
+    /// Checks the messages again that were kept in case that a scan would find them.
+    func didEndScan() { if let start = awaitsScanFrom.take() { sweep(from: start) } }
+
+    /// Schedules a check of all messages from `start` on.
+    func sweep(from start: Sequence) { schedule(from: start, to: topic.horizon) }
 
     /// Queues the removals of all finished messages, or returns `false` if one needs a disk read.
     ///
@@ -127,10 +140,10 @@ final class Reaper: Job {
 
     override func run() {
         if !unsized.isEmpty, queueRemovals() { topic.resumeWriting() }
-        guard !awaitsLog, let range = sweep.current else { return }
-        sweep.advance(to: step(through: range))
+        guard awaitsLogFrom == nil, let range = plan.current else { return }
+        plan.advance(to: step(through: range))
         cursor = nil
-        if sweep.current != nil, queueCount >= TopicState.removalQueueMax {
+        if plan.current != nil, queueCount >= TopicState.removalQueueMax {
             context.scheduler.wake(self, by: context.shard.now + Self.retryPause)
         }
         logRemovals()
@@ -140,25 +153,25 @@ final class Reaper: Job {
     private func step(through range: Range<Sequence>) -> Sequence {
         let end = min(range.upperBound, groups.withTopic(slot) { $0.appliedNextSequence })
         var position = groups.withTopic(slot) { $0.firstKept(from: range.lowerBound) }
-        var budget = Self.stepQuestions
-        defer { context.scheduler.charge(bytes: 16 * (Self.stepQuestions - budget)) }
+        var budget = Self.runSteps
+        defer { context.scheduler.charge(steps: Self.runSteps - budget) }
         while position < end, budget > 0, queueCount < TopicState.removalQueueMax {
-            let neededEnd = topic.neededEnd(from: position)
+            guard let neededEnd = neededEnd(from: position, steps: &budget) else { break }
             if neededEnd == position, !remove(position, readsAhead: true) { return position }
             guard neededEnd < range.upperBound else {
                 position = range.upperBound
                 break
             }
             position = groups.withTopic(slot) { $0.firstKept(from: max(neededEnd, position.next)) }
-            budget -= 1 + topic.count
+            budget -= 2
         }
-        if budget <= 0 || position >= range.upperBound { context.scheduler.yield(self) }
+        if budget <= 0 || position >= range.upperBound { context.scheduler.requeue(self) }
         return position
     }
 
     private func schedule(from start: Sequence, to end: Sequence) {
-        guard !isWorkQueue, start < end else { return }
-        sweep.add(start..<end)
+        guard interest != nil, start < end else { return }
+        plan.add(start..<end)
         context.scheduler.wake(self)
     }
 
@@ -166,7 +179,36 @@ final class Reaper: Job {
 
     /// Whether a message that one consumer has finished is unnecessary.
     private func mayRemove(_ sequence: Sequence) -> Bool {
-        isWorkQueue || !awaitsLog && topic.neededEnd(from: sequence) == sequence
+        guard interest != nil else { return true }
+        guard !awaitsLog(sequence) else { return false }
+        let allowed = context.scheduler.hasInlineBudget ? Self.runSteps : Self.questionSteps
+        var steps = allowed
+        let end = neededEnd(from: sequence, steps: &steps)
+        context.scheduler.chargeInline(steps: allowed - steps)
+        if end == nil { schedule(from: sequence, to: sequence.next) }
+        return end == sequence
+    }
+
+    /// Returns whether a message must stay until the log has a change, after which it is checked.
+    private func awaitsLog(_ sequence: Sequence) -> Bool {
+        awaitsLogFrom = awaitsLogFrom.map { min($0, sequence) }
+        return awaitsLogFrom != nil
+    }
+
+    /// Returns the end of a run of applied messages from `sequence` on that some consumer needs.
+    ///
+    /// The result is `sequence` itself if no consumer needs that message, and `nil` if the steps
+    /// were not enough to find out.
+    private func neededEnd(from sequence: Sequence, steps: inout Int) -> Sequence? {
+        switch interest?.ask(about: sequence, steps: &steps) ?? .unneeded {
+        case .unneeded: return sequence
+        case .unknown: return nil
+        case .needed(let consumer, let end):
+            if consumer.scanPosition != nil {
+                awaitsScanFrom = min(awaitsScanFrom ?? sequence, sequence)
+            }
+            return end
+        }
     }
 
     /// Queues a removal, or returns `false` if the message must first be read for its size.

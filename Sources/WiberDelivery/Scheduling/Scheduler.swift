@@ -15,9 +15,11 @@ package class Job {
     func run() {}
 }
 
-/// Runs the jobs of all consumers on a node, from one queue and one timer heap.
+/// Runs the jobs of all consumers on a node.
 ///
-/// A job without work costs nothing, and its timers do not keep its topic active.
+/// A job without work costs nothing, and its timers do not keep its topic active. The jobs that
+/// were woken and those that continue long work get equal shares of a turn, so a short job never
+/// waits for a round of the long ones (decision 49).
 final class Scheduler {
     private let shard: ShardContext
 
@@ -38,6 +40,10 @@ final class Scheduler {
     }
 
     private var ready = RingBuffer<Job>()
+    /// The jobs that continue long work.
+    private var continuing = RingBuffer<Job>()
+    /// The work of the woken jobs minus that of the continuing ones, while both kinds are waiting.
+    private var imbalance = 0
     /// The jobs that continue in the next turn.
     private var yielded: [Job] = []
     /// The jobs that continue when a connection becomes writable.
@@ -47,16 +53,25 @@ final class Scheduler {
     private var timerCount = 0
     private var nextTimerNumber: UInt64 = 0
     private var turnBytes = 0
+    private var inlineBytes = 0
+    /// Whether a job is running, so that the work meter shows the work of all jobs.
+    private var isRunning = false
 
     init(_ shard: ShardContext) { self.shard = shard }
 
     /// Whether a job can run in this turn.
-    var hasWork: Bool { !ready.isEmpty && hasBudget }
-    var hasBudget: Bool { turnBytes < Self.turnBytesMax }
+    var hasWork: Bool { !(ready.isEmpty && continuing.isEmpty) && hasBudget }
+    var hasBudget: Bool { turnBytes < Self.turnBytesMax && !(isRunning && shard.work.isExhausted) }
+
+    /// Whether work for many consumers may still be done at once, while a message is handled.
+    ///
+    /// Otherwise it must be left to jobs, which cost more but take turns.
+    var hasInlineBudget: Bool { inlineBytes / 4 < shard.work.budget }
 
     /// The time at which a job next has work.
     var nextDeadline: Instant {
-        ready.isEmpty && yielded.isEmpty ? timers.first?.time ?? .distantFuture : shard.now
+        ready.isEmpty && continuing.isEmpty && yielded.isEmpty
+            ? timers.first?.time ?? .distantFuture : shard.now
     }
 
     /// Runs a job before the turn ends, or in the next one if this turn has used its budget.
@@ -71,6 +86,13 @@ final class Scheduler {
         guard !job.isQueued else { return }
         job.isQueued = true
         yielded.append(job)
+    }
+
+    /// Continues a job after all others that have long work, in this turn if the budget lasts.
+    func requeue(_ job: Job) {
+        guard !job.isQueued else { return }
+        job.isQueued = true
+        continuing.append(job)
     }
 
     /// Runs a job when any connection becomes writable.
@@ -98,12 +120,24 @@ final class Scheduler {
     }
 
     /// Counts work against the turn's budget.
-    func charge(bytes: Int) { turnBytes += bytes }
+    func charge(bytes: Int) {
+        turnBytes += bytes
+        shard.work.charge(bytes: bytes)
+    }
+
+    func charge(steps: Int) { charge(bytes: steps * WorkMeter.step) }
+
+    /// Counts work against ``hasInlineBudget``.
+    func chargeInline(steps: Int) {
+        inlineBytes += steps * WorkMeter.step
+        shard.work.charge(steps: steps)
+    }
 
     /// Wakes the jobs that are due, at the start of a turn's end.
     func beginTurn() {
+        turnBytes = 0  // The pull requests that were served at once must not starve the jobs.
         if !yielded.isEmpty {
-            for job in yielded { ready.append(job) }
+            for job in yielded { continuing.append(job) }
             yielded.removeAll(keepingCapacity: true)
         }
         while let timer = timers.first, timer.time <= shard.now {
@@ -117,14 +151,22 @@ final class Scheduler {
 
     /// Runs the woken jobs, including those that they wake.
     func runJobs() {
-        while hasBudget, let job = ready.popFirst() {
+        isRunning = true
+        while hasBudget {
+            if ready.isEmpty || continuing.isEmpty { imbalance = 0 }
+            let isWoken = !ready.isEmpty && imbalance <= 0
+            guard let job = isWoken ? ready.popFirst() : continuing.popFirst() else { break }
+            let before = shard.work.used
             job.isQueued = false
-            turnBytes += 256
+            charge(bytes: 256)
             if !job.isCancelled { job.run() }
+            imbalance += isWoken ? shard.work.used - before : before - shard.work.used
         }
+        if !hasBudget { turnBytes = Self.turnBytesMax }
+        isRunning = false
     }
 
-    func endTurn() { turnBytes = 0 }
+    func endTurn() { (turnBytes, inlineBytes) = (0, 0) }
 
     func wakeCongested() {
         for job in congested {

@@ -29,6 +29,10 @@ package final class ConsumerRunner: Job {
     private var congestionPause = Instant.Span.milliseconds(1)
     /// Whether the consumer waits for a commit that grants reservations.
     private var isCommitting = false
+    /// The range with the deletions that the dispatcher does not know yet.
+    private var missedDeletions: Range<Sequence>?
+    /// Whether the request that has created the consumer is still unanswered.
+    var isNew = false
     /// Whether the consumer is in its topic's list of those that wait for messages.
     var isWaitingForMessages = false
     /// Whether the consumer is in the list of those with changes to log or to copy.
@@ -60,10 +64,14 @@ package final class ConsumerRunner: Job {
     var scanPosition: Sequence? { dispatcher.scanPosition }
     var urgency: LogUrgency { dispatcher.urgency }
     var hasNewDefinition: Bool { dispatcher.hasNewDefinition }
+    var memoryBytes: Int { fixedBytes + dispatcher.memoryBytes }
 
     /// Returns the consumer's settings and state, which may not be committed yet.
     package func info() -> ConsumerInfo {
+        forgetMissedDeletions()
         var info = dispatcher.info(host)
+        chargePulls()
+        context.shard.work.charge(bytes: 8 * progress.ackPendingCount)
         if info.configuration.deadLetterTopic != nil, let problem = courier?.problem {
             info.setDeadLetterProblem(problem)
         }
@@ -74,6 +82,7 @@ package final class ConsumerRunner: Job {
 
     /// Allows deliveries, once the response to the create request has been sent.
     package func start() {
+        isNew = false
         dispatcher.start(at: context.shard.now)
         context.scheduler.wake(self)
     }
@@ -81,6 +90,7 @@ package final class ConsumerRunner: Job {
     /// Serves a pull request, which waits if it cannot be filled at once.
     package func pull(_ request: PullRequest, inbox: [UInt8]) {
         dispatcher.pull(request, inbox: inbox, horizon: topic.horizon, host)
+        chargePulls()
         // Requests that arrive in the same turn must compete by priority, not by arrival.
         let isRanked = dispatcher.configuration.priority.policy == .prioritized
         if context.scheduler.hasBudget, !isRanked { run() } else { context.scheduler.wake(self) }
@@ -104,6 +114,7 @@ package final class ConsumerRunner: Job {
     /// Acknowledges the messages that a mirror or a source has committed.
     func acknowledgeUnread(before end: Sequence) {
         guard topic.mayDeliver else { return }
+        forgetMissedDeletions()
         dispatcher.acknowledgeUnread(before: end, most: 1 << 15)
         topic.reaper?.collect(from: self)
         context.scheduler.wake(self)
@@ -126,11 +137,13 @@ package final class ConsumerRunner: Job {
 
     override func run() {
         let scheduler = context.scheduler
+        forgetMissedDeletions()
         guard topic.mayDeliver else {
             return scheduler.wake(self, by: context.shard.now + .milliseconds(50))
         }
         dispatcher.run(host)
         host.endRun()
+        chargePulls()
         topic.reaper?.collect(from: self)
         courier?.add(dispatcher.takeNewDeaths())
         switch dispatcher.stop {
@@ -169,20 +182,48 @@ package final class ConsumerRunner: Job {
 
     // MARK: The topic
 
-    func addMatch(_ sequence: Sequence, subject: UnsafeRawBufferPointer?) {
+    func addMatch(_ sequence: Sequence, subject: UnsafeRawBufferPointer) {
         dispatcher.addMatch(sequence, subject: subject)
+        topic.reaper?.interest?.didGain(self, from: sequence)
         context.scheduler.wake(self)
+    }
+
+    /// Adds matches that a search has found, which then calls ``advanceScan(to:)``.
+    func addMatches(_ bits: UInt64, inWord word: UInt64) {
+        dispatcher.addMatches(bits, inWord: word)
     }
 
     func advanceScan(to position: Sequence) {
         dispatcher.advanceScan(to: position, host)
-        // Messages were kept in case that the scan would find them.
-        if scanPosition == nil { topic.reaper?.sweepAll() }
+        if scanPosition == nil { topic.reaper?.didEndScan() }
+        charge()
         context.scheduler.wake(self)
+    }
+
+    func resumeScan(from start: Sequence) {
+        dispatcher.resumeScan(from: start, host)
+        topic.reaper?.interest?.didGain(self, from: start)
     }
 
     func didDelete(from start: Sequence, to end: Sequence) {
         if dispatcher.didDelete(from: start, to: end) { context.scheduler.wake(self) }
+    }
+
+    /// Notes that some messages in `range` are deleted, which the next run finds out.
+    func didDeleteSome(in range: Range<Sequence>) {
+        let old = missedDeletions ?? range
+        missedDeletions =
+            min(old.lowerBound, range.lowerBound)..<max(old.upperBound, range.upperBound)
+        context.scheduler.wake(self)
+    }
+
+    private func forgetMissedDeletions() {
+        guard let range = missedDeletions.take() else { return }
+        let (groups, slot) = (context.lower.replicas.groups, topic.slot)
+        let steps = dispatcher.didDelete(in: range) { word in
+            groups.withTopic(slot) { $0.removedBits(inWord: word) }
+        }
+        context.scheduler.charge(steps: steps)
     }
 
     func update(_ configuration: ConsumerConfiguration) {
@@ -202,7 +243,14 @@ package final class ConsumerRunner: Job {
         dispatcher.takeFinished(into: &messages)
     }
 
+    var holdsMessages: Bool { dispatcher.holdsMessages }
+    var needsAllFrom: Sequence? { dispatcher.needsAllFrom }
+
     func neededEnd(from sequence: Sequence) -> Sequence { dispatcher.neededEnd(from: sequence) }
+
+    func firstHeld(from start: Sequence) -> Sequence? { dispatcher.firstHeld(from: start) }
+
+    func heldBits(inWord word: UInt64) -> UInt64 { dispatcher.heldBits(inWord: word) }
 
     /// Makes a volatile consumer a logged one with this ID.
     func beginLogging(id: UInt64) {
@@ -270,11 +318,19 @@ package final class ConsumerRunner: Job {
             + configuration.metadata.reduce(0) {
                 $0 + 96 + 2 * ($1.key.utf8.count + $1.value.utf8.count)
             }
+        // Each token of a wildcard filter is a node in the table of filters.
+        for filter in configuration.filters
+        where filter.utf8.contains(where: { $0 == UInt8(ascii: "*") || $0 == UInt8(ascii: ">") }) {
+            fixedBytes += 128 * filter.utf8.count { $0 == UInt8(ascii: ".") }
+        }
         charge()
     }
 
-    private func charge() {
-        let bytes = fixedBytes + dispatcher.memoryBytes
+    private func chargePulls() { context.scheduler.charge(steps: 2 * dispatcher.takeSteps()) }
+
+    /// Updates the memory that is charged to the node's budget.
+    func charge() {
+        let bytes = memoryBytes
         context.memoryBytes += bytes - chargedBytes
         chargedBytes = bytes
     }

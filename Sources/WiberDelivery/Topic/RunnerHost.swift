@@ -44,11 +44,12 @@ final class RunnerHost: DispatchHost {
     /// Releases the last chunk, and accounts for what the run has sent.
     func endRun() {
         cursor = nil
+        context.scheduler.charge(bytes: sent.bytes)
+        sent.bytes = 0
         guard sent.messages > 0 else { return }
         context.output.outlet?.endDeliveries()
         context.counters.deliveries += sent.messages
         context.counters.redeliveries += sent.again
-        context.scheduler.charge(bytes: sent.bytes)
         sent = (0, 0, 0)
     }
 
@@ -77,8 +78,12 @@ final class RunnerHost: DispatchHost {
             return nextSequence.rawValue - start.rawValue
         }
         return groups.withTopic(slot) { topic in
-            start <= topic.firstSequence
-                ? topic.liveMessages : topic.liveCount(from: start, to: topic.appliedNextSequence)
+            guard start > topic.firstSequence else { return topic.liveMessages }
+            let end = max(start, topic.appliedNextSequence)
+            // The count visits each block of 4,096 sequences in which some are deleted.
+            let blocks = Int(min((end.rawValue - start.rawValue) >> 12, topic.removedCount))
+            if blocks > 0 { shard.work.charge(steps: min(blocks, topic.removalByteCount / 512)) }
+            return topic.liveCount(from: start, to: end)
         }
     }
 
@@ -89,13 +94,15 @@ final class RunnerHost: DispatchHost {
             guard cursor != nil else { return false }
         }
         cursor?.move(to: sequence)
+        sent.bytes += 32
         if cursor?.withMessage(body) == true { return true }
         if let job { context.cache.retryLater(job) }
         return false
     }
 
     func key(of message: Message) -> UInt64? {
-        ownSubject.withUnsafeBytes {
+        sent.bytes += (message.body.subject?.count ?? 0) + (message.body.headers?.count ?? 0)
+        return ownSubject.withUnsafeBytes {
             keySource?.hash(subject: message.body.subject ?? $0, headers: message.body.headers)
         }
     }
@@ -115,7 +122,8 @@ final class RunnerHost: DispatchHost {
     }
 
     func size(of message: Message, _ delivery: Delivery, notes: DeliveryNotes) -> Int {
-        withOutgoing(message, delivery, notes: notes) { _ in }
+        sent.bytes += message.body.headers?.count ?? 0
+        return withOutgoing(message, delivery, notes: notes) { _ in }
     }
 
     func send(
@@ -139,6 +147,7 @@ final class RunnerHost: DispatchHost {
         }
         let headers = status.headers(stream: stream, consumer: name)
         context.output.send(headers: headers, reply: reply, to: subject)
+        context.scheduler.charge(bytes: 512 + headers.count + subject.count)
     }
 
     func report(_ event: ConsumerEvent) {

@@ -23,6 +23,8 @@ package final class TopicConsumers {
     private var waiting: [ConsumerRunner] = []
     /// The consumers without filters.
     private var unfiltered: [UInt64: ConsumerRunner] = [:]
+    /// The lowest cursor that these had when it was last computed; `nil` if it is out of date.
+    private var unfilteredStart: Sequence?
     private var nextID: UInt64 = 1
     /// The retention policy that is in effect on this node.
     private var policy = TopicConfiguration.RetentionPolicy.limits
@@ -65,6 +67,9 @@ package final class TopicConsumers {
 
     /// The number of messages that wait for a dead-letter topic.
     var deadCount: Int { consumers.values.reduce(0) { $0 + $1.progress.deadCount } }
+
+    /// All consumers, in the order of their arrival on this node.
+    package var all: [ConsumerRunner] { ordered.filter { !$0.isCancelled } }
 
     /// All consumers, sorted by name.
     package var sorted: [ConsumerRunner] {
@@ -112,6 +117,7 @@ package final class TopicConsumers {
         )
         definition.latestBefore = latestBefore
         let consumer = insert(StoredConsumer(definition), origin: .created)
+        consumer.isNew = true
         noteDefinition(of: consumer)
         context.lower.cluster.reports.setConsumerCount(count, slot)
         return consumer
@@ -119,10 +125,16 @@ package final class TopicConsumers {
 
     /// Changes a consumer's settings in a way that an update allows.
     package func update(_ consumer: ConsumerRunner, to configuration: ConsumerConfiguration) {
-        if configuration.filters != consumer.definition.configuration.filters { reaper?.awaitLog() }
-        unindex(consumer)
+        let old = consumer.definition.configuration
+        let hasNewFilters = configuration.filters != old.filters
+        if hasNewFilters {
+            reaper?.awaitLog(from: consumer.cursor)
+            unindex(consumer)
+        }
+        context.pushTargets.remove(consumer, subject: old.push.subject)
         consumer.update(configuration)
-        index(consumer)
+        context.pushTargets.add(consumer, subject: configuration.push.subject)
+        if hasNewFilters { index(consumer) }
         noteDefinition(of: consumer)
     }
 
@@ -196,14 +208,15 @@ package final class TopicConsumers {
         writer?.reaper = reaper
         for consumer in ordered where !consumer.isCancelled {
             consumer.listFinished(reaper != nil)
+            reaper?.interest?.add(consumer)
             if reaper != nil, consumer.isVolatile { beginLogging(consumer) }
         }
         if !isTakeover, writer != nil {
             // The deletion of a consumer may not be in the log yet. The sweep follows it.
-            reaper?.awaitLog()
+            reaper?.awaitLog(from: .zero)
             return resumeWriting()
         }
-        reaper?.sweepAll()
+        reaper?.sweep(from: .zero)
     }
 
     /// Logs the removals of the acknowledgements so far, and returns the index that covers them.
@@ -214,20 +227,16 @@ package final class TopicConsumers {
         return groups[slot].lastEntry.index
     }
 
-    /// Returns the end of a run of applied messages from `sequence` on that some consumer needs.
-    ///
-    /// The result is `sequence` itself if no consumer needs that message.
-    func neededEnd(from sequence: Sequence) -> Sequence {
-        for consumer in ordered where !consumer.isCancelled {
-            let end = consumer.neededEnd(from: sequence)
-            if end > sequence { return end }
-        }
-        return sequence
-    }
-
     /// Returns whether any consumer will consider a message that is not applied yet.
-    func hasConsumer(for sequence: Sequence, subject: UnsafeRawBufferPointer?) -> Bool {
-        if unfiltered.values.contains(where: { $0.cursor <= sequence }) { return true }
+    ///
+    /// The result is `nil` if finding that out would take too long.
+    func hasConsumer(for sequence: Sequence, subject: UnsafeRawBufferPointer?) -> Bool? {
+        if unfilteredStart == nil {
+            // Only a start in the future can exclude the message, and such a cursor does not move.
+            unfilteredStart = unfiltered.values.lazy.map(\.cursor).min() ?? Sequence(.max)
+            context.shard.work.charge(steps: unfiltered.count)
+        }
+        if unfilteredStart ?? .zero <= sequence { return true }
         guard let filters else { return false }
         return groups[slot].ownSubject.withUnsafeBytes {
             filters.hasConsumer(for: sequence, subject: subject ?? $0)
@@ -261,21 +270,35 @@ package final class TopicConsumers {
         let first = firstSequence
         firstSequence = header.firstSequence
         if header.count > 0 { reaper?.didApply(through: header.nextSequence) }
+        if header.liveMessages == 0 { reaper?.interest?.clearLists() }
+        if header.firstSequence > first, filters != nil {
+            context.rangeIndexes.drop(before: header.firstSequence, slot)
+        }
         guard !consumers.isEmpty else { return }
         filters?.didApply(chunk)
-        if header.firstSequence > first || header.removalCount > 0 {
-            let removals = chunk.removals
-            for consumer in ordered where !consumer.isCancelled {
-                consumer.didDelete(from: .zero, to: header.firstSequence)
-                for removal in removals { consumer.didDelete(from: removal.first, to: removal.end) }
-            }
-        }
+        if header.firstSequence > first || header.removalCount > 0 { reportDeletions(of: chunk) }
         guard header.kind != .state || header.awaitsTimeEntry else { return }
         for consumer in waiting {
             consumer.isWaitingForMessages = false
             context.scheduler.wake(consumer)
         }
         waiting.removeAll(keepingCapacity: true)
+    }
+
+    private func reportDeletions(of chunk: Chunk) {
+        let (scheduler, removals) = (context.scheduler, chunk.removals)
+        let start = removals.lazy.map(\.first).min() ?? .zero
+        let end = removals.lazy.map(\.end).max() ?? .zero
+        context.shard.work.charge(steps: ordered.count)
+        for consumer in ordered where !consumer.isCancelled && consumer.holdsMessages {
+            consumer.didDelete(from: .zero, to: chunk.header.firstSequence)
+            guard removals.count <= 1 || scheduler.hasInlineBudget else {
+                consumer.didDeleteSome(in: start..<end)
+                continue
+            }
+            scheduler.chargeInline(steps: removals.count)
+            for removal in removals { consumer.didDelete(from: removal.first, to: removal.end) }
+        }
     }
 
     func didCommit() { writer?.didCommit(through: groups[slot].applied) }
@@ -296,7 +319,7 @@ package final class TopicConsumers {
     /// Ends all consumers on this node, and returns the records of the volatile ones.
     func close() -> [[UInt8]] {
         let records = copies?.completeCopy ?? []
-        for consumer in ordered where !consumer.isCancelled {
+        for consumer in ordered.reversed() where !consumer.isCancelled {
             context.pushTargets.remove(
                 consumer,
                 subject: consumer.definition.configuration.push.subject
@@ -331,14 +354,20 @@ package final class TopicConsumers {
             copies?.add(consumer)
         }
         index(consumer)
+        context.pushTargets.add(consumer, subject: consumer.definition.configuration.push.subject)
         context.scheduler.wake(consumer)
         return consumer
     }
 
     private func discard(_ consumer: ConsumerRunner, isDeleted: Bool) {
         reaper?.collect(from: consumer)
-        reaper?.awaitLog()
+        let unread = consumer.needsAllFrom ?? groups.withTopic(slot) { $0.appliedNextSequence }
+        reaper?.awaitLog(from: min(consumer.firstHeld(from: .zero) ?? unread, unread))
         unindex(consumer)
+        context.pushTargets.remove(
+            consumer,
+            subject: consumer.definition.configuration.push.subject
+        )
         consumer.close(isDeleted: isDeleted)
         consumers[consumer.nameBytes] = nil
         lastFound = nil
@@ -353,23 +382,21 @@ package final class TopicConsumers {
     }
 
     private func index(_ consumer: ConsumerRunner) {
-        let configuration = consumer.definition.configuration
-        context.pushTargets.add(consumer, subject: configuration.push.subject)
-        guard !configuration.filters.isEmpty else {
+        reaper?.interest?.add(consumer)
+        guard !consumer.definition.configuration.filters.isEmpty else {
             unfiltered[consumer.number] = consumer
+            unfilteredStart = unfilteredStart.map { min($0, consumer.cursor) }
             return
         }
-        filters = filters ?? FilterIndex(context, slot)
+        filters = filters ?? FilterIndex(self)
         filters?.add(consumer)
     }
 
     private func unindex(_ consumer: ConsumerRunner) {
-        context.pushTargets.remove(
-            consumer,
-            subject: consumer.definition.configuration.push.subject
-        )
+        reaper?.interest?.remove(consumer)
+        if consumer.scanPosition != nil { reaper?.didEndScan() }
         filters?.remove(consumer)
-        unfiltered[consumer.number] = nil
+        if unfiltered.removeValue(forKey: consumer.number) != nil { unfilteredStart = nil }
     }
 
     private func noteDefinition(of consumer: ConsumerRunner) {

@@ -1,15 +1,21 @@
 public import WiberBase
 public import WiberConsumer
+import WiberSubject
 
 /// The rules that give each message of a work queue at most one consumer.
 public enum WorkQueueRules {
-    /// The maximum number of pairs of filters that one request may compare.
-    private static let pairsMax = 1 << 20
+    /// The maximum number of bytes that one request may compare.
+    private static let workMax = 48 << 20
+    /// The cost of a pair of filters besides its bytes.
+    private static let pairCost = 16
 
     /// Checks a consumer against the filters of each of the work queue's other consumers.
+    ///
+    /// It adds the bytes that it has compared to `work`.
     public static func check(
         _ settings: ConsumerConfiguration,
-        besides others: [[ByteString]]
+        besides others: [[ByteString]],
+        work: inout Int
     ) throws(APIError) {
         guard settings.ackPolicy == .explicit else {
             throw APIError(400, 10_098, "workqueue stream requires explicit ack")
@@ -24,19 +30,26 @@ public enum WorkQueueRules {
                 "multiple non-filtered consumers not allowed on workqueue stream"
             )
         }
-        let own = settings.filters.map { SubjectPattern($0) }
-        guard own.count * others.reduce(0, { $0 + $1.count }) <= pairsMax else {
-            throw APIError(
-                400,
-                10_003,
-                "too many filters to check for overlaps on workqueue stream, use wildcards"
-            )
-        }
-        for filters in others
-        where filters.isEmpty
-            || filters.contains(where: { own.contains(where: SubjectPattern($0).overlaps) })
-        {
-            throw APIError(400, 10_100, "filtered consumer not unique on workqueue stream")
+        let own = settings.filters.map { Array($0.utf8) }
+        let notUnique = APIError(400, 10_100, "filtered consumer not unique on workqueue stream")
+        guard !others.contains(where: \.isEmpty) else { throw notUnique }
+        for filter in others.joined() {
+            let other = Array(filter.utf8)
+            work += 64 + other.count
+            for pattern in own {
+                let overlaps = pattern.withUnsafeBytes { pattern in
+                    other.withUnsafeBytes { Subject.overlaps(pattern, $0, compared: &work) }
+                }
+                guard !overlaps else { throw notUnique }
+                work += pairCost
+                guard work <= workMax else { throw tooManyFilters }
+            }
         }
     }
+
+    private static let tooManyFilters = APIError(
+        400,
+        10_003,
+        "too many filters to check for overlaps on workqueue stream, use wildcards"
+    )
 }

@@ -24,7 +24,7 @@ extension MetaState {
 
     /// Whether a topic other than `group` captures a subject that one of the patterns matches.
     public func overlaps(_ patterns: [ByteString], except group: GroupID?) -> Bool {
-        patterns.contains { overlapping($0, except: group) != nil }
+        if case .found = overlap(of: patterns, except: group) { true } else { false }
     }
 
     private func refusal(ofUnknown group: GroupID) -> String? {
@@ -80,15 +80,16 @@ extension MetaState {
 
     private func refusal(ofSubjects subjects: [ByteString], _ group: GroupID?) -> String? {
         if let refusal = ReservedSubjects.refusal(ofAny: subjects) { return refusal }
-        for subject in subjects {
-            guard let other = overlapping(subject, except: group), let record = topic(other) else {
-                continue
-            }
-            return "Subject '\(subject)' overlaps a subject of topic"
-                + " \(record.configuration.name). A subject can belong to only one topic."
+        switch overlap(of: subjects, except: group) {
+        case nil: return nil
+        case .tooCostly:
+            return "The subjects cannot be compared with those of the other topics in reasonable"
+                + " time. Use fewer subjects, or start them with more tokens that are not wildcards."
+        case .found(let position, let other):
+            return "Subject '\(subjects[position])' overlaps a subject of topic"
+                + " \(topic(other)?.configuration.name ?? ""). A subject can belong to only one topic."
                 + " Choose another subject."
         }
-        return nil
     }
 
     private func refusal(
@@ -116,7 +117,8 @@ extension MetaState {
             return refusal
         }
         // Check only new subjects, because an auto-created topic may already overlap another.
-        return refusal(ofSubjects: topic.subjects.filter { !before.subjects.contains($0) }, group)
+        let known = Set(before.subjects)
+        return refusal(ofSubjects: topic.subjects.filter { !known.contains($0) }, group)
     }
 
     private static func refusal(

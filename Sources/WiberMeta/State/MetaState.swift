@@ -113,8 +113,8 @@ public struct MetaState: Equatable, Sendable {
         subjects.group(capturing: subject)
     }
 
-    func overlapping(_ subject: ByteString, except group: GroupID?) -> GroupID? {
-        subjects.group(overlapping: subject, except: group)
+    func overlap(of patterns: [ByteString], except group: GroupID?) -> SubjectIndex.Overlap? {
+        subjects.overlap(of: patterns, except: group)
     }
 
     // MARK: Commands

@@ -15,8 +15,8 @@ struct OriginGraph {
     private let topic: TopicConfiguration
     private let others: (ByteString) -> TopicConfiguration?
     private var edges: [ByteString: [Edge]] = [:]
-    /// The remaining comparisons, after which the topics count as a cycle.
-    private var budget = 250_000
+    /// The remaining bytes to compare, after which the topics count as a cycle.
+    private var budget = 32 << 20
 
     /// Creates the graph in which `topic` replaces any other topic of its name.
     init(with topic: TopicConfiguration, others: @escaping (ByteString) -> TopicConfiguration?) {
@@ -32,7 +32,7 @@ struct OriginGraph {
             var open = [edge]
             while let later = open.popLast() {
                 for (number, earlier) in edges(into: later.origin).enumerated() {
-                    budget -= 1
+                    budget -= earlier.stored.reduce(64) { $0 + later.rule.source.count + $1.count }
                     guard budget > 0 else { return true }
                     guard earlier.stored.contains(where: later.rule.overlaps) else { continue }
                     if later.origin == topic.name, number == index { return true }
@@ -74,6 +74,7 @@ struct OriginGraph {
             }
         }
         edges[name] = found
+        budget -= found.reduce(0) { $0 + 1_024 + 32 * $1.rule.source.count }
         return found
     }
 }

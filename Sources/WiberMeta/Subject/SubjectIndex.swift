@@ -24,19 +24,53 @@ struct SubjectIndex: Equatable, Sendable {
             if !child.patterns.isEmpty || !child.children.isEmpty { children[token] = child }
         }
 
-        /// Visits at least the patterns that overlap `rest`, in no particular order.
+        /// Visits at least the patterns that match the literal subject `rest`.
         func visit(_ rest: ArraySlice<ByteString>, _ body: (Pattern) -> Void) {
             for pattern in patterns { body(pattern) }
             guard let token = rest.first else { return }
-            if token == "*" || token == ">" {
-                let next = token == ">" ? rest : rest.dropFirst()
-                for child in children.values { child.visit(next, body) }
-            } else {
-                for key in [token, SubjectIndex.any, SubjectIndex.rest] {
-                    children[key]?.visit(rest.dropFirst(), body)
-                }
+            for key in [token, SubjectIndex.any, SubjectIndex.rest] {
+                children[key]?.visit(rest.dropFirst(), body)
             }
         }
+
+        /// Visits at least the pairs of patterns below this node and `other` that overlap.
+        ///
+        /// The order is arbitrary, but the number of steps is not. The walk ends if they run out.
+        func visitPairs(with other: Node, steps: inout Int, _ body: (Pattern, Pattern) -> Void) {
+            let (any, last) = (SubjectIndex.any, SubjectIndex.rest)
+            steps -= 1
+            for own in patterns where steps > 0 {
+                steps -= other.patterns.count * (1 + own.tokens.count / 4)
+                if steps > 0 { for pattern in other.patterns { body(own, pattern) } }
+            }
+            func visit(_ one: Node?, _ another: Node?) {
+                guard steps > 0, let one, let another else { return }
+                one.visitPairs(with: another, steps: &steps, body)
+            }
+            // A final `>` stays in place while the other side descends.
+            let (rest, otherRest) = (children[last]?.repeated, other.children[last]?.repeated)
+            if rest != nil || children[any] != nil {
+                for (token, child) in other.children where token != last {
+                    visit(rest, child)
+                    visit(children[any], child)
+                }
+            }
+            if otherRest != nil || other.children[any] != nil {
+                for (token, child) in children where token != last {
+                    visit(child, otherRest)
+                    if token != any { visit(child, other.children[any]) }
+                }
+            }
+            visit(children[last], other.children[last])
+            let fewer = children.count < other.children.count ? children : other.children
+            steps -= fewer.count
+            for token in fewer.keys where token != any && token != last {
+                visit(children[token], other.children[token])
+            }
+        }
+
+        /// The node for a final `>`, as it continues to match at the next token.
+        private var repeated: Node { Node(patterns: patterns, children: [SubjectIndex.rest: self]) }
     }
 
     /// The number of tokens that are indexed, which limits the recursion.
@@ -44,6 +78,16 @@ struct SubjectIndex: Equatable, Sendable {
 
     private static let any: ByteString = "*"
     private static let rest: ByteString = ">"
+
+    /// The comparisons that one check for overlaps may take.
+    private static let stepsMax = 1 << 20
+
+    /// The result of a check of a topic's patterns against those of the other topics.
+    enum Overlap: Equatable {
+        /// The pattern at this position is the first that overlaps one of another topic.
+        case found(position: Int, oldest: GroupID)
+        case tooCostly
+    }
 
     private var root = Node()
 
@@ -65,21 +109,33 @@ struct SubjectIndex: Equatable, Sendable {
     func group(capturing subject: ByteString) -> GroupID? {
         let tokens = Self.tokens(subject)
         guard tokens.allSatisfy({ !$0.isEmpty && $0 != "*" && $0 != ">" }) else { return nil }
-        return oldest(near: tokens) { Self.matches($0.tokens, tokens) }
-    }
-
-    /// Returns the oldest other topic with a pattern that overlaps `pattern`.
-    func group(overlapping pattern: ByteString, except group: GroupID?) -> GroupID? {
-        let tokens = Self.tokens(pattern)
-        return oldest(near: tokens) { $0.group != group && Self.overlap($0.tokens, tokens) }
-    }
-
-    private func oldest(near tokens: [ByteString], where isWanted: (Pattern) -> Bool) -> GroupID? {
         var oldest: GroupID?
         root.visit(tokens[...]) { pattern in
-            if isWanted(pattern) { oldest = min(oldest ?? pattern.group, pattern.group) }
+            guard Self.matches(pattern.tokens, tokens) else { return }
+            oldest = min(oldest ?? pattern.group, pattern.group)
         }
         return oldest
+    }
+
+    /// Checks valid patterns against those of all topics but `group`, or returns `nil` if none overlaps.
+    ///
+    /// Both sides are walked together, so the cost does not normally grow with their product.
+    func overlap(of patterns: [ByteString], except group: GroupID?) -> Overlap? {
+        // In this index, the position of each pattern takes the place of its group.
+        var own = SubjectIndex()
+        for (position, pattern) in patterns.enumerated() {
+            own.insert(pattern, GroupID(UInt64(position)))
+        }
+        var steps = Self.stepsMax
+        var first: (position: GroupID, group: GroupID)?
+        own.root.visitPairs(with: root, steps: &steps) { one, other in
+            guard other.group != group, Self.overlap(one.tokens, other.tokens) else { return }
+            if first.map({ (one.group, other.group) < $0 }) ?? true {
+                first = (one.group, other.group)
+            }
+        }
+        guard steps > 0 else { return .tooCostly }
+        return first.map { .found(position: Int($0.position.rawValue), oldest: $0.group) }
     }
 
     private static func overlap(_ one: [ByteString], _ other: [ByteString]) -> Bool {

@@ -94,6 +94,9 @@ final class ConsumerAPI {
             topic: groups[slot].configuration,
             isDurable: { topic[$0]?.definition.configuration.isDurable == true }
         )
+        // Validation has compared each filter with all others.
+        let filters = wanted.configuration.filters
+        shard.work.charge(bytes: filters.count * filters.reduce(0) { $0 + $1.utf8.count } / 2)
         if wanted.configuration.name.isEmpty { wanted.configuration.name = unusedName(in: topic) }
         guard let time = wanted.configuration.startTime, topic[wanted.configuration.name] == nil
         else { return try create(wanted, foundStart: nil, request, topic, slot) }
@@ -168,9 +171,13 @@ final class ConsumerAPI {
         _ slot: Int
     ) throws(APIError) {
         guard groups[slot].configuration.stream.retentionPolicy == .workQueue else { return }
-        let others = topic.sorted.lazy.map(\.definition.configuration)
-            .filter { $0.name != configuration.name }.map(\.filters)
-        try WorkQueueRules.check(configuration, besides: Array(others))
+        var (others, work) = ([[ByteString]](), 0)
+        let own = topic[configuration.name]
+        for other in topic.all where other !== own {
+            others.append(other.definition.configuration.filters)
+        }
+        defer { shard.work.charge(bytes: work) }
+        try WorkQueueRules.check(configuration, besides: others, work: &work)
     }
 
     /// Returns where a new consumer starts, unless a search by time has found a message.
@@ -318,7 +325,9 @@ final class ConsumerAPI {
         completion: @escaping (APIError?) -> Void
     ) {
         topic.whenScanned(consumers) { [unowned self] isScanned in
-            guard isScanned else { return completion(.unavailable) }
+            guard isScanned else {
+                return completion(topic.hasMemory ? .unavailable : .consumerMemoryFull)
+            }
             responder.scheduler.submit(request) { [unowned self] isAdmitted in
                 guard service[slot] === topic else { return completion(.unavailable) }
                 completion(isAdmitted ? nil : .tooManyRequests)

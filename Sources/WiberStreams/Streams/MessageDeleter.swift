@@ -69,7 +69,7 @@ final class MessageDeleter {
         _ slot: Int
     ) {
         var tally = PurgeTally(keep: Int(clamping: keep))
-        scans.scan(pattern, in: .zero..<end, slot) {
+        scans.scan(pattern, in: .zero..<end, for: keep > 0 ? .all : .count, slot) {
             tally.add($0)
         } completion: { [unowned self] result in
             switch result {

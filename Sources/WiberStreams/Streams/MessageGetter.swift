@@ -54,7 +54,7 @@ final class MessageGetter {
         let isLast = job.query.nextSubject.isEmpty
         let subject = isLast ? job.query.lastSubject : job.query.nextSubject
         var best: Sequence?
-        scans.scan(SubjectPattern(subject), in: start..<Sequence(.max), slot) { found in
+        scans.scan(SubjectPattern(subject), in: start..<Sequence(.max), for: .ends, slot) { found in
             guard let sequence = isLast ? found.newest(1).first : found.oldest else { return }
             best = isLast ? max(sequence, best ?? sequence) : min(sequence, best ?? sequence)
         } completion: { [unowned self] result in

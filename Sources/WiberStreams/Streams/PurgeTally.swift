@@ -5,26 +5,22 @@ import WiberTopic
 struct PurgeTally {
     private let keep: Int
     private var total = 0
-    /// A superset of the newest `keep` sequences, in no order.
-    private var newest: [Sequence] = []
+    /// The newest `keep` sequences so far.
+    private var newest = Heap<Sequence>()
 
     init(keep: Int) { self.keep = keep }
 
     mutating func add(_ messages: SubjectMessages) {
         total += messages.count
-        newest += messages.newest(keep)
-        if newest.count / 2 > keep { dropOlder() }
+        for sequence in messages.newest(keep) {
+            guard newest.count < keep || newest.first ?? sequence < sequence else { break }
+            newest.insert(sequence)
+            if newest.count > keep { newest.popFirst() }
+        }
     }
 
     /// Returns the oldest message that stays, if any, and the number of messages before it.
-    mutating func finish() -> (firstKept: Sequence?, count: UInt64) {
-        guard total > keep else { return (nil, 0) }
-        if newest.count > keep { dropOlder() }
-        return (newest.min(), UInt64(total - keep))
-    }
-
-    private mutating func dropOlder() {
-        newest.sort(by: >)
-        newest.removeLast(newest.count - keep)
+    func finish() -> (firstKept: Sequence?, count: UInt64) {
+        total > keep ? (newest.first, UInt64(total - keep)) : (nil, 0)
     }
 }

@@ -75,6 +75,9 @@ final class StreamEditor {
         _ request: APIRequest,
         _ payload: [UInt8]
     ) throws(APIError) -> StreamPlanner.Change {
+        // Validation compares each subject or transform with all others.
+        let size = min(payload.count, 96 << 10)
+        shard.work.charge(bytes: size * min(size / 8, 1_024) / 2)
         switch request.endpoint {
         case .streamCreate:
             let settings = try StreamConfiguration(payload, for: request.stream)

@@ -18,10 +18,11 @@ final class StreamInspector {
         var subjects: [(subject: [UInt8], count: Int)] = []
     }
 
-    /// The maximum number of subjects that a filter may match, because they are sorted at once.
+    /// The maximum number of subjects that a filter may match, which bounds the memory.
     private static let subjectsMax = 250_000
     private static let deletedMax = 65_536
 
+    private let work: WorkMeter
     private let groups: GroupTable
     private let reports: TopicReports
     private let messages: MessageReader
@@ -35,6 +36,7 @@ final class StreamInspector {
         _ describer: StreamDescriber,
         _ scans: SubjectScans
     ) {
+        work = lower.shard.work
         groups = lower.replicas.groups
         reports = lower.cluster.reports
         messages = lower.broker.messages
@@ -53,18 +55,19 @@ final class StreamInspector {
         guard !query.filter.isEmpty else {
             return scans.awaitCheapIndex(slot) { [unowned self] in readFirstTime(job, $0) }
         }
-        var counts: [[UInt8]: Int] = [:]
-        scans.scan(SubjectPattern(query.filter), in: .zero..<Sequence(.max), slot) { found in
-            guard counts.count <= Self.subjectsMax, case let count = found.count, count > 0 else {
-                return
+        // The scan visits the subjects in byte order.
+        let pattern = SubjectPattern(query.filter)
+        scans.scan(pattern, in: .zero..<Sequence(.max), for: .count, slot) { found in
+            guard job.subjects.count <= Self.subjectsMax, case let count = found.count, count > 0
+            else { return }
+            if job.subjects.last?.subject != found.subject {
+                job.subjects.append((found.subject, 0))
             }
-            counts[found.subject] = count
+            job.subjects[job.subjects.count - 1].count += count
         } completion: { [unowned self] result in
-            guard counts.count <= Self.subjectsMax else {
+            guard job.subjects.count <= Self.subjectsMax else {
                 return responder.fail(request, .tooManySubjects)
             }
-            job.subjects = counts.map { ($0.key, $0.value) }
-                .sorted { $0.subject.lexicographicallyPrecedes($1.subject) }
             readFirstTime(job, result)
         }
     }
@@ -118,12 +121,13 @@ final class StreamInspector {
     private func subjectCount(_ slot: Int) -> Int {
         let indexed = groups[slot].topic.subjectCount ?? 0
         guard indexed <= SubjectScan.stepMax else { return indexed }
-        var scan = SubjectScan(pattern: Array(">".utf8))
+        var scan = SubjectScan(pattern: Array(">".utf8), for: .ends)
         var count = 0
-        scan.advance(in: groups[slot].topic, .zero..<Sequence(.max)) {
+        let steps = scan.advance(in: groups[slot].topic, .zero..<Sequence(.max)) {
             if $0.oldest != nil { count += 1 }
         }
-        return count
+        work.charge(steps: steps)
+        return scan.isDone ? count : indexed
     }
 
     private func deletedSequences(_ slot: Int) -> [Sequence] {

@@ -24,16 +24,18 @@ final class SubjectScans {
     }
 
     private static let walksMax = 1_024
-    /// The number of unfinished walks that a sweep advances, which bounds its time and memory.
+    /// The number of unfinished walks that a sweep advances, which bounds its time.
     private static let stepsPerSweep = 4
     /// The number of subjects that a walk looks at before it waits for a sweep.
     private static let firstStep = 4_096
+    /// The same if the turn has no time left, which is enough for a literal subject.
+    private static let tinyStep = 16
     private static let timeout = Instant.Span.seconds(10)
     private static let optionalTimeout = Instant.Span.milliseconds(500)
 
     private let shard: ShardContext
     private let groups: GroupTable
-    /// The walks in progress, oldest first.
+    /// The walks in progress, in the order in which they get their next step.
     private var walks: [Walk] = []
 
     init(_ lower: StreamsDependencies) {
@@ -51,14 +53,15 @@ final class SubjectScans {
     func scan(
         _ pattern: SubjectPattern,
         in range: Range<Sequence>,
+        for use: SubjectScan.Use,
         _ slot: Int,
         visit: @escaping (SubjectMessages) -> Void,
         completion: @escaping Completion
     ) {
         guard pattern.isValid else { return completion(.success(slot)) }
         let walk = Walk(groups[slot].id, shard.now + Self.timeout, completion)
-        walk.scan = (SubjectScan(pattern: pattern.bytes), range, visit)
-        begin(walk, most: Self.firstStep)
+        walk.scan = (SubjectScan(pattern: pattern.bytes, for: use), range, visit)
+        begin(walk, most: shard.work.isExhausted ? Self.tinyStep : Self.firstStep)
     }
 
     /// Waits a moment for the subject index, if the topic has one or is small enough to get one.
@@ -76,17 +79,25 @@ final class SubjectScans {
         walks = []
         var steps = Self.stepsPerSweep
         var ended: [(Walk, Result<Int, APIError>)] = []
+        var advanced: [Walk] = []
         for walk in current {
             if let result = advance(walk, most: steps > 0 ? SubjectScan.stepMax : 0) {
                 ended.append((walk, result))
+                guard steps > 0, walk.scan != nil, shard.work.isExhausted else { continue }
+                steps = 0
+                shard.requestSweep()
                 continue
             }
-            walks.append(walk)
-            guard let slot = groups.slotOfGroup[walk.group], groups[slot].topic.isIndexComplete
-            else { continue }
+            let slot = groups.slotOfGroup[walk.group]
+            guard steps > 0, let slot, groups[slot].topic.isIndexComplete else {
+                walks.append(walk)
+                continue
+            }
+            advanced.append(walk)
             steps -= 1
             shard.requestSweep()
         }
+        walks += advanced
         for (walk, result) in ended { walk.completion(result) }
     }
 
@@ -113,7 +124,13 @@ final class SubjectScans {
         guard !group.topic.isIndexTooLarge else { return .failure(.insufficientResources) }
         groups.askForIndex(slot)
         if most > 0 {
-            scan.position.advance(in: group.topic, scan.range, most: most, visit: scan.visit)
+            let steps = scan.position.advance(
+                in: group.topic,
+                scan.range,
+                most: most,
+                visit: scan.visit
+            )
+            shard.work.charge(steps: steps)
         }
         walk.scan = scan
         return scan.position.isDone ? .success(slot) : isLate ? .failure(.unavailable) : nil

@@ -55,6 +55,8 @@ public struct MessageIndex: Sendable {
     public var subjectCount: Int { entries.count }
     /// The most memory that one more message can need, in bytes, not counting its subject.
     public static let costMax = entrySize + rowSize
+    /// The cost of looking at one subject, in steps of about one lookup.
+    public static let subjectSteps = 4
 
     // MARK: Following the log
 
@@ -162,31 +164,27 @@ public struct MessageIndex: Sendable {
     ///
     /// If `visit` returns `false`, the step ends, and the next one starts with the same subject.
     ///
-    /// - Returns: The number of subjects looked at, which is at least 1.
+    /// - Returns: The number of subjects looked at, which is at least 1. A subject counts several
+    ///   times if it has more than about 200 bytes, or is compared with many patterns.
     @discardableResult
     public func advance(_ walk: inout SubjectWalk, most: Int, visit: (Int) -> Bool) -> Int {
         guard !walk.isDone else { return 1 }
-        guard let length = walk.prefixLength else {
+        guard walk.prefixLength != nil else {
             walk.isDone = walk.pattern.withUnsafeBytes { number(of: $0) }.map(visit) ?? true
             return 1
         }
         var count = 0
         var stop: Int?
-        walk.pattern.withUnsafeBytes { pattern in
-            let prefix = UnsafeRawBufferPointer(rebasing: pattern[..<length])
-            order.forEach(from: walk.position, of: entries) { number in
-                entries.key(number).withUnsafeBytes { subject in
-                    guard prefix.isEqual(to: .init(rebasing: subject.prefix(length))) else {
-                        return false
-                    }
-                    let matches = Subject.fits(pattern, subject) && !Subject.hasEmptyToken(subject)
-                    if count >= most || matches && !visit(number) {
-                        stop = number
-                    } else {
-                        count += 1
-                    }
-                    return stop == nil
+        order.forEach(from: walk.position, of: entries) { number in
+            entries.key(number).withUnsafeBytes { subject in
+                guard walk.hasPrefix(subject) else { return false }
+                var steps = 0
+                if count >= most || walk.matches(subject, steps: &steps) && !visit(number) {
+                    stop = number
+                } else {
+                    count += (steps + Self.subjectSteps - 1) / Self.subjectSteps
                 }
+                return stop == nil
             }
         }
         if let stop { walk.resume(at: entries.key(stop)) } else { walk.isDone = true }

@@ -142,6 +142,27 @@ struct WildcardTrie: Sendable {
         return only
     }
 
+    // MARK: Tests for any match
+
+    /// Returns whether any pattern matches, and adds the cost of its lookups to `steps`.
+    func hasMatch(_ subject: UnsafeRawBufferPointer, steps: inout Int) -> Bool {
+        var path: (node: Int, tokens: SubjectTokens)? = (0, SubjectTokens(subject))
+        var forks: [(node: Int, tokens: SubjectTokens)] = []
+        while case (let node, var tokens)? = path.take() ?? forks.popLast() {
+            guard let token = tokens.next() else {
+                if nodes[node].members.isEmpty { continue }
+                return true
+            }
+            steps += 1 + token.count / 32
+            guard nodes[node].restMembers.isEmpty else { return true }
+            path = literalChild(of: node, token).map { ($0, tokens) }
+            guard nodes[node].any != 0 else { continue }
+            let any = (nodes[node].any, tokens)
+            if path == nil { path = any } else { forks.append(any) }
+        }
+        return false
+    }
+
     // MARK: Nodes
 
     private func child(of node: Int, _ token: UnsafeRawBufferPointer) -> Int? {

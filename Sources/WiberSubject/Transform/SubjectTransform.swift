@@ -48,7 +48,7 @@ public struct SubjectTransform: Sendable {
 
     /// Whether the rule applies to a subject.
     public func matches(_ subject: UnsafeRawBufferPointer) -> Bool {
-        !Subject.hasEmptyToken(subject) && source.withUnsafeBytes { Subject.fits($0, subject) }
+        source.withUnsafeBytes { Subject.fits($0, subject) } && !Subject.hasEmptyToken(subject)
     }
 
     /// Returns the new subject, or `nil` if the rule does not apply.

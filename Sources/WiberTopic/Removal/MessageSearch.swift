@@ -1,5 +1,5 @@
 public import WiberBase
-import WiberSubject
+public import WiberSubject
 
 /// A search of the subject index for committed messages, which takes one or more short steps.
 ///
@@ -18,26 +18,21 @@ public struct MessageSearch {
         case all
     }
 
-    /// The maximum number of subjects that one step looks at.
-    public static let subjectsPerStep = 4_096
-    /// The maximum number of messages that one step looks at for ``Goal/all``.
-    public static let messagesPerStep = 16_384
-
     private let goal: Goal
     private let range: Range<Sequence>
     /// The walks that are not finished, of which the last one is under way.
     private var walks: [SubjectWalk]
-    /// The subject in which the last step has stopped, and the next sequence to look at there.
-    private var interrupted: (subject: [UInt8], next: Sequence)?
+    /// The subject in which the last step has stopped, and the sequences that are left there.
+    private var interrupted: (subject: [UInt8], rest: Range<Sequence>)?
     /// The result for ``Goal/oldest`` and ``Goal/newest``.
     private var best: Sequence?
     private var found = FoundSequences()
 
-    /// Creates a search for the messages in `range` whose subjects match any of the patterns.
-    public init(_ goal: Goal, matching patterns: [[UInt8]], in range: Range<Sequence>) {
+    /// Creates a search for the messages in `range` whose subjects any of the walks visits.
+    public init(_ goal: Goal, walks: [SubjectWalk], in range: Range<Sequence>) {
         self.goal = goal
         self.range = range
-        walks = patterns.map { SubjectWalk(pattern: $0) }
+        self.walks = walks
     }
 
     /// Whether all results have been found.
@@ -50,50 +45,62 @@ public struct MessageSearch {
     /// Takes the result with the lowest sequence.
     public mutating func popFirst() -> Sequence? { best.take() ?? found.popFirst() }
 
-    /// Takes the next step, unless the topic's index is incomplete.
+    /// Takes the first results, as the bits of a group of 64 sequences that starts at `64 * word`.
+    public mutating func popWord() -> (word: UInt64, bits: UInt64)? {
+        if let best = best.take() { found.insert(best) }
+        return found.popWord()
+    }
+
+    /// Continues for about `most` steps of one lookup each, unless the topic's index is incomplete.
     ///
-    /// - Returns: The number of subjects and messages that the step has looked at.
-    public mutating func advance(in topic: borrowing TopicState) -> Int {
+    /// - Returns: The number of steps taken.
+    public mutating func advance(in topic: borrowing TopicState, most: Int) -> Int {
         guard topic.isIndexComplete, let index = topic.index else { return 0 }
         let start = max(range.lowerBound, topic.committed.firstSequence)
         let end = min(range.upperBound, topic.committed.nextSequence)
         let removed = topic.removals.committed
-        var (subjects, messages) = (0, 0)
-        while subjects < Self.subjectsPerStep, messages < Self.messagesPerStep,
-            var walk = walks.popLast()
-        {
-            subjects += index.advance(&walk, most: Self.subjectsPerStep - subjects) { number in
-                var from = start
-                if let (subject, next) = interrupted.take(), subject == index.subject(number) {
-                    from = max(start, next)
+        var (subjectSteps, rowSteps) = (0, 0)
+        while subjectSteps + rowSteps < most, var walk = walks.popLast() {
+            let subjects = max(1, (most - subjectSteps) / MessageIndex.subjectSteps)
+            let count = index.advance(&walk, most: subjects) { number in
+                var wanted = start..<max(start, end)
+                if let (subject, rest) = interrupted.take(), subject == index.subject(number) {
+                    wanted = rest.clamped(to: wanted)
                 }
-                let rows = index.rows(number, from: from, before: end)
-                let taken = goal == .all ? rows.prefix(Self.messagesPerStep - messages) : rows
-                messages += add(taken, removed)
-                guard taken.count < rows.count else { return true }
-                interrupted = (index.subject(number), rows[taken.endIndex].sequence)
+                let rows = index.rows(number, from: wanted.lowerBound, before: wanted.upperBound)
+                let rest = add(rows, removed, most: most, steps: &rowSteps)
+                guard let first = rest.first, let last = rest.last else { return true }
+                interrupted = (index.subject(number), first.sequence..<last.sequence.next)
                 return false
             }
+            subjectSteps += count * MessageIndex.subjectSteps
             if !walk.isDone { walks.append(walk) }
         }
-        return subjects + messages
+        return subjectSteps + rowSteps
     }
 
-    /// Adds the results among one subject's rows, and returns how many rows that has cost.
-    private mutating func add(_ rows: ArraySlice<MessageIndex.Row>, _ removed: SequenceSet) -> Int {
-        func isKept(_ row: MessageIndex.Row) -> Bool { !removed.contains(row.sequence) }
-        switch goal {
-        case .oldest:
-            if let first = rows.first(where: isKept)?.sequence { best = min(first, best ?? first) }
-        case .newest:
-            if let last = rows.last(where: isKept)?.sequence { best = max(last, best ?? last) }
-        case .newestOfEach:
-            if let last = rows.last(where: isKept)?.sequence { found.insert(last) }
-        case .all:
-            for row in rows where isKept(row) { found.insert(row.sequence) }
-            return rows.count
+    /// Adds the results among one subject's rows, and returns the rows that are left to look at.
+    private mutating func add(
+        _ rows: ArraySlice<MessageIndex.Row>,
+        _ removed: SequenceSet,
+        most: Int,
+        steps: inout Int
+    ) -> ArraySlice<MessageIndex.Row> {
+        var rest = rows
+        let isBackwards = goal == .newest || goal == .newestOfEach
+        while steps < most,
+            let sequence = (isBackwards ? rest.popLast() : rest.popFirst())?.sequence
+        {
+            steps += 1
+            guard !removed.contains(sequence) else { continue }
+            switch goal {
+            case .oldest: best = min(sequence, best ?? sequence)
+            case .newest: best = max(sequence, best ?? sequence)
+            case .newestOfEach, .all: found.insert(sequence)
+            }
+            if goal != .all { return [] }
         }
-        return 0
+        return rest
     }
 }
 
@@ -108,11 +115,23 @@ private struct FoundSequences {
 
     mutating func insert(_ sequence: Sequence) {
         let (key, bit) = (sequence.rawValue >> 6, UInt64(1) << (sequence.rawValue & 63))
-        let word = words[key] ?? 0
-        guard word & bit == 0 else { return }
-        if word == 0 { keys.insert(key) }
-        words[key] = word | bit
-        count += 1
+        let old = Self.set(bit, in: &words[key, default: 0])
+        if old == 0 { keys.insert(key) }
+        if old & bit == 0 { count += 1 }
+    }
+
+    /// Sets a bit with a single lookup of its word, and returns the previous word.
+    private static func set(_ bit: UInt64, in word: inout UInt64) -> UInt64 {
+        defer { word |= bit }
+        return word
+    }
+
+    mutating func popWord() -> (word: UInt64, bits: UInt64)? {
+        guard let key = keys.popFirst(), let bits = words.removeValue(forKey: key) else {
+            return nil
+        }
+        count -= bits.nonzeroBitCount
+        return (key, bits)
     }
 
     mutating func popFirst() -> Sequence? {

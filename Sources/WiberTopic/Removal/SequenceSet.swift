@@ -26,6 +26,13 @@ struct SequenceSet {
         return partial[key]?.contains(Self.bit(sequence.rawValue)) ?? full.contains(key)
     }
 
+    /// The members among the 64 sequences from `64 * word` on, as bits.
+    func bits(inWord word: UInt64) -> UInt64 {
+        guard !isEmpty else { return 0 }
+        let key = word >> (Self.shift - 6)
+        return partial[key]?.word(at: Self.bit(word << 6)) ?? (full.contains(key) ? .max : 0)
+    }
+
     /// Adds a sequence, and returns whether it is new.
     @discardableResult
     mutating func insert(_ sequence: Sequence) -> Bool {
@@ -194,6 +201,8 @@ private struct Bitmap {
     }
 
     func contains(_ bit: Int) -> Bool { words[bit / 64] & (1 << (bit % 64)) != 0 }
+
+    func word(at bit: Int) -> UInt64 { words[bit / 64] }
 
     /// The first bit from `bit` on that has the wanted value, or `nil` if the block has none.
     func first(from bit: Int, isMember: Bool) -> Int? {

@@ -42,11 +42,7 @@ public struct SubjectPurge: Equatable, Sendable {
     func advance(_ progress: inout Progress, in topic: inout TopicState) {
         guard topic.isIndexComplete else { return }
         var walk = progress.walk ?? SubjectWalk(pattern: pattern)
-        var numbers: [Int] = []
-        topic.index?.advance(&walk, most: Self.stepMax) { number in
-            numbers.append(number)
-            return true
-        }
+        let numbers = topic.subjects.advance(&walk, most: Self.stepMax)
         let end = min(before, topic.floor)
         var found: [MessageIndex.Row] = []
         for number in numbers {

@@ -8,32 +8,61 @@ public struct SubjectScan: Sendable {
     /// The maximum number of subjects that one step looks at.
     public static let stepMax = 16_384
 
+    /// The part of a subject's messages that the visitor uses.
+    public enum Use: Sendable {
+        /// The oldest or the newest message.
+        case ends
+        /// Their number.
+        case count
+        /// Any number of them.
+        case all
+    }
+
     private var walk: SubjectWalk
+    private let use: Use
+    /// The subject in which the last step has stopped, and the next sequence to look at there.
+    private var interrupted: (subject: [UInt8], next: Sequence)?
 
     /// Creates a walk that has not started.
-    public init(pattern: [UInt8]) { walk = SubjectWalk(pattern: pattern) }
+    public init(pattern: [UInt8], for use: Use) {
+        walk = SubjectWalk(pattern: pattern)
+        self.use = use
+    }
 
     /// Whether all subjects have been visited.
     public var isDone: Bool { walk.isDone }
 
     /// Takes the next step, in which `visit` sees the messages in `range` of each subject.
     ///
+    /// If the visitor must look at each message, it gets those of a large subject in several parts.
     /// The walk does not move until the topic's index is complete.
+    ///
+    /// - Returns: The cost of the step, in lookups.
     public mutating func advance(
         in topic: borrowing TopicState,
         _ range: Range<Sequence>,
         most: Int = stepMax,
         visit: (SubjectMessages) -> Void
-    ) {
-        guard topic.isIndexComplete, let index = topic.index else { return }
+    ) -> Int {
+        guard topic.isIndexComplete, let index = topic.index else { return 0 }
         let start = max(range.lowerBound, topic.committed.firstSequence)
         let end = min(range.upperBound, topic.committed.nextSequence)
         let removed = topic.removals.committed
-        index.advance(&walk, most: most) { number in
-            let rows = index.rows(number, from: start, before: end)
-            visit(SubjectMessages(subject: index.subject(number), rows: rows, removed: removed))
-            return true
+        let readsRows = use == .all || use == .count && !removed.isEmpty
+        var (walk, rowCount) = (walk, 0)
+        let subjects = index.advance(&walk, most: most) { number in
+            let subject = index.subject(number)
+            let resumed = interrupted.take().flatMap { $0.subject == subject ? $0.next : nil }
+            let rows = index.rows(number, from: max(start, resumed ?? start), before: end)
+            let part = readsRows ? rows.prefix(most * MessageIndex.subjectSteps - rowCount) : rows
+            if readsRows { rowCount += part.count }
+            visit(SubjectMessages(subject: subject, rows: part, removed: removed))
+            guard part.count < rows.count else { return true }
+            interrupted = (subject, rows[part.endIndex].sequence)
+            return false
         }
+        self.walk = walk
+        return subjects * MessageIndex.subjectSteps + rowCount
     }
 }
 

@@ -8,6 +8,13 @@ extension TopicState {
         sequence < committed.firstSequence || removals.committed.contains(sequence)
     }
 
+    /// The same for the 64 sequences from `64 * word` on, as bits.
+    public func removedBits(inWord word: UInt64) -> UInt64 {
+        let (first, start) = (committed.firstSequence.rawValue, word << 6)
+        let beforeFirst = ~(UInt64.max << (first - min(first, start)))
+        return beforeFirst | removals.committed.bits(inWord: word)
+    }
+
     /// Whether all deletions of a subject purge are committed.
     public func hasEnded(_ purge: SubjectPurge.Progress) -> Bool {
         purge.isDecided && purge.fence.first <= committed.firstSequence

@@ -135,7 +135,12 @@ extension TopicState {
         subjects.index = nil  // Keep the index uniquely referenced, to avoid a copy.
         // These copies are released before the next mutation, so they cause no copy on write.
         let (removals, first) = (removals, openFirst)
-        let rows = choose(&index) { $0 < first || removals.isGone($0) }
+        var steps = 0
+        let rows = choose(&index) { sequence in
+            steps += 1
+            return sequence < first || removals.isGone(sequence)
+        }
+        subjects.count(steps: steps + 2 * rows.count)
         subjects.index = index
         return rows
     }
@@ -158,6 +163,7 @@ extension TopicState {
         guard visited > 0 else { return 0 }
         let (gone, first) = (removals.committed, committed.firstSequence)
         let mostPerSubject = isLeader ? configuration.retention.maxPerSubject : nil
+        var steps = 0
         for _ in 0..<visited {
             guard let number = subjects.nextToSweep() else { break }
             if isLeader, isIndexComplete, removals.queueCount < Self.removalQueueMax,
@@ -165,8 +171,12 @@ extension TopicState {
             {
                 sweepSubjectsAgain()
             }
-            subjects.index?.prune(number, limit: mostPerSubject) { $0 < first || gone.contains($0) }
+            subjects.index?.prune(number, limit: mostPerSubject) { sequence in
+                steps += 1
+                return sequence < first || gone.contains(sequence)
+            }
         }
+        subjects.count(steps: steps)
         noteIndexMemory()
         return visited
     }

@@ -107,6 +107,20 @@ struct TopicSubjects {
         chargedBytes = bytes
     }
 
+    /// Counts work in the index, which the node charges to its turn.
+    func count(steps: Int) { budget.steps &+= steps }
+
+    /// Continues a walk over up to `most` subjects, and returns the numbers of those that match.
+    func advance(_ walk: inout SubjectWalk, most: Int) -> [Int] {
+        var numbers: [Int] = []
+        let visited = index?.advance(&walk, most: most) { number in
+            numbers.append(number)
+            return true
+        }
+        count(steps: MessageIndex.subjectSteps * (visited ?? 0))
+        return numbers
+    }
+
     // MARK: Adding and finding messages
 
     /// Indexes the next message, and returns the number of its subject.
@@ -154,18 +168,20 @@ struct TopicSubjects {
 
     /// The sequence of a subject's newest message, or 0 if it has none.
     func newest(_ number: Int?, isGone: (Sequence) -> Bool) -> Sequence {
-        number.flatMap { index?.newest($0, isGone: isGone) }?.sequence ?? .zero
+        guard let number else { return .zero }
+        let row = index?.newest(number) { sequence in
+            count(steps: 1)
+            return isGone(sequence)
+        }
+        return row?.sequence ?? .zero
     }
 
     /// The same for all subjects that match a pattern; `nil` if there are too many to check.
     func newest(matching pattern: [UInt8], isGone: (Sequence) -> Bool) -> Sequence? {
         var walk = SubjectWalk(pattern: pattern)
-        var found = Sequence.zero
-        index?.advance(&walk, most: Self.wildcardSubjectsMax) { number in
-            found = max(found, newest(number, isGone: isGone))
-            return true
-        }
-        return walk.isDone ? found : nil
+        let numbers = advance(&walk, most: Self.wildcardSubjectsMax)
+        guard walk.isDone else { return nil }
+        return numbers.reduce(.zero) { max($0, newest($1, isGone: isGone)) }
     }
 
     /// The subjects whose messages a rollup deletes, or `nil` if more than `most` must be checked.
@@ -175,11 +191,7 @@ struct TopicSubjects {
         guard let subject = body.subject, !Subject.isLiteral(subject), Subject.isValid(subject)
         else { return number(of: body).map { [$0] } ?? [] }
         var walk = SubjectWalk(pattern: Array(subject))
-        var numbers: [Int] = []
-        index?.advance(&walk, most: most) { number in
-            numbers.append(number)
-            return true
-        }
+        let numbers = advance(&walk, most: most)
         return walk.isDone ? numbers : nil
     }
 

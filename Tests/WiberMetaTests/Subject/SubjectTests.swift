@@ -26,6 +26,46 @@ struct SubjectTests {
         #expect(state.group(capturing: ByteString(subject)) == nil)
     }
 
+    @Test func `a check for overlaps agrees with comparing each pair`() {
+        var random = RandomSource(seed: 1)
+        func pattern() -> [String] {
+            let stem = random.next() % 4 == 0 ? Array(repeating: "a", count: 6) : []
+            let tokens = (0...random.next() % 4).map { _ in
+                ["a", "b", "c", "*"][Int(random.next() % 4)]
+            }
+            return stem + tokens + (random.next() % 4 == 0 ? [">"] : [])
+        }
+        func overlap(_ one: [String], _ other: [String]) -> Bool {
+            for (left, right) in zip(one, other) {
+                if left == ">" || right == ">" { return true }
+                if left != right, left != "*", right != "*" { return false }
+            }
+            return one.count == other.count
+        }
+        for _ in 0..<500 {
+            let (old, new) = ([pattern(), pattern(), pattern()], [pattern(), pattern()])
+            var state = MetaState.formed()
+            state.create(topic("t", old.map { $0.joined(separator: ".") }), replicas: 1, at: 5)
+            let expected = old.contains { one in new.contains { overlap(one, $0) } }
+            #expect(
+                state.overlaps(new.map { ByteString($0.joined(separator: ".")) }, except: nil)
+                    == expected
+            )
+        }
+    }
+
+    @Test func `a check for overlaps is refused only if no index can shorten it`() {
+        func refusal(old: (Int) -> String, new: (Int) -> String) -> String? {
+            var state = MetaState.formed()
+            state.create(topic("t", (0..<1_024).map(old)), replicas: 1, at: 5)
+            return state.refusal(of: .createTopic(topic("u", (0..<1_024).map(new)), replicas: []))
+        }
+        #expect(refusal(old: { "a.\($0).x" }, new: { "a.*.y\($0)" }) == nil)
+        let stem = String(repeating: "a.", count: 200)
+        let text = refusal(old: { stem + "x\($0)" }, new: { stem + "y\($0)" })
+        #expect(text?.contains("reasonable time") == true)
+    }
+
     @Test func `the oldest matching topic captures the subject`() {
         var state = MetaState.formed()
         state.create(topic("late", ["a.b"]), replicas: 1, at: 9)

@@ -54,7 +54,7 @@ final class NodeHarness {
         return options
     }
 
-    let options: Options
+    var options: Options
     let archive = MemoryArchive()
     var random: RandomSource
     private(set) var now = Instant(nanoseconds: 1_000_000_000)

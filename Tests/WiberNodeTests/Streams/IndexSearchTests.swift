@@ -45,9 +45,7 @@ struct IndexSearchTests {
 
     @Test func `searches take several steps for many subjects and for many messages`() {
         let harness = NodeHarness.stream(#""allow_direct":true"#)
-        let (subjects, repeats) = (
-            MessageSearch.subjectsPerStep + 10, MessageSearch.messagesPerStep
-        )
+        let (subjects, repeats) = (TopicState.wildcardSubjectsMax + 10, 5_000)
         let total = subjects + repeats + 1
         let lines =
             (1...subjects).map { "PUB s.k.\($0) 0\r\n\r\n" }.joined()

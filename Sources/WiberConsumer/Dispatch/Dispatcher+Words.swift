@@ -1,0 +1,73 @@
+public import WiberBase
+
+/// Matches and deletions in bulk, for the cases in which single messages would cost too much.
+extension Dispatcher {
+    /// Whether the consumer has any message that is open, exhausted or known to match its filters.
+    public var holdsMessages: Bool {
+        !tracker.progress.open.isEmpty || !tracker.progress.exhausted.isEmpty
+            || backlog?.candidates.isEmpty == false
+    }
+
+    /// Returns the first of these messages from `start` on.
+    public func firstHeld(from start: Sequence) -> Sequence? {
+        let open = tracker.progress.open.position(from: start).map {
+            tracker.progress.open[$0].sequence
+        }
+        guard let exhausted = tracker.progress.exhausted.first(from: start) else {
+            return open ?? backlog?.candidates.first(from: start)
+        }
+        return min(exhausted, open ?? exhausted)
+    }
+
+    /// Returns the bits of these messages in a word.
+    public func heldBits(inWord word: UInt64) -> UInt64 {
+        var bits = backlog?.candidates.bits(inWord: word) ?? 0
+        bits |= tracker.progress.exhausted.bits(inWord: word)
+        var next = tracker.progress.open.position(from: Sequence(word: word))
+        while let position = next, tracker.progress.open[position].sequence.word == word {
+            bits |= tracker.progress.open[position].sequence.bit
+            next = tracker.progress.open.position(after: position)
+        }
+        return bits
+    }
+
+    /// The sequence from which the consumer may need every message, if there is one.
+    public var needsAllFrom: Sequence? {
+        let cursor = tracker.progress.marks.cursor
+        return backlog == nil ? cursor : scanPosition.map { max($0, cursor) }
+    }
+
+    /// Adds messages that match the filters, and are not replaced by later ones.
+    ///
+    /// - Precondition: They are not deleted, and are at or after ``scanPosition``.
+    public mutating func addMatches(_ bits: UInt64, inWord word: UInt64) {
+        let unread = tracker.progress.marks.cursor.bitsOnward(inWord: word)
+        backlog?.add(bits & unread, inWord: word)
+    }
+
+    /// Starts another scan, because the matches from `start` on have not been added.
+    public mutating func resumeScan(from start: Sequence, _ host: any DispatchHost) {
+        let start = max(start, tracker.progress.marks.cursor)
+        if start < host.nextSequence { backlog?.resumeScan(from: start) }
+    }
+
+    /// Forgets the messages in `range` that `deleted` lists for their word.
+    ///
+    /// - Returns: The number of words and messages that this has looked at.
+    public mutating func didDelete(in range: Range<Sequence>, deleted: (UInt64) -> UInt64) -> Int {
+        var steps = backlog?.remove(in: range, deleted: deleted) ?? 0
+        var start = range.lowerBound
+        while let first = firstHeld(from: start), first < min(range.upperBound, progress.cursor) {
+            let held = heldBits(inWord: first.word)
+            var bits = held & deleted(first.word)
+            steps += 4 + held.nonzeroBitCount
+            while bits != 0 {
+                let sequence = Sequence(first.word << 6 | UInt64(bits.trailingZeroBitCount))
+                _ = didDelete(from: sequence, to: sequence.next)
+                bits &= bits - 1
+            }
+            start = Sequence(word: first.word + 1)
+        }
+        return steps
+    }
+}

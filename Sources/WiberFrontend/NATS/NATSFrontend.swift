@@ -300,6 +300,8 @@ final class NATSFrontend {
     private func performJetStream(_ publish: NATSPublish, _ client: NATSClient) -> Bool {
         let endpoint = jetStream?.route(publish, with: client.session.permit?.permissions) {
             publish.reply.flatMap { router.subscription(of: client, to: $0)?.rawValue }
+        } isPrivate: {
+            router.isPrivateInbox($0, of: client)
         }
         guard let endpoint else { return false }
         if endpoint.isAdministrative {

@@ -18,7 +18,8 @@ extension NATSRouter {
         // could also grant itself any subject by sending itself a request.
         guard let reply = publish.reply, !isPermitted(reply: reply, by: permit.permissions),
             permit.permissions.responses != nil || JetStreamSubject.isJetStream(publish.subject)
-                || isCaptured(publish.subject)
+                || isCaptured(publish.subject),
+            permit.permissions.responses != nil || !isPrivateInbox(reply, of: client)
         else { return true }
         sessions.accessLog.denied(client.session, "reply \(String(decoding: reply, as: UTF8.self))")
         NATSWriter.violation(replyTo: reply, into: &client.output.tail)
@@ -78,6 +79,20 @@ extension NATSRouter {
         hub.pendingBytes += interest.subject.count + 64
         shard.work.charge(bytes: 16 * (interest.subject.count + 64))
         hub.touch(client)
+    }
+
+    /// Whether only this client subscribes to a subject, and no rule denies it publishing there.
+    ///
+    /// The node's replies then reach no other client, whatever the client's inbox prefix is.
+    func isPrivateInbox(_ subject: UnsafeRawBufferPointer, of client: NATSClient) -> Bool {
+        guard client.session.permit?.permissions.deniesPublish(to: subject) != true else {
+            return false
+        }
+        let matches = hub.match(subject)
+        return !matches.plain.isEmpty && matches.queues.isEmpty
+            && matches.plain.allSatisfy { id in
+                if case .client(let owner, _)? = hub[id]?.target { owner === client } else { false }
+            }
     }
 
     private func isPermitted(reply: UnsafeRawBufferPointer, by permissions: Permissions) -> Bool {

@@ -94,7 +94,9 @@ extension TopicAccess {
     ) throws(Forbidden) {
         if let target = consumer.deadLetterTopic { try checkWrite(to: target, lettersOf: topic) }
         let target = consumer.push.subject
-        if consumer.isPush, !target.utf8.withUnsafeBytes(permissions.mayDirectReplies) {
+        if consumer.isPush, target != privateInbox,
+            !target.utf8.withUnsafeBytes(permissions.mayDirectReplies)
+        {
             throw Forbidden(publishTo: target)
         }
     }

@@ -33,6 +33,8 @@ package struct Forbidden: Error {
 package struct TopicAccess {
     let permissions: Permissions
     private let groups: GroupTable
+    /// A deliver subject that needs no permission, because only the requester subscribes to it.
+    var privateInbox: ByteString?
 
     package init(_ permissions: Permissions, _ groups: GroupTable) {
         self.permissions = permissions

@@ -53,13 +53,15 @@ package final class RequestRouter {
 
     /// Routes a client's message whose subject starts with `$JS.`.
     ///
-    /// `inbox` identifies the client's subscription to the reply subject, if it has one.
+    /// `inbox` identifies the client's subscription to the reply subject, if it has one. `isPrivate`
+    /// tells whether the client is the only subscriber of a subject.
     ///
     /// - Returns: The endpoint, or `nil` if the subject addresses none of this cluster.
     package func route(
         _ message: NATSPublish,
         with permissions: Permissions?,
-        inbox: () -> UInt64?
+        inbox: () -> UInt64?,
+        isPrivate: (UnsafeRawBufferPointer) -> Bool
     ) -> Endpoint? {
         guard let subject = JetStreamSubject(message.subject),
             subject.domain.isEmpty || domain.isEqual(to: subject.domain)
@@ -72,7 +74,13 @@ package final class RequestRouter {
         // From here on, the headers are those that `submit` adds.
         var message = message
         message.headers = nil
-        let access = permissions.map { TopicAccess($0, groups) }
+        var access = permissions.map { TopicAccess($0, groups) }
+        if access != nil, endpoint == .consumerCreate || endpoint == .consumerDurableCreate,
+            let push = ConsumerCreateRequest.uncheckedSettings(Array(message.payload))?.push,
+            push.subject.utf8.withUnsafeBytes(isPrivate)
+        {
+            access?.privateInbox = push.subject
+        }
         // The check of a user with denied subjects looks at all topics.
         if permissions?.subscribe.deny.isEmpty == false { shard.work.charge(steps: groups.count) }
         if !endpoint.isDataPath { shard.work.charge(formatted: 64 + message.payload.count) }
@@ -114,7 +122,7 @@ package final class RequestRouter {
         else { return shard.refuse(token, "Invalid topic or consumer name, or request too long.") }
         guard let reply = gateway.begin(token) else { return }
         StoredRequest(subject: subject, reply: reply, payload: payload).withMessage { message in
-            _ = route(message, with: nil) { nil }
+            _ = route(message, with: nil, inbox: { nil }, isPrivate: { _ in false })
         }
     }
 

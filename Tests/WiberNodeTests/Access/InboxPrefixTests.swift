@@ -42,6 +42,20 @@ struct InboxPrefixTests {
         }
     }
 
+    @Test(arguments: [SubjectRules(), .allowing(["_INBOX.>", "bob.in.>"])])
+    func `any prefix works while no other client subscribes to it`(subscribe: SubjectRules) {
+        harness.restrict(Permissions(publish: publish, subscribe: subscribe))
+        let bob = logIn(at: 1)
+        #expect(request(bob, "s.a", "stored").contains(#""seq":1"#))
+        harness.say(bob, "SUB bob.in.push 2")
+        #expect(create(bob, "a", #""deliver_subject":"bob.in.push""#).hasSuffix("stored"))
+        let root = harness.logIn("root")
+        harness.say(root, "SUB bob.in.push 1")
+        #expect(create(bob, "b", #""deliver_subject":"bob.in.push""#).number(of: "code") == 403)
+        #expect(request(bob, "s.a", reply: "bob.in.push").contains("with Reply of"))
+        #expect(root.deliveries.isEmpty)
+    }
+
     @Test func `a subscribe deny holds for deliveries to the prefix`() {
         let subscribe = SubjectRules.allowing(["bob.in.>"], denying: "s.secret")
         harness.restrict(Permissions(publish: publish, subscribe: subscribe))

@@ -265,6 +265,7 @@ package final class Frontend {
         nats.flush()
         shedClients()
         sessions.clientMemory.deliveredBytes = 0
+        sessions.clientMemory.discardedBytes = 0
         router.flushRoutes()
     }
 

@@ -15,6 +15,8 @@ package final class ClientMemory {
     var limit: Int
     /// Bytes of `MSG` lines that this turn has produced for text-protocol subscribers.
     var deliveredBytes = 0
+    /// Bytes of output that this turn has copied and then discarded, which still count for it.
+    var discardedBytes = 0
     private var ownBytes = 0
     private var historyBytes = 0
     private var publishBytes = 0
@@ -136,10 +138,13 @@ package final class ClientMemory {
     /// It must if the budget is exceeded by a quarter, and the client uses more than an equal share.
     /// A smaller excess waits for the end of the turn, when the worst clients can be chosen.
     func shedsAtOnce(_ account: ClientAccount, among clients: Int) -> Bool {
-        guard used > limit + limit / 4, account.usage.output > limit / max(1, clients) else {
+        guard used + discardedBytes > limit + limit / 4,
+            account.usage.output > limit / max(1, clients)
+        else {
             return false
         }
         shedCount += 1
+        discardedBytes += account.usage.output
         return true
     }
 

@@ -147,6 +147,7 @@ final class HistoryReader {
             case .chunk(let chunk): add(chunk, to: &job, slot)
             case .plan(let plan):
                 jobs[id] = job
+                shard.work.charge(bytes: budget)
                 diskReads.start(plan, .trimmable) { [unowned self] in handle($0, for: id) }
                 return
             case .gap(let next): job.next = max(next, job.next.next)
@@ -236,6 +237,8 @@ final class HistoryReader {
 
     private func diskReadEnded(_ id: UInt64, _ chunks: [Chunk]) {
         guard var job = jobs[id], let slot = groups.slotOfGroup[job.group] else { return }
+        // Reading the chunks again is better than keeping them for every waiting client.
+        guard !shard.work.isExhausted else { return yielded.append(id) }
         let before = job.next
         for chunk in chunks where chunk.header.nextSequence > job.next && job.next < job.end {
             add(chunk, to: &job, slot)

@@ -48,6 +48,14 @@ public final class ShardHost: @unchecked Sendable {
         public var peer: Int?
     }
 
+    private enum NextTurn {
+        case unscheduled
+        /// The turn runs after the events that are ready.
+        case scheduled
+        /// The turn waits for the timer, so that NIO polls its sockets first.
+        case afterPoll
+    }
+
     /// The delay before a job that found the disk full is retried.
     static let fullDiskRetry = TimeAmount.seconds(1)
     /// The time between two readings of the kernel's clock error.
@@ -91,7 +99,7 @@ public final class ShardHost: @unchecked Sendable {
     var nextCommand: UInt64 = 1
     /// The time that the current turn has taken so far.
     var timing = TurnTiming()
-    private var isTurnScheduled = false
+    private var nextTurn = NextTurn.unscheduled
     /// Whether the effects of a turn are being performed.
     private var isInTurn = false
     /// Whether the host is closing its last connections, and runs no more turns or timers.
@@ -255,13 +263,14 @@ public final class ShardHost: @unchecked Sendable {
 
     /// Ends the turn after all events that are ready have been handled.
     func scheduleTurn() {
-        guard !isTurnScheduled, !isEnding else { return }
-        isTurnScheduled = true
+        guard nextTurn == .unscheduled, !isEnding else { return }
+        nextTurn = .scheduled
         loop.execute { self.endTurn() }
     }
 
     private func endTurn() {
-        isTurnScheduled = false
+        guard nextTurn == .scheduled else { return }
+        nextTurn = .unscheduled
         runTurn()
     }
 
@@ -280,8 +289,8 @@ public final class ShardHost: @unchecked Sendable {
         buffers.endTurn()
         for handler in unflushed { handler.flush() }
         unflushed.removeAll(keepingCapacity: true)
-        armTimer()
         guard !isPartial else { return scheduleTurn() }
+        armTimer()
         timing.add(.end, took: ended.since(time.now))
         timing.add(.output, took: SystemClock.now.since(ended))
         core.record(timing)
@@ -309,13 +318,20 @@ public final class ShardHost: @unchecked Sendable {
     }
 
     private func armTimer() {
-        let deadline = core.nextDeadline
-        if let timer, timer.at <= deadline { return }
+        let (deadline, now) = (core.nextDeadline, SystemClock.now)
+        // A turn's writes cause events. If each event started the next turn, a shard with leftover
+        // work would never read its sockets.
+        if deadline <= now {
+            nextTurn = .afterPoll
+        } else if let timer, timer.at <= deadline {
+            return
+        }
         timer?.task.cancel()
         // NIO polls its sockets only when no task is due, so even an expired deadline must wait.
-        let wait = max(Self.delayMin, deadline.since(SystemClock.now).nanoseconds)
+        let wait = max(Self.delayMin, deadline.since(now).nanoseconds)
         let task = loop.scheduleTask(in: .nanoseconds(Int64(clamping: wait))) {
             self.timer = nil
+            if self.nextTurn == .afterPoll { self.nextTurn = .unscheduled }
             self.handle(.tick)
         }
         timer = (deadline, task)

@@ -14,7 +14,7 @@ struct StreamMessageTests {
         #expect(info.contains(#""messages":5,"bytes":170,"first_seq":1"#))
         #expect(
             info.contains(
-                #""num_subjects":2,"subjects":{"s.a":3,"s.b":2},"num_deleted":1,"deleted":[3]"#
+                #""num_subjects":2,"num_deleted":1,"deleted":[3],"subjects":{"s.a":3,"s.b":2}"#
             )
         )
         let page = harness.streams("INFO.S", #"{"subjects_filter":">","offset":1}"#)

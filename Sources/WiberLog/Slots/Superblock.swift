@@ -20,7 +20,7 @@ public import WiberBase
 /// needed.
 public struct Superblock: Equatable, Sendable {
     /// The only format version that this release reads and writes.
-    public static let formatVersion: UInt64 = 6
+    public static let formatVersion: UInt64 = 7
     static let path = "super"
 
     /// The version of this record, which each change increments.

@@ -202,20 +202,20 @@ struct LevelTests {
     @Test func `nodes use the highest protocol version that both support`() throws {
         let harness = harness(.new)
         var next = Release.new
-        next.wire = WireVersions(8, 9)
+        next.wire = WireVersions(9, 10)
         change(harness, 0, to: next)
         #expect(harness.run { isReady(harness) })
         change(harness, 1, to: next)
         #expect(harness.run { isReady(harness) })
         let core = try #require(harness.machines[0].core)
-        #expect(core.peers.dropFirst().map(\.wireVersion) == [9, 8])
+        #expect(core.peers.dropFirst().map(\.wireVersion) == [10, 9])
         #expect(harness.publish(node: 0, "news", "b") != nil)
         #expect(harness.run { harness.isSettled("news") })
 
-        next.wire = WireVersions(9, 9)
+        next.wire = WireVersions(10, 10)
         change(harness, 0, to: next)
         harness.run(for: .seconds(5))
-        let expected = "Node n1 supports peer protocol version 9, but node n3 supports version 8"
+        let expected = "Node n1 supports peer protocol version 10, but node n3 supports version 9"
         #expect(
             harness.logLines.contains {
                 $0.contains("n3: peer handshake rejected") && $0.contains(expected)

@@ -99,13 +99,13 @@ struct FrameTests {
     @Test func `frames use the negotiated version, and the handshake uses a fixed one`() {
         var bytes: [UInt8] = []
         let handshake = FrameSamples.all[0]
-        FrameWriter.write(handshake, sequence: 0, version: 9, into: &bytes)
-        FrameWriter.write(.goodbye, sequence: 1, version: 9, into: &bytes)
+        FrameWriter.write(handshake, sequence: 0, version: 10, into: &bytes)
+        FrameWriter.write(.goodbye, sequence: 1, version: 10, into: &bytes)
         #expect(bytes[5] == WireVersions.handshake)
         var lane = PeerLink.receiving(bytes)
         #expect(lane.frames == [handshake])
-        #expect(lane.damage == .invalid(field: "version", value: 9))
-        lane = PeerLink(version: 9)
+        #expect(lane.damage == .invalid(field: "version", value: 10))
+        lane = PeerLink(version: 10)
         lane.receive(bytes)
         #expect(lane.frames == [handshake, .goodbye])
         #expect(lane.damage == nil)
@@ -140,12 +140,12 @@ struct FrameTests {
     }
 
     @Test func `the error names the invalid field`() {
-        func damage(length: Int = 0, version: UInt8 = 8) -> CodecError? {
+        func damage(length: Int = 0, version: UInt8 = 9) -> CodecError? {
             let header = header(length: length, kind: 3, version: version, bodyChecksum: 0)
             return PeerLink.receiving(header).damage
         }
         #expect(damage(length: 1 << 24) == .invalid(field: "length", value: 1 << 24))
-        #expect(damage(version: 9) == .invalid(field: "version", value: 9))
+        #expect(damage(version: 10) == .invalid(field: "version", value: 10))
         var sample = FrameSamples.bytes([.createTopic([])])
         sample[FrameHeader.size] ^= 1
         #expect(PeerLink.receiving(sample).damage == .checksumMismatch(field: "frame"))

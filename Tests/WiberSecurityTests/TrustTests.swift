@@ -4,6 +4,7 @@ import NIOEmbedded
 import NIOSSL
 import Testing
 import WiberAuth
+import WiberBase
 import WiberClient
 import WiberSecurity
 import X509

@@ -330,7 +330,15 @@ final class ConsumerAPI {
             }
             responder.scheduler.submit(request) { [unowned self] isAdmitted in
                 guard service[slot] === topic else { return completion(.unavailable) }
-                completion(isAdmitted ? nil : .tooManyRequests)
+                guard isAdmitted else { return completion(.tooManyRequests) }
+                // A consumer may have begun another scan while the response waited for its turn.
+                var isAtOnce = true
+                topic.whenScanned(consumers) { [unowned self] isScanned in
+                    guard isScanned else { return completion(.unavailable) }
+                    guard !isAtOnce else { return completion(nil) }
+                    whenDue(request, scanned: consumers, topic, slot, completion: completion)
+                }
+                isAtOnce = false
             }
         }
     }

@@ -63,15 +63,15 @@ final class LeaseChecker {
             lease.knownAt <= answer.sentAt, world.now < end(of: lease, world),
             plan.logsFirst != nil
         else { return }
-        // The leader's count may be lower, and its backoff shorter.
-        let delay = answer.delay ?? plan.shortestWait(afterDelivery: 1)
-        (lease.end, lease.knownAt) = ((answer.sentAt, delay), world.now)
+        (lease.end, lease.knownAt) = ((answer.sentAt, answer.delay), world.now)
         lease.isAnswered = true
         leases[delivery.sequence] = lease
     }
 
     private func end(of lease: Lease, _ world: World) -> UInt64 {
-        let wait = plan.shortestWait(afterDelivery: lease.count)
+        // An update can shorten the ack wait of a running lease, also of an extended one. For that,
+        // the leader's count may be lower, and its backoff shorter.
+        let wait = plan.shortestWait(afterDelivery: lease.isAnswered ? 1 : lease.count)
         return Self.end(start: lease.end.start, span: lease.end.delay ?? wait, world)
     }
 

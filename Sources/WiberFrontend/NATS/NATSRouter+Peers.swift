@@ -136,6 +136,8 @@ extension NATSRouter {
         flushChanges()
         for peerIndex in hub.routes.indices {
             flushRoute(peerIndex)
+            // The peer table shrinks when a joining node learns the cluster's members.
+            guard peerIndex < peers.count else { continue }
             if peers[peerIndex].isWritable { hub.routes[peerIndex].overflow.didDrain() }
             reportBacklog(to: peerIndex)
         }

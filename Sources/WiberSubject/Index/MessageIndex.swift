@@ -177,7 +177,7 @@ public struct MessageIndex: Sendable {
         var stop: Int?
         order.forEach(from: walk.position, of: entries) { number in
             entries.key(number).withUnsafeBytes { subject in
-                guard walk.hasPrefix(subject) else { return false }
+                guard walk.sharesPrefix(subject) else { return false }
                 var steps = 0
                 if count >= most || walk.matches(subject, steps: &steps) && !visit(number) {
                     stop = number

@@ -37,7 +37,8 @@ public struct RangeIndex: Sendable {
         subjects.text.withUnsafeBytes { text in
             while number < subjects.count {
                 let subject = subjects.subject(number, in: text)
-                guard isLiteral ? subject.isEqual(to: walk.pattern) : walk.hasPrefix(subject) else {
+                guard isLiteral ? subject.isEqual(to: walk.pattern) : walk.sharesPrefix(subject)
+                else {
                     return
                 }
                 if isLiteral || walk.matches(subject, steps: &steps) {

@@ -49,7 +49,7 @@ public struct SubjectWalk: Sendable {
     public mutating func resume(at subject: [UInt8]) { (position, isDone) = (subject, false) }
 
     /// Returns whether a subject starts with the literal tokens of a wildcard pattern.
-    func hasPrefix(_ subject: UnsafeRawBufferPointer) -> Bool {
+    func sharesPrefix(_ subject: UnsafeRawBufferPointer) -> Bool {
         let length = prefixLength ?? 0
         return pattern.withUnsafeBytes {
             UnsafeRawBufferPointer(rebasing: $0[..<length])

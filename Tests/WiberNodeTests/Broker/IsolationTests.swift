@@ -20,7 +20,7 @@ struct IsolationTests {
         let leader = try #require(harness.leader("stuck"))
         let single = try #require(names.first { harness.replicas($0) == [leader] })
         for nodeIndex in 0..<3 where nodeIndex != leader {
-            harness.machines[nodeIndex].disk.setFull(true)
+            harness.machines[nodeIndex].isDiskHung = true
         }
         let client = harness.connect(to: leader)
         let text = String(repeating: "x", count: 4_000)

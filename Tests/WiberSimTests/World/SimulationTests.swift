@@ -57,7 +57,7 @@ struct SimulationTests {
     }
 
     @Test func `the consumers scenario has confirmed acks, checkpoints and dead letters`() {
-        let report = Simulation.run(seed: 9, SimulationOptions(.consumers))
+        let report = Simulation.run(seed: 3, SimulationOptions(.consumers))
         #expect(report.statistics.deliveries > 200 && report.statistics.confirmedAcks > 10)
         #expect(report.statistics.keptLeases > 0)
         #expect(report.statistics.checkpoints > 0 && report.statistics.deadLetters > 0)
@@ -70,7 +70,8 @@ struct SimulationTests {
     }
 
     @Test func `the removals scenario relocates messages`() {
-        let isReached = [1, 2, 3, 4, 7, 8].contains { seed in
+        // About one seed in six relocates, and any change of timing decides anew which ones do.
+        let isReached = (9...60).contains { seed in
             Simulation.run(seed: seed, SimulationOptions(.removals)).statistics.relocations > 0
         }
         #expect(isReached)

@@ -9,13 +9,15 @@ import WiberWire
 /// Without this, the cost of a message would be its size multiplied by the number of subscribers.
 struct FanOut {
     /// The size from which a part is shared if copying it would cost a whole turn, in bytes.
-    private static let wideSharedLengthMin = 1 << 10
+    private static let wideSharedLengthMin = 256
     /// The most `Nats-Subject` headers that are checked; a node adds one each time it republishes.
     private static let originalSubjectsMax = 32
 
     let message: NATSPublish
     /// The subject by which the message is routed.
     let target: UnsafeRawBufferPointer
+    private var subject: SharedPayload?
+    private var reply: SharedPayload?
     private var headers: SharedPayload?
     private var payload: SharedPayload?
     /// The subjects under which a republished message or the reply to a direct get was stored.
@@ -32,28 +34,44 @@ struct FanOut {
     var byteCount: Int { message.payload.count + (message.headers?.count ?? 0) }
 
     /// Whether the message is large enough for ``share(among:budget:_:)`` to have an effect.
-    var mayShare: Bool { byteCount >= Self.wideSharedLengthMin }
+    var mayShare: Bool { copiedCount >= Self.wideSharedLengthMin }
 
-    /// Keeps a single copy of large headers and of a large payload, for several subscribers.
+    /// The size of the parts that each subscriber gets, in bytes.
+    private var copiedCount: Int { byteCount + message.subject.count + (message.reply?.count ?? 0) }
+
+    private var isShared: Bool {
+        payload != nil || headers != nil || subject != nil || reply != nil
+    }
+
+    /// Keeps a single copy of each large part of the message, for several subscribers.
     mutating func share(among receivers: Int, budget: Int, _ memory: ClientMemory) {
         guard receivers > 1 else { return }
         let lengthMin =
-            byteCount * receivers >= budget ? Self.wideSharedLengthMin : SharedBytes.lengthMin
-        if let block = message.headers, block.count >= lengthMin {
-            headers = SharedPayload(block, memory: memory)
+            copiedCount * receivers >= budget ? Self.wideSharedLengthMin : SharedBytes.lengthMin
+        func shared(_ part: UnsafeRawBufferPointer?) -> SharedPayload? {
+            part.flatMap { $0.count >= lengthMin ? SharedPayload($0, memory: memory) : nil }
         }
-        if message.payload.count >= lengthMin {
-            payload = SharedPayload(message.payload, memory: memory)
-        }
+        (subject, reply) = (shared(message.subject), shared(message.reply))
+        (headers, payload) = (shared(message.headers), shared(message.payload))
     }
 
     /// Appends the message to a client's output.
     func write(sid: [UInt8], hasHeaders: Bool, into output: inout NATSOutput) {
-        guard headers != nil || payload != nil else {
+        guard isShared else {
             return NATSWriter.message(message, sid: sid, hasHeaders: hasHeaders, into: &output.tail)
         }
-        NATSWriter.controlLine(message, sid: sid, hasHeaders: hasHeaders, into: &output.tail)
-        if hasHeaders, let block = message.headers { output.append(block, sharedAs: headers) }
+        let block = hasHeaders ? message.headers : nil
+        output.tail.appendLiteral(block == nil ? "MSG " : "HMSG ")
+        output.append(message.subject, sharedAs: subject)
+        output.tail.appendLiteral(" ")
+        output.tail.append(contentsOf: sid)
+        output.tail.appendLiteral(" ")
+        if let bytes = message.reply {
+            output.append(bytes, sharedAs: reply)
+            output.tail.appendLiteral(" ")
+        }
+        NATSWriter.sizes(headers: block?.count, payload: message.payload.count, into: &output.tail)
+        if let block { output.append(block, sharedAs: headers) }
         output.append(message.payload, sharedAs: payload)
         output.tail.appendLiteral("\r\n")
     }

@@ -1,6 +1,8 @@
 import WiberShard
 
-/// A shared payload or header block, which counts against the ``ClientMemory`` while any client's output holds it.
+/// A part of a message that several clients share.
+///
+/// It counts against the ``ClientMemory`` while any client's output holds it.
 final class SharedPayload {
     let contents: SharedBytes
     private let memory: ClientMemory

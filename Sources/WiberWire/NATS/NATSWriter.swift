@@ -73,18 +73,9 @@ public enum NATSWriter {
         }
     }
 
-    /// Writes a message's control line.
-    ///
-    /// The caller must then write the headers if `hasHeaders`, the payload and `\r\n`.
-    public static func controlLine(
-        _ message: NATSPublish,
-        sid: [UInt8],
-        hasHeaders: Bool,
-        into bytes: inout [UInt8]
-    ) {
-        bytes.append(atMost: controlLengthMax(message, sid)) {
-            controlLine(message, sid, hasHeaders: hasHeaders, into: &$0)
-        }
+    /// Writes the end of a message's control line: its sizes in bytes, and the line end.
+    public static func sizes(headers: Int?, payload: Int, into bytes: inout [UInt8]) {
+        bytes.append(atMost: framingLengthMax) { sizes(headers, payload, into: &$0) }
     }
 
     /// The room for a message's verb, spaces, sizes and line ends, in bytes.
@@ -109,11 +100,16 @@ public enum NATSWriter {
             out.write(reply)
             out.write(" ")
         }
+        sizes(headers?.count, message.payload.count, into: &out)
+    }
+
+    @inline(__always)
+    private static func sizes(_ headers: Int?, _ payload: Int, into out: inout ByteCursor) {
         if let headers {
-            out.write(decimal: UInt64(headers.count))
+            out.write(decimal: UInt64(headers))
             out.write(" ")
         }
-        out.write(decimal: UInt64((headers?.count ?? 0) + message.payload.count))
+        out.write(decimal: UInt64((headers ?? 0) + payload))
         out.write("\r\n")
     }
 

@@ -125,6 +125,18 @@ struct TurnLimitTests {
         #expect(subscribers.allSatisfy { $0.replies.suffix(2) == ["", "x"] })
     }
 
+    @Test func `a long subject and reply subject are shared by many subscriptions`() {
+        let harness = cluster(memory: 500_000)
+        let subscriber = client(harness, lines(200) { "SUB > \($0)" })
+        let (subject, reply) = (
+            String(repeating: "s", count: 2_000), String(repeating: "r", count: 2_000)
+        )
+        harness.send(client(harness), Array("PUB \(subject) \(reply) 1\r\nx\r\n".utf8))
+        #expect(harness.run { subscriber.messages.count == 200 })
+        let ends = subscriber.deliveries.map { $0.split(separator: " ") }.map { [$0[1], $0[3]] }
+        #expect(ends.allSatisfy { $0 == [subject[...], reply[...]] })
+    }
+
     @Test func `one message for many clients is written over several turns`() {
         let harness = cluster()
         let subscribers = (0..<40).map { _ in client(harness, "SUB wide 1\r\n") }
@@ -138,8 +150,9 @@ struct TurnLimitTests {
         let harness = cluster(memory: 500_000)
         let greedy = (0..<4).map { _ in client(harness, lines(200) { "SUB > \($0)" }) }
         let modest = client(harness, "SUB > 1\r\n")
-        let subject = String(repeating: "x", count: 3_000)
-        harness.send(client(harness), Array("PUB \(subject) 0\r\n\r\n".utf8))
+        // Each part is too short to be shared.
+        let part = String(repeating: "x", count: 250)
+        harness.send(client(harness), Array("PUB \(part) \(part) 250\r\n\(part)\r\n".utf8))
         #expect(largestTurn(harness) { modest.messages.count == 1 } < 500_000)
         harness.run(for: .milliseconds(50))
         #expect(

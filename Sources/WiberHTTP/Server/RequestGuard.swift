@@ -16,6 +16,8 @@ package struct RequestGuard: RouterMiddleware {
     ///
     /// These paths reveal no message contents.
     private static let exemptPaths = HealthRoutes.paths + ["/metrics"]
+    /// In place of nats-server, exporters reach these under the name of a container or a service.
+    private static let natsPaths = ["/varz", "/connz", "/subsz", "/routez", "/jsz"]
     private static let policy =
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:;"
         + " connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
@@ -49,7 +51,9 @@ package struct RequestGuard: RouterMiddleware {
     }
 
     private func refusal(of request: Request) async -> String? {
-        guard !Self.exemptPaths.contains(request.uri.path) else { return nil }
+        let path = request.uri.path
+        if Self.exemptPaths.contains(path) { return nil }
+        if settings.isMonitoringOnlyWithoutUsers, Self.natsPaths.contains(path) { return nil }
         let authority = request.head.authority?.lowercased() ?? ""
         let host = Self.host(in: authority)
         let isCommand =

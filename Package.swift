@@ -25,25 +25,505 @@ let quickTests: SwiftSetting = .unsafeFlags(
     .when(configuration: .debug)
 )
 
-/// A library target without dependencies outside this package.
-func pure(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
-    .target(name: name, dependencies: dependencies, swiftSettings: settings + [quickTests])
+/// The products of other packages that targets import, by package.
+let libraries = [
+    "async-http-client": ["AsyncHTTPClient"],
+    "hdrhistogram-swift": ["Histogram"],
+    "hummingbird": ["Hummingbird", "HummingbirdCore"],
+    "swift-argument-parser": ["ArgumentParser"],
+    "swift-asn1": ["SwiftASN1"],
+    "swift-certificates": ["X509"],
+    "swift-crypto": ["Crypto"],
+    "swift-http-types": ["HTTPTypes"],
+    "swift-log": ["Logging"],
+    "swift-nio": [
+        "NIOConcurrencyHelpers", "NIOCore", "NIOEmbedded", "NIOHTTP1", "NIOPosix", "NIOTLS",
+    ],
+    "swift-nio-ssl": ["NIOSSL"],
+    "swift-service-lifecycle": ["UnixSignals"],
+    "Yams": ["Yams"],
+]
+
+func dependencies(_ names: [String]) -> [Target.Dependency] {
+    names.map { name in
+        let owner = libraries.first { $0.value.contains(name) }?.key
+        return owner.map { .product(name: name, package: $0) } ?? .target(name: name)
+    }
 }
 
-/// The tests of one target.
-func tests(
+func library(
     _ name: String,
-    _ dependencies: [Target.Dependency] = [],
-    exclude: [String] = []
+    _ imports: [String] = [],
+    settings: [SwiftSetting] = settings
 ) -> Target {
+    .target(name: name, dependencies: dependencies(imports), swiftSettings: settings)
+}
+
+/// A library without I/O, clocks, randomness or concurrency.
+func pure(_ name: String, _ imports: [String] = [], adding more: [SwiftSetting] = []) -> Target {
+    library(name, imports, settings: settings + [quickTests] + more)
+}
+
+func executable(
+    _ name: String,
+    _ imports: [String],
+    adding more: [SwiftSetting] = [],
+    linking: [LinkerSetting] = []
+) -> Target {
+    .executableTarget(
+        name: name,
+        dependencies: dependencies(imports),
+        swiftSettings: settings + more,
+        linkerSettings: linking
+    )
+}
+
+func tests(_ name: String, _ imports: [String] = [], exclude: [String] = []) -> Target {
     .testTarget(
         name: name,
-        dependencies: dependencies,
+        dependencies: dependencies(imports),
         exclude: exclude,
         // Optimizing the tests' own code would take longer than it saves.
         swiftSettings: settings + [.unsafeFlags(["-Onone"])]
     )
 }
+
+/// Places targets in a folder of `Sources`, and their tests in the same folder of `Tests`.
+func folder(_ name: String, _ targets: [Target]) -> [Target] {
+    for target in targets {
+        target.path = "\(target.isTest ? "Tests" : "Sources")/\(name)/\(target.name)"
+    }
+    return targets
+}
+
+/// Calls stay on the caller's actor, so a publish from the main actor costs no hop.
+let staysOnActor = SwiftSetting.enableUpcomingFeature("NonisolatedNonsendingByDefault")
+
+// A folder imports only from itself and from the folders before it (ARCHITECTURE.md).
+var targets = folder(
+    "Basics",
+    [
+        .target(
+            name: "CWiber",
+            cSettings: [.unsafeFlags(["-std=c17", "-Wall", "-Werror"])],
+            // Link statically, so that the binary needs only the C and C++ runtimes.
+            linkerSettings: [.linkedLibrary(":libzstd.a"), .linkedLibrary(":libcrypt.a")]
+        ),
+        pure("WiberBase", ["CWiber"]),
+        pure("WiberTime", ["WiberBase"]),
+        pure("WiberSubject", ["WiberBase"]),
+        pure("WiberAuth", ["WiberBase", "WiberSubject"]),
+        pure("WiberJSON", ["WiberBase"]),
+        tests("WiberBaseTests", ["CWiber", "WiberBase"]),
+        tests("WiberTimeTests", ["WiberBase", "WiberTime"]),
+        tests("WiberSubjectTests", ["WiberBase", "WiberSubject"]),
+        tests("WiberAuthTests", ["WiberAuth", "WiberBase"]),
+        tests("WiberJSONTests", ["WiberBase", "WiberJSON"]),
+    ]
+)
+
+targets += folder(
+    "State",
+    [
+        pure("WiberRaft", ["WiberBase"]),
+        pure("WiberLog", ["WiberBase"]),
+        pure("WiberTopic", ["WiberBase", "WiberSubject"]),
+        pure("WiberMeta", ["WiberBase", "WiberSubject"]),
+        pure("WiberConsumer", ["WiberBase", "WiberTime"]),
+        pure("WiberBackup", ["WiberBase", "WiberMeta", "WiberTopic"]),
+        tests(
+            "WiberRaftTests",
+            ["WiberBase", "WiberModelCheck", "WiberRaft"],
+            exclude: ["Traces"]
+        ),
+        tests("WiberLogTests", ["TestDisk", "WiberBase", "WiberLog"]),
+        tests("WiberTopicTests", ["WiberBase", "WiberTopic"]),
+        tests("WiberMetaTests", ["WiberBase", "WiberMeta"]),
+        tests("WiberConsumerTests", ["WiberBase", "WiberConsumer"]),
+        tests("WiberBackupTests", ["WiberBackup", "WiberBase", "WiberTopic"]),
+    ]
+)
+
+targets += folder(
+    "Protocols",
+    [
+        pure("WiberPeerProtocol", ["WiberAuth", "WiberBase"]),
+        pure(
+            "WiberClientProtocols",
+            ["WiberAuth", "WiberBase", "WiberJSON", "WiberPeerProtocol", "WiberTime"]
+        ),
+        pure(
+            "WiberJetStream",
+            [
+                "WiberBase", "WiberClientProtocols", "WiberConsumer", "WiberJSON",
+                "WiberPeerProtocol", "WiberSubject", "WiberTime",
+            ]
+        ),
+        library("WiberNATSProtocol", settings: librarySettings),
+        tests(
+            "WiberPeerProtocolTests",
+            ["WiberAuth", "WiberBase", "WiberFuzz", "WiberPeerProtocol"]
+        ),
+        tests(
+            "WiberClientProtocolsTests",
+            ["WiberBase", "WiberClientProtocols", "WiberJSON", "WiberPeerProtocol"]
+        ),
+        tests(
+            "WiberJetStreamTests",
+            ["WiberBase", "WiberClientProtocols", "WiberConsumer", "WiberJSON", "WiberJetStream"],
+            exclude: ["Consumers/create-requests.txt"]
+        ),
+        tests("WiberNATSProtocolTests", ["WiberBase", "WiberNATSProtocol"]),
+    ]
+)
+
+targets += folder(
+    "Shard",
+    [
+        pure(
+            "WiberShardContext",
+            [
+                "WiberAuth", "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberJSON",
+                "WiberLog", "WiberPeerProtocol", "WiberSubject", "WiberTime", "WiberTopic",
+            ]
+        ),
+        pure("WiberStorage", ["WiberBase", "WiberLog", "WiberShardContext"]),
+        pure(
+            "WiberTransport",
+            [
+                "WiberAuth", "WiberBase", "WiberClientProtocols", "WiberLog", "WiberMeta",
+                "WiberPeerProtocol", "WiberRaft", "WiberShardContext", "WiberStorage",
+            ]
+        ),
+        pure(
+            "WiberReplica",
+            [
+                "WiberBase", "WiberClientProtocols", "WiberLog", "WiberPeerProtocol", "WiberRaft",
+                "WiberShardContext", "WiberStorage", "WiberTime", "WiberTopic", "WiberTransport",
+            ]
+        ),
+        pure(
+            "WiberRepair",
+            [
+                "WiberBase", "WiberLog", "WiberPeerProtocol", "WiberRaft", "WiberReplica",
+                "WiberShardContext", "WiberStorage", "WiberTopic", "WiberTransport",
+            ]
+        ),
+        pure(
+            "WiberCluster",
+            [
+                "WiberAuth", "WiberBase", "WiberLog", "WiberMeta", "WiberPeerProtocol", "WiberRaft",
+                "WiberReplica", "WiberShardContext", "WiberStorage", "WiberSubject", "WiberTopic",
+                "WiberTransport",
+            ]
+        ),
+        pure(
+            "WiberBroker",
+            [
+                "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberCluster", "WiberConsumer",
+                "WiberJSON", "WiberJetStream", "WiberLog", "WiberMeta", "WiberPeerProtocol",
+                "WiberRaft", "WiberRepair", "WiberReplica", "WiberShardContext", "WiberStorage",
+                "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport",
+            ]
+        ),
+        pure(
+            "WiberDelivery",
+            [
+                "WiberBase", "WiberBroker", "WiberClientProtocols", "WiberCluster", "WiberConsumer",
+                "WiberJetStream", "WiberLog", "WiberMeta", "WiberPeerProtocol", "WiberRaft",
+                "WiberReplica", "WiberShardContext", "WiberStorage", "WiberSubject", "WiberTopic",
+                "WiberTransport",
+            ]
+        ),
+        pure(
+            "WiberJetStreamService",
+            [
+                "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker", "WiberClientProtocols",
+                "WiberCluster", "WiberConsumer", "WiberDelivery", "WiberJSON", "WiberJetStream",
+                "WiberMeta", "WiberPeerProtocol", "WiberRaft", "WiberReplica", "WiberShardContext",
+                "WiberStorage", "WiberSubject", "WiberTopic", "WiberTransport",
+            ]
+        ),
+        pure(
+            "WiberFrontend",
+            [
+                "WiberAuth", "WiberBase", "WiberBroker", "WiberClientProtocols", "WiberCluster",
+                "WiberConsumer", "WiberDelivery", "WiberJSON", "WiberJetStream",
+                "WiberJetStreamService", "WiberMeta", "WiberPeerProtocol", "WiberRaft",
+                "WiberRepair", "WiberReplica", "WiberShardContext", "WiberStorage", "WiberSubject",
+                "WiberTime", "WiberTopic", "WiberTransport",
+            ]
+        ),
+        pure(
+            "WiberNode",
+            [
+                "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker", "WiberClientProtocols",
+                "WiberCluster", "WiberConsumer", "WiberDelivery", "WiberFrontend", "WiberJSON",
+                "WiberJetStreamService", "WiberLog", "WiberMeta", "WiberPeerProtocol", "WiberRaft",
+                "WiberRepair", "WiberReplica", "WiberShardContext", "WiberStorage", "WiberTime",
+                "WiberTopic", "WiberTransport",
+            ]
+        ),
+        tests("WiberShardContextTests", ["WiberBase", "WiberJSON", "WiberShardContext"]),
+        tests("WiberReplicaTests", ["WiberBase", "WiberReplica", "WiberShardContext"]),
+        tests("WiberRepairTests", ["WiberBase", "WiberRepair"]),
+        tests("WiberFrontendTests", ["WiberBase", "WiberFrontend"]),
+        tests(
+            "WiberNodeTests",
+            [
+                "TestDisk", "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker",
+                "WiberClientProtocols", "WiberCluster", "WiberConsumer", "WiberFrontend",
+                "WiberJetStream", "WiberLog", "WiberMeta", "WiberNode", "WiberPeerProtocol",
+                "WiberRaft", "WiberRepair", "WiberReplica", "WiberShardContext", "WiberStorage",
+                "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport",
+            ]
+        ),
+    ]
+)
+
+targets += folder(
+    "Libraries",
+    [
+        library(
+            "WiberClient",
+            [
+                "WiberNATSProtocol", "Crypto", "Logging", "NIOConcurrencyHelpers", "NIOCore",
+                "NIOPosix", "NIOSSL", "NIOTLS", "SwiftASN1",
+            ],
+            settings: librarySettings + [staysOnActor]
+        ),
+        tests("WiberClientTests", ["WiberClient", "Logging", "NIOCore", "NIOPosix"]),
+    ]
+)
+
+targets += folder(
+    "Server",
+    [
+        library(
+            "WiberCredentials",
+            [
+                "CWiber", "WiberAuth", "WiberBase", "WiberClient", "WiberNATSProtocol", "Crypto",
+                "NIOCore", "NIOSSL", "SwiftASN1", "X509",
+            ]
+        ),
+        library(
+            "WiberNIO",
+            [
+                "CWiber", "WiberAuth", "WiberBase", "WiberCredentials", "WiberLog", "WiberNode",
+                "WiberShardContext", "WiberTopic", "Crypto", "NIOCore", "NIOPosix", "NIOSSL",
+                "NIOTLS",
+            ]
+        ),
+        library(
+            "WiberConfig",
+            [
+                "WiberAuth", "WiberBase", "WiberNATSProtocol", "WiberPeerProtocol",
+                "WiberShardContext", "WiberTime", "Yams",
+            ]
+        ),
+        library(
+            "WiberAdminClient",
+            [
+                "WiberBackup", "WiberBase", "WiberClient", "WiberConfig", "WiberConsumer",
+                "WiberJSON", "WiberJetStream", "WiberSubject", "WiberTopic", "AsyncHTTPClient",
+                "Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL", "NIOTLS",
+            ]
+        ),
+        library(
+            "WiberHTTP",
+            [
+                "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
+                "WiberClient", "WiberConfig", "WiberConsumer", "WiberCredentials", "WiberFrontend",
+                "WiberJSON", "WiberJetStream", "WiberNIO", "WiberNode", "WiberShardContext",
+                "WiberSubject", "Crypto", "HTTPTypes", "Hummingbird", "HummingbirdCore", "Logging",
+                "NIOCore", "NIOPosix", "NIOSSL", "NIOTLS",
+            ]
+        ),
+        library(
+            "WiberServer",
+            [
+                "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
+                "WiberConfig", "WiberCredentials", "WiberHTTP", "WiberJSON", "WiberLog", "WiberNIO",
+                "WiberNode", "WiberShardContext", "Hummingbird", "Logging", "UnixSignals",
+            ]
+        ),
+        library(
+            "WiberEmbedded",
+            [
+                "WiberAuth", "WiberBase", "WiberClient", "WiberConfig", "WiberLog", "WiberNIO",
+                "WiberServer", "WiberShardContext", "Logging",
+            ],
+            settings: settings + [staysOnActor]
+        ),
+        tests(
+            "WiberCredentialsTests",
+            [
+                "WiberAuth", "WiberBase", "WiberClient", "WiberCredentials", "WiberNATSProtocol",
+                "Crypto", "NIOCore", "NIOEmbedded", "NIOSSL", "SwiftASN1", "X509",
+            ]
+        ),
+        tests(
+            "WiberNIOTests",
+            [
+                "WiberBase", "WiberLog", "WiberNIO", "WiberNode", "WiberShardContext", "WiberTopic",
+                "NIOCore", "NIOPosix",
+            ]
+        ),
+        tests(
+            "WiberConfigTests",
+            [
+                "WiberAuth", "WiberBase", "WiberConfig", "WiberNode", "WiberShardContext",
+                "WiberTime",
+            ]
+        ),
+        tests(
+            "WiberAdminClientTests",
+            ["WiberAdminClient", "WiberBackup", "WiberBase", "WiberBench", "WiberClient"]
+        ),
+        tests(
+            "WiberHTTPTests",
+            [
+                "WiberAdminClient", "WiberAuth", "WiberBase", "WiberFrontend", "WiberHTTP",
+                "WiberJetStream", "WiberNode", "WiberShardContext", "Hummingbird", "NIOCore",
+                "NIOEmbedded",
+            ]
+        ),
+        tests(
+            "WiberServerTests",
+            [
+                "WiberAdminClient", "WiberAuth", "WiberBase", "WiberCredentials", "WiberHTTP",
+                "WiberNIO", "WiberNode", "WiberServer", "WiberShardContext",
+            ]
+        ),
+        tests(
+            "WiberEmbeddedTests",
+            ["WiberClient", "WiberEmbedded", "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1"]
+        ),
+    ]
+)
+
+targets += folder(
+    "Simulator",
+    [
+        pure(
+            "WiberSim",
+            [
+                "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberConsumer", "WiberJSON",
+                "WiberJetStream", "WiberLog", "WiberMeta", "WiberNode", "WiberPeerProtocol",
+                "WiberRaft", "WiberReplica", "WiberShardContext", "WiberTime", "WiberTopic",
+            ],
+            // Exclusivity checks cost 5 % of a seed's time, and the simulator holds no user data.
+            // Test builds keep the checks.
+            adding: [
+                .unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release)),
+                .unsafeFlags(["-enforce-exclusivity=checked"], .when(traits: ["Testable"])),
+            ]
+        ),
+        pure(
+            "WiberGuides",
+            [
+                "WiberBase", "WiberClientProtocols", "WiberJSON", "WiberLog", "WiberNode",
+                "WiberPeerProtocol", "WiberRaft", "WiberReplica", "WiberShardContext", "WiberSim",
+                "WiberTime",
+            ]
+        ),
+        pure("WiberModelCheck", ["WiberBase", "WiberRaft", "WiberSim"]),
+        library(
+            "WiberFuzz",
+            [
+                "WiberAuth", "WiberBase", "WiberClientProtocols", "WiberConfig", "WiberConsumer",
+                "WiberJetStream", "WiberLog", "WiberNATSProtocol", "WiberNode", "WiberPeerProtocol",
+                "WiberShardContext", "WiberSim", "WiberSubject", "WiberTopic",
+            ]
+        ),
+        executable("explore", ["WiberModelCheck", "ArgumentParser"]),
+        executable("mutants", ["WiberBase", "WiberModelCheck", "WiberSim"]),
+        tests(
+            "WiberSimTests",
+            ["WiberBase", "WiberLog", "WiberSim"],
+            exclude: ["World/golden-traces.txt"]
+        ),
+        tests("WiberGuidesTests", ["WiberGuides", "WiberSim"]),
+        tests("WiberModelCheckTests", ["WiberBase", "WiberModelCheck", "WiberRaft", "WiberSim"]),
+        tests(
+            "WiberFuzzTests",
+            ["WiberBase", "WiberFuzz"],
+            exclude: ["Corpus"]
+        ),
+    ]
+)
+
+// This target gets its `main` from libFuzzer, so only `./dev fuzz` can build it.
+if Context.environment["WIBER_FUZZ"] != nil {
+    targets += folder(
+        "Simulator",
+        [
+            executable(
+                "Fuzzer",
+                ["WiberFuzz"],
+                adding: [.unsafeFlags(["-parse-as-library"])]
+            )
+        ]
+    )
+}
+
+targets += folder(
+    "Command",
+    [
+        .target(name: "CConsole", cSettings: [.unsafeFlags(["-std=c23", "-Wall", "-Werror"])]),
+        library(
+            "WiberConsole",
+            [
+                "CConsole", "CWiber", "WiberConfig", "WiberGuides", "WiberJSON", "WiberSim",
+                "HTTPTypes", "Hummingbird", "NIOCore",
+            ]
+        ),
+        library(
+            "WiberBench",
+            ["WiberAdminClient", "WiberBase", "WiberClient", "WiberNATSProtocol", "Histogram"]
+        ),
+        library(
+            "WiberCLI",
+            [
+                "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase", "WiberBench",
+                "WiberClient", "WiberClientProtocols", "WiberConfig", "WiberConsole",
+                "WiberConsumer", "WiberCredentials", "WiberHTTP", "WiberJSON", "WiberJetStream",
+                "WiberLog", "WiberNIO", "WiberNode", "WiberServer", "WiberShardContext", "WiberSim",
+                "WiberTime", "ArgumentParser", "HTTPTypes", "Hummingbird", "NIOCore", "NIOPosix",
+                "UnixSignals",
+            ]
+        ),
+        executable(
+            "wiber",
+            ["WiberCLI"],
+            // Keeps libz.so.1, which the binary never calls, out of its required libraries.
+            linking: [.unsafeFlags(["-L", Context.packageDirectory + "/packaging/stubs"])]
+        ),
+        tests(
+            "WiberCLITests",
+            [
+                "WiberAdminClient", "WiberBase", "WiberCLI", "WiberConfig", "WiberNode",
+                "WiberShardContext",
+            ]
+        ),
+    ]
+)
+
+targets += [
+    // An in-memory disk, shared by the log and node tests.
+    .target(
+        name: "TestDisk",
+        dependencies: ["WiberBase", "WiberLog"],
+        path: "Tests/TestDisk",
+        swiftSettings: settings + [quickTests]
+    ),
+    tests("TidyTests"),
+    tests(
+        "EndToEndTests",
+        ["WiberNATSProtocol", "Crypto"],
+        exclude: ["Clients"]
+    ),
+]
 
 let package = Package(
     name: "wiber",
@@ -75,531 +555,5 @@ let package = Package(
         .package(url: "https://github.com/swift-server/async-http-client", from: "1.37.0"),
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
     ],
-    targets: [
-        .target(
-            name: "CWiber",
-            cSettings: [.unsafeFlags(["-std=c17", "-Wall", "-Werror"])],
-            // Link statically, so that the binary needs only the C and C++ runtimes.
-            linkerSettings: [.linkedLibrary(":libzstd.a"), .linkedLibrary(":libcrypt.a")]
-        ),
-        .target(name: "WiberNATSProtocol", swiftSettings: librarySettings),
-        pure("WiberBase", ["CWiber"]),
-        pure("WiberTime", ["WiberBase"]),
-        pure("WiberRaft", ["WiberBase"]),
-        pure("WiberLog", ["WiberBase"]),
-        pure("WiberSubject", ["WiberBase"]),
-        pure("WiberAuth", ["WiberBase", "WiberSubject"]),
-        pure("WiberTopic", ["WiberBase", "WiberSubject"]),
-        pure(
-            "WiberMeta",
-            [
-                "WiberBase", "WiberSubject",
-            ]
-        ),
-        pure("WiberWire", ["WiberAuth", "WiberBase", "WiberTime"]),
-        pure(
-            "WiberConsumer",
-            [
-                "WiberBase", "WiberTime",
-            ]
-        ),
-        pure(
-            "WiberJetStream",
-            [
-                "WiberBase", "WiberConsumer", "WiberSubject", "WiberTime", "WiberWire",
-            ]
-        ),
-        pure("WiberBackup", ["WiberBase", "WiberTopic", "WiberMeta"]),
-        pure(
-            "WiberShard",
-            [
-                "WiberAuth", "WiberBackup", "WiberBase", "WiberLog", "WiberSubject", "WiberTime",
-                "WiberTopic", "WiberWire",
-            ]
-        ),
-        pure(
-            "WiberStorage",
-            [
-                "WiberBase", "WiberLog", "WiberShard",
-            ]
-        ),
-        pure(
-            "WiberTransport",
-            [
-                "WiberAuth", "WiberBase", "WiberLog", "WiberMeta", "WiberRaft", "WiberShard",
-                "WiberStorage", "WiberWire",
-            ]
-        ),
-        pure(
-            "WiberReplica",
-            [
-                "WiberBase", "WiberLog", "WiberRaft", "WiberShard", "WiberStorage",
-                "WiberTime", "WiberTopic", "WiberTransport", "WiberWire",
-            ]
-        ),
-        pure(
-            "WiberRepair",
-            [
-                "WiberBase", "WiberLog", "WiberRaft", "WiberReplica", "WiberShard",
-                "WiberStorage", "WiberTopic", "WiberTransport", "WiberWire",
-            ]
-        ),
-        pure(
-            "WiberCluster",
-            [
-                "WiberAuth",
-                "WiberBase", "WiberLog", "WiberMeta", "WiberRaft", "WiberReplica",
-                "WiberShard", "WiberStorage", "WiberSubject", "WiberTopic", "WiberTransport",
-                "WiberWire",
-            ]
-        ),
-        pure(
-            "WiberBroker",
-            [
-                "WiberBackup", "WiberBase", "WiberCluster", "WiberConsumer", "WiberJetStream",
-                "WiberLog", "WiberMeta", "WiberRaft", "WiberRepair", "WiberReplica",
-                "WiberShard", "WiberStorage", "WiberSubject", "WiberTime", "WiberTopic",
-                "WiberTransport", "WiberWire",
-            ]
-        ),
-        pure(
-            "WiberDelivery",
-            [
-                "WiberBase", "WiberBroker", "WiberCluster", "WiberConsumer", "WiberJetStream",
-                "WiberLog", "WiberMeta", "WiberRaft", "WiberReplica", "WiberShard",
-                "WiberStorage", "WiberSubject", "WiberTopic", "WiberTransport", "WiberWire",
-            ]
-        ),
-        pure(
-            "WiberStreams",
-            [
-                "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker", "WiberCluster",
-                "WiberConsumer", "WiberDelivery", "WiberJetStream", "WiberMeta", "WiberRaft",
-                "WiberReplica", "WiberShard", "WiberStorage", "WiberSubject", "WiberTopic",
-                "WiberTransport", "WiberWire",
-            ]
-        ),
-        pure(
-            "WiberFrontend",
-            [
-                "WiberAuth", "WiberBase", "WiberBroker", "WiberCluster", "WiberConsumer",
-                "WiberDelivery", "WiberJetStream", "WiberLog", "WiberMeta", "WiberRaft",
-                "WiberRepair", "WiberReplica", "WiberShard", "WiberStorage", "WiberStreams",
-                "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport", "WiberWire",
-            ]
-        ),
-        pure(
-            "WiberNode",
-            [
-                "WiberAuth",
-                "WiberBackup", "WiberBase", "WiberBroker", "WiberCluster", "WiberConsumer",
-                "WiberDelivery", "WiberFrontend", "WiberLog", "WiberMeta", "WiberRaft",
-                "WiberRepair", "WiberReplica", "WiberShard", "WiberStorage", "WiberStreams",
-                "WiberTime", "WiberTopic", "WiberTransport", "WiberWire",
-            ]
-        ),
-        .target(
-            name: "WiberSim",
-            dependencies: [
-                "WiberBackup", "WiberBase", "WiberConsumer", "WiberJetStream", "WiberLog",
-                "WiberMeta", "WiberNode", "WiberRaft", "WiberReplica", "WiberShard",
-                "WiberTime", "WiberTopic", "WiberWire",
-            ],
-            // Exclusivity checks cost 5 % of a seed's time, and the simulator holds no user data.
-            // Test builds keep the checks.
-            swiftSettings: settings + [
-                quickTests,
-                .unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release)),
-                .unsafeFlags(["-enforce-exclusivity=checked"], .when(traits: ["Testable"])),
-            ]
-        ),
-        // Model checks for tests and developer tools. The `wiber` binary does not link them.
-        pure("WiberModelCheck", ["WiberBase", "WiberRaft", "WiberSim"]),
-        .target(
-            name: "WiberSecurity",
-            dependencies: [
-                "CWiber", "WiberAuth", "WiberBase", "WiberClient", "WiberNATSProtocol",
-                .product(name: "Crypto", package: "swift-crypto"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOSSL", package: "swift-nio-ssl"),
-                .product(name: "SwiftASN1", package: "swift-asn1"),
-                .product(name: "X509", package: "swift-certificates"),
-            ],
-            swiftSettings: settings
-        ),
-        .target(
-            name: "WiberNIO",
-            dependencies: [
-                "CWiber", "WiberAuth", "WiberBase", "WiberLog", "WiberNode", "WiberSecurity",
-                "WiberShard", "WiberTopic",
-                .product(name: "Crypto", package: "swift-crypto"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOSSL", package: "swift-nio-ssl"),
-                .product(name: "NIOTLS", package: "swift-nio"),
-            ],
-            swiftSettings: settings
-        ),
-        .target(
-            name: "WiberClient",
-            dependencies: [
-                "WiberNATSProtocol",
-                .product(name: "Crypto", package: "swift-crypto"),
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOSSL", package: "swift-nio-ssl"),
-                .product(name: "NIOTLS", package: "swift-nio"),
-                .product(name: "SwiftASN1", package: "swift-asn1"),
-            ],
-            // Calls stay on the caller's actor, so a publish from the main actor costs no hop.
-            swiftSettings: librarySettings + [
-                .enableUpcomingFeature("NonisolatedNonsendingByDefault")
-            ]
-        ),
-        .target(name: "CConsole", cSettings: [.unsafeFlags(["-std=c23", "-Wall", "-Werror"])]),
-        .target(
-            name: "WiberConfig",
-            dependencies: [
-                "WiberAuth", "WiberBase", "WiberNATSProtocol", "WiberShard", "WiberTime",
-                "WiberWire",
-                .product(name: "Yams", package: "Yams"),
-            ],
-            swiftSettings: settings
-        ),
-        .target(
-            name: "WiberNATSConfig",
-            dependencies: ["WiberAuth", "WiberBase", "WiberConfig", "WiberShard"],
-            swiftSettings: settings
-        ),
-        .target(
-            name: "WiberAdminClient",
-            dependencies: [
-                "WiberBackup", "WiberBase", "WiberClient", "WiberConfig", "WiberConsumer",
-                "WiberJetStream", "WiberSubject", "WiberTopic", "WiberWire",
-                .product(name: "AsyncHTTPClient", package: "async-http-client"),
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOSSL", package: "swift-nio-ssl"),
-                .product(name: "NIOTLS", package: "swift-nio"),
-            ],
-            swiftSettings: settings
-        ),
-        .target(
-            name: "WiberBench",
-            dependencies: [
-                "WiberAdminClient", "WiberBase", "WiberConfig", "WiberNATSProtocol",
-                "WiberWire",
-                .product(name: "Histogram", package: "hdrhistogram-swift"),
-            ],
-            swiftSettings: settings
-        ),
-        .target(name: "WiberSimRunner", dependencies: ["WiberSim"], swiftSettings: settings),
-        .target(
-            name: "WiberConsole",
-            dependencies: [
-                "CConsole", "CWiber", "WiberConfig", "WiberSim", "WiberWire",
-                .product(name: "HTTPTypes", package: "swift-http-types"),
-                .product(name: "Hummingbird", package: "hummingbird"),
-                .product(name: "NIOCore", package: "swift-nio"),
-            ],
-            swiftSettings: settings
-        ),
-        .target(
-            name: "WiberHTTP",
-            dependencies: [
-                "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
-                "WiberClient", "WiberConfig", "WiberConsole", "WiberConsumer",
-                "WiberFrontend", "WiberJetStream", "WiberNIO", "WiberNode", "WiberSecurity",
-                "WiberShard", "WiberSubject", "WiberWire",
-                .product(name: "Crypto", package: "swift-crypto"),
-                .product(name: "HTTPTypes", package: "swift-http-types"),
-                .product(name: "Hummingbird", package: "hummingbird"),
-                .product(name: "HummingbirdCore", package: "hummingbird"),
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOSSL", package: "swift-nio-ssl"),
-                .product(name: "NIOTLS", package: "swift-nio"),
-            ],
-            swiftSettings: settings
-        ),
-        .target(
-            name: "WiberServer",
-            dependencies: [
-                "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
-                "WiberConfig", "WiberHTTP", "WiberLog", "WiberNIO", "WiberNode",
-                "WiberSecurity", "WiberShard", "WiberWire",
-                .product(name: "Hummingbird", package: "hummingbird"),
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "UnixSignals", package: "swift-service-lifecycle"),
-            ],
-            swiftSettings: settings
-        ),
-        .target(
-            name: "WiberDropIn",
-            dependencies: [
-                "WiberConfig", "WiberLog", "WiberNATSConfig", "WiberNIO", "WiberServer",
-                "WiberShard", "WiberWire",
-            ],
-            swiftSettings: settings
-        ),
-        .target(
-            name: "WiberEmbedded",
-            dependencies: [
-                "WiberAuth", "WiberClient", "WiberConfig", "WiberLog", "WiberNIO", "WiberServer",
-                "WiberShard", "WiberWire",
-                .product(name: "Logging", package: "swift-log"),
-            ],
-            swiftSettings: settings + [.enableUpcomingFeature("NonisolatedNonsendingByDefault")]
-        ),
-        .target(
-            name: "WiberCLI",
-            dependencies: [
-                "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
-                "WiberBench", "WiberClient", "WiberConfig", "WiberConsole", "WiberConsumer",
-                "WiberDropIn", "WiberHTTP", "WiberJetStream", "WiberLog", "WiberNIO",
-                "WiberNode", "WiberSecurity", "WiberServer", "WiberShard", "WiberSim",
-                "WiberSimRunner", "WiberTime", "WiberWire",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
-                .product(name: "HTTPTypes", package: "swift-http-types"),
-                .product(name: "Hummingbird", package: "hummingbird"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "UnixSignals", package: "swift-service-lifecycle"),
-            ],
-            swiftSettings: settings
-        ),
-        .executableTarget(
-            name: "wiber",
-            dependencies: ["WiberCLI"],
-            swiftSettings: settings,
-            // Keeps libz.so.1, which the binary never calls, out of its required libraries.
-            linkerSettings: [.unsafeFlags(["-L", Context.packageDirectory + "/packaging/stubs"])]
-        ),
-        .executableTarget(
-            name: "mutants",
-            dependencies: ["WiberBase", "WiberModelCheck", "WiberSim"],
-            swiftSettings: settings
-        ),
-        .executableTarget(
-            name: "explore",
-            dependencies: [
-                "WiberModelCheck",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
-            ],
-            swiftSettings: settings
-        ),
-        .executableTarget(
-            name: "clientrate",
-            dependencies: ["WiberClient"],
-            swiftSettings: settings
-        ),
-        // Shared by the fuzzer and the tests that replay its corpus.
-        pure(
-            "WiberFuzz",
-            [
-                "WiberAuth", "WiberBase", "WiberConsumer", "WiberJetStream", "WiberNATSProtocol",
-                "WiberSubject", "WiberWire",
-            ]
-        ),
-        .target(
-            name: "WiberFuzzTargets",
-            dependencies: [
-                "WiberAuth", "WiberBase", "WiberConfig", "WiberFuzz", "WiberLog",
-                "WiberNATSConfig", "WiberNode", "WiberShard", "WiberSim", "WiberTopic",
-            ],
-            swiftSettings: settings
-        ),
-        // An in-memory disk, shared by the log and node tests.
-        .target(
-            name: "TestDisk",
-            dependencies: ["WiberBase", "WiberLog"],
-            path: "Tests/TestDisk",
-            swiftSettings: settings + [quickTests]
-        ),
-        tests("TidyTests"),
-        tests(
-            "EndToEndTests",
-            ["WiberNATSProtocol", .product(name: "Crypto", package: "swift-crypto")],
-            exclude: ["Clients"]
-        ),
-        tests("WiberBaseTests", ["CWiber", "WiberBase"]),
-        tests(
-            "WiberRaftTests",
-            ["WiberBase", "WiberModelCheck", "WiberRaft"],
-            exclude: ["Traces"]
-        ),
-        tests("WiberModelCheckTests", ["WiberBase", "WiberModelCheck", "WiberRaft", "WiberSim"]),
-        tests("WiberNATSProtocolTests", ["WiberBase", "WiberNATSProtocol"]),
-        tests("WiberAuthTests", ["WiberAuth", "WiberBase"]),
-        tests(
-            "WiberSecurityTests",
-            [
-                "WiberAuth", "WiberBase", "WiberClient", "WiberNATSProtocol", "WiberSecurity",
-                .product(name: "Crypto", package: "swift-crypto"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOEmbedded", package: "swift-nio"),
-                .product(name: "NIOSSL", package: "swift-nio-ssl"),
-                .product(name: "SwiftASN1", package: "swift-asn1"),
-                .product(name: "X509", package: "swift-certificates"),
-            ]
-        ),
-        tests("WiberTimeTests", ["WiberBase", "WiberTime"]),
-        tests("WiberLogTests", ["TestDisk", "WiberBase", "WiberLog"]),
-        tests("WiberSubjectTests", ["WiberBase", "WiberSubject"]),
-        tests(
-            "WiberFuzzTests",
-            [
-                "WiberBase", "WiberFuzz", "WiberFuzzTargets",
-            ],
-            exclude: ["Corpus"]
-        ),
-        tests("WiberTopicTests", ["WiberBase", "WiberTopic"]),
-        tests(
-            "WiberShardTests",
-            [
-                "WiberBase", "WiberShard", "WiberWire",
-            ]
-        ),
-        tests(
-            "WiberReplicaTests",
-            [
-                "WiberBase", "WiberReplica", "WiberShard",
-            ]
-        ),
-        tests(
-            "WiberRepairTests",
-            [
-                "WiberBase", "WiberRepair",
-            ]
-        ),
-        tests(
-            "WiberFrontendTests",
-            [
-                "WiberBase", "WiberFrontend",
-            ]
-        ),
-        tests(
-            "WiberNodeTests",
-            [
-                "WiberAuth",
-                "TestDisk", "WiberBackup", "WiberBase", "WiberBroker", "WiberCluster",
-                "WiberConsumer", "WiberFrontend", "WiberJetStream", "WiberLog", "WiberMeta",
-                "WiberNode", "WiberRaft", "WiberRepair", "WiberReplica", "WiberShard",
-                "WiberStorage", "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport",
-                "WiberWire",
-            ]
-        ),
-        tests(
-            "WiberSimTests",
-            [
-                "WiberBase", "WiberLog", "WiberSim",
-            ],
-            exclude: ["World/golden-traces.txt"]
-        ),
-        tests(
-            "WiberNIOTests",
-            [
-                "WiberBase", "WiberLog", "WiberNIO", "WiberNode", "WiberShard", "WiberTopic",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-            ]
-        ),
-        tests(
-            "WiberConfigTests",
-            [
-                "WiberAuth", "WiberBase", "WiberConfig", "WiberNode", "WiberShard", "WiberTime",
-            ]
-        ),
-        tests(
-            "WiberAdminClientTests",
-            [
-                "WiberAdminClient", "WiberBackup", "WiberBase", "WiberBench", "WiberClient",
-            ]
-        ),
-        tests(
-            "WiberHTTPTests",
-            [
-                "WiberAdminClient", "WiberAuth", "WiberBase", "WiberFrontend", "WiberHTTP",
-                "WiberJetStream", "WiberNode", "WiberShard",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOEmbedded", package: "swift-nio"),
-            ]
-        ),
-        tests(
-            "WiberServerTests",
-            [
-                "WiberAdminClient", "WiberAuth", "WiberBase", "WiberHTTP", "WiberNIO", "WiberNode",
-                "WiberSecurity", "WiberServer", "WiberShard",
-            ]
-        ),
-        tests(
-            "WiberCLITests",
-            [
-                "WiberAdminClient", "WiberBase", "WiberCLI", "WiberConfig", "WiberNode",
-                "WiberShard",
-            ]
-        ),
-        tests(
-            "WiberWireTests",
-            [
-                "WiberAuth", "WiberBase", "WiberFuzz", "WiberWire",
-            ]
-        ),
-        tests(
-            "WiberJetStreamTests",
-            [
-                "WiberBase", "WiberConsumer", "WiberJetStream", "WiberWire",
-            ],
-            exclude: ["Consumers/create-requests.txt"]
-        ),
-        tests(
-            "WiberNATSConfigTests",
-            [
-                "WiberAuth", "WiberBase", "WiberConfig", "WiberNATSConfig", "WiberShard",
-            ]
-        ),
-        tests(
-            "WiberEmbeddedTests",
-            [
-                "WiberClient", "WiberEmbedded",
-                .product(name: "AsyncHTTPClient", package: "async-http-client"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-                .product(name: "Logging", package: "swift-log"),
-            ]
-        ),
-        tests(
-            "WiberClientTests",
-            [
-                "WiberClient",
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-            ]
-        ),
-        tests("WiberConsumerTests", ["WiberBase", "WiberConsumer"]),
-        tests("WiberMetaTests", ["WiberBase", "WiberMeta"]),
-        tests(
-            "WiberBackupTests",
-            [
-                "WiberBackup", "WiberBase", "WiberTopic",
-            ]
-        ),
-    ]
+    targets: targets
 )
-
-// This target gets its `main` from libFuzzer, so only `./dev fuzz` can build it.
-if Context.environment["WIBER_FUZZ"] != nil {
-    package.targets.append(
-        .executableTarget(
-            name: "Fuzzer",
-            dependencies: ["WiberFuzzTargets"],
-            swiftSettings: settings + [.unsafeFlags(["-parse-as-library"])]
-        )
-    )
-}

@@ -6,7 +6,7 @@ struct ByteNameTests {
     static let targets = [
         "WiberBase", "WiberSubject", "WiberAuth", "WiberTopic", "WiberMeta", "WiberBackup",
         "WiberConsumer", "WiberJetStream", "WiberCluster", "WiberBroker", "WiberDelivery",
-        "WiberStreams", "WiberFrontend",
+        "WiberJetStreamService", "WiberFrontend",
     ]
 
     /// The files whose strings are ASCII: node IDs, tags, hosts, file names and constants.
@@ -23,7 +23,7 @@ struct ByteNameTests {
 
     @Test(arguments: targets)
     func `no string is a key, and none is split or searched by characters`(target: String) throws {
-        for file in try Project.swiftFiles(under: "Sources/\(target)")
+        for file in try Project.swiftFiles(of: target)
         where !Self.exceptions.contains(file.name) {
             for code in Self.banned where file.text.contains(code) {
                 Issue.record("\(file) has `\(code)`; use ByteString, or the bytes in `utf8`")

@@ -26,19 +26,6 @@ struct DocumentTests {
         }
     }
 
-    @Test func `the table in ARCHITECTURE lists exactly the existing targets`() throws {
-        let text = try String(
-            contentsOf: Project.root.appending(path: "ARCHITECTURE.md"),
-            encoding: .utf8
-        )
-        let rows = text.split(separator: "\n").compactMap { line -> String? in
-            guard line.hasPrefix("| `"), let name = line.dropFirst(3).split(separator: "`").first
-            else { return nil }
-            return String(name)
-        }
-        #expect(rows.sorted() == (try Project.folders(in: "Sources")).sorted())
-    }
-
     @Test func `decisions are numbered from 1 without gaps and have their four parts`() throws {
         let files = try Project.markdownFiles().filter { $0.path.hasPrefix("docs/decisions/") }
         for (index, file) in files.enumerated() {

@@ -34,6 +34,12 @@ enum Project {
         try files(under: folder, endings: ["swift"])
     }
 
+    /// The Swift files of a target in any folder of `Sources`.
+    static func swiftFiles(of target: String) throws -> [TextFile] {
+        let path = try folders(in: "Sources").map { "Sources/\($0)/\(target)" }.first(where: exists)
+        return try swiftFiles(under: path ?? "Sources/*/\(target)")
+    }
+
     static func markdownFiles() throws -> [TextFile] {
         try files(endings: ["md"])
     }

@@ -14,7 +14,7 @@ struct PureTarget: CustomTestStringConvertible {
 
 @Suite("Tidy: pure targets")
 struct PureTargetTests {
-    /// The pure targets of ARCHITECTURE.md that are not layers of a shard.
+    /// The pure targets that are not layers of a shard.
     static let otherTargets = [
         PureTarget("WiberNATSProtocol", []),
         PureTarget("WiberBase", ["CWiber"]),
@@ -26,35 +26,34 @@ struct PureTargetTests {
         PureTarget("WiberTopic", ["WiberBase", "WiberTime", "WiberSubject"]),
         PureTarget("WiberMeta", ["WiberBase", "WiberSubject"]),
         PureTarget("WiberBackup", ["WiberBase", "WiberTopic", "WiberMeta"]),
-        PureTarget("WiberWire", ["WiberAuth", "WiberBase", "WiberTime", "WiberSubject"]),
+        PureTarget("WiberJSON", ["WiberBase"]),
+        PureTarget("WiberPeerProtocol", ["WiberAuth", "WiberBase", "WiberTime"]),
+        PureTarget(
+            "WiberClientProtocols",
+            ["WiberAuth", "WiberBase", "WiberJSON", "WiberPeerProtocol", "WiberTime"]
+        ),
         PureTarget("WiberConsumer", ["WiberBase", "WiberTime", "WiberSubject"]),
         PureTarget(
             "WiberJetStream",
-            ["WiberBase", "WiberTime", "WiberSubject", "WiberWire", "WiberConsumer"]
+            ["WiberBase", "WiberTime", "WiberSubject", "WiberJSON", "WiberPeerProtocol", "WiberClientProtocols", "WiberConsumer"]
         ),
-        PureTarget(
-            "WiberFuzz",
-            [
-                "WiberBase", "WiberSubject", "WiberWire", "WiberConsumer", "WiberJetStream",
-                "WiberAuth", "WiberNATSProtocol",
-            ]
-        ),
-        PureTarget("WiberSim", foundations.union(["WiberShard", "WiberReplica", "WiberNode"])),
+        PureTarget("WiberSim", foundations.union(["WiberShardContext", "WiberReplica", "WiberNode"])),
+        PureTarget("WiberGuides", foundations.union(["WiberShardContext", "WiberNode", "WiberSim"])),
         PureTarget("WiberModelCheck", ["WiberBase", "WiberRaft", "WiberSim"]),
     ]
 
     /// The targets below the shard, which every layer of the shard may import.
     static let foundations: Set<String> = [
         "WiberBase", "WiberTime", "WiberRaft", "WiberLog", "WiberSubject", "WiberTopic",
-        "WiberMeta", "WiberBackup", "WiberWire", "WiberConsumer", "WiberJetStream", "WiberAuth",
+        "WiberMeta", "WiberBackup", "WiberJSON", "WiberPeerProtocol", "WiberClientProtocols", "WiberConsumer", "WiberJetStream", "WiberAuth",
     ]
 
     /// The layers of a shard, from the bottom up.
     ///
     /// Each may import the layers before it.
     static let shardLayers = [
-        "WiberShard", "WiberStorage", "WiberTransport", "WiberReplica", "WiberRepair",
-        "WiberCluster", "WiberBroker", "WiberDelivery", "WiberStreams", "WiberFrontend",
+        "WiberShardContext", "WiberStorage", "WiberTransport", "WiberReplica", "WiberRepair",
+        "WiberCluster", "WiberBroker", "WiberDelivery", "WiberJetStreamService", "WiberFrontend",
         "WiberNode",
     ]
 
@@ -86,8 +85,7 @@ struct PureTargetTests {
 
     @Test(arguments: targets)
     func `a pure target imports only the modules in its row`(target: PureTarget) throws {
-        try #require(Project.exists("Sources/\(target.name)"))
-        for file in try Project.swiftFiles(under: "Sources/\(target.name)") {
+        for file in try Project.swiftFiles(of: target.name) {
             for (line, module) in Self.imports(in: file.text)
             where !target.imports.contains(module) {
                 Issue.record("\(file):\(line): \(target.name) may not import \(module)")
@@ -98,7 +96,7 @@ struct PureTargetTests {
     @Test(arguments: targets)
     func `a pure target has no concurrency, clock, randomness or output`(target: PureTarget) throws
     {
-        for file in try Project.swiftFiles(under: "Sources/\(target.name)") {
+        for file in try Project.swiftFiles(of: target.name) {
             for word in SwiftCode(file.text).words {
                 guard let instead = Self.banned[word.text] else { continue }
                 Issue.record("\(file):\(word.line): \(word.text) is banned here; use \(instead)")
@@ -117,7 +115,7 @@ struct PureTargetTests {
     @Test(arguments: targets)
     func `a pure target ignores array capacities, which depend on malloc`(target: PureTarget) throws
     {
-        for file in try Project.swiftFiles(under: "Sources/\(target.name)")
+        for file in try Project.swiftFiles(of: target.name)
         where file.text.contains(".capacity") {
             let code = SwiftCode(file.text)
             let words = code.words

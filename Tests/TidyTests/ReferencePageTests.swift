@@ -4,15 +4,15 @@ import Testing
 @Suite("Tidy: reference pages")
 struct ReferencePageTests {
     @Test func `every error code is documented`() throws {
-        let files = try Project.swiftFiles(under: "Sources/WiberWire")
+        let files = try Project.swiftFiles(of: "WiberClientProtocols")
             .filter { $0.text.contains("enum LineErrorCode") }
         let codes = Self.captures(of: #/case \w+ = "([A-Z_]+)"/#, in: files)
         try Self.expect(codes.map { "`\($0)`" }, on: "docs/reference/errors.md")
     }
 
     @Test func `every HTTP route is documented`() throws {
-        let files = try ["Sources/WiberHTTP", "Sources/WiberCLI"]
-            .flatMap { try Project.swiftFiles(under: $0) }
+        let files = try ["WiberHTTP", "WiberCLI"]
+            .flatMap { try Project.swiftFiles(of: $0) }
             .filter { $0.text.contains("Router") }
         let paths = Self.captures(of: #/"(/[a-z][a-z_/:]*)"/#, in: files).map { path in
             // The router writes a parameter as `:name`, and the page as `{name}`.

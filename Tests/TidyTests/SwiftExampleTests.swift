@@ -11,7 +11,7 @@ struct SwiftExampleTests {
     }
 
     @Test func `every Swift block for users is copied from code that is compiled and run`() throws {
-        let programs = try ["Snippets", "examples", "Tests/WiberEmbeddedTests"]
+        let programs = try ["Snippets", "examples", "Tests/Server/WiberEmbeddedTests"]
             .flatMap { try Project.swiftFiles(under: $0) }
             // A reader's package is beside the clone, and the example package is inside it.
             .map { Self.unindented($0.text.replacing(#""../..""#, with: #""../wiber""#)) }

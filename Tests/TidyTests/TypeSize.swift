@@ -10,12 +10,12 @@ struct TypeSize: Equatable {
     /// The stored instance properties.
     var storedProperties = 0
 
-    /// Measures the types declared in `files`, whose paths have the form `Sources/<target>/…`.
+    /// Measures the types in `files`, whose paths have the form `Sources/FOLDER/TARGET/…`.
     ///
     /// An extension in another target counts too, if only one target declares a type of that name.
     static func all(in files: [TextFile]) -> [TypeSize] {
         let blocks = files.flatMap { file in
-            let target = String(file.path.split(separator: "/")[1])
+            let target = String(file.path.split(separator: "/")[2])
             return TypeScanner.blocks(in: file.text).map { (target: target, block: $0) }
         }
         var sizes: [String: [TypeSize]] = [:]

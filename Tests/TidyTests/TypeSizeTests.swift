@@ -73,9 +73,9 @@ struct TypeSizeTests {
             extension [A] {}
             """
         let sizes = TypeSize.all(in: [
-            TextFile(path: "Sources/One/A.swift", text: declaration),
-            TextFile(path: "Sources/One/A+More.swift", text: extensions),
-            TextFile(path: "Sources/Two/A.swift", text: "enum A {}"),
+            TextFile(path: "Sources/F/One/A.swift", text: declaration),
+            TextFile(path: "Sources/F/One/A+More.swift", text: extensions),
+            TextFile(path: "Sources/F/Two/A.swift", text: "enum A {}"),
         ])
         #expect(
             sizes == [

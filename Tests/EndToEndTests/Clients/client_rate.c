@@ -1,4 +1,4 @@
-// Measures the C client in the way that the clientrate target measures the Swift client.
+// Measures the C client in the way that `wiber bench client` measures the Swift client.
 //
 // Usage: client_rate URL pub|pubsub|stored COUNT [CA_FILE]. It prints the messages per second.
 #include <nats/nats.h>

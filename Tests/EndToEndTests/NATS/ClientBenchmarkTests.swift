@@ -9,19 +9,19 @@ extension EndToEnd {
     @Suite("Benchmarks of the Swift client")
     struct ClientBenchmarks {
         private let inC = Settings.projectRoot.appending(path: ".build/clients/client_rate")
-        /// The build puts this program beside the tests.
-        private let inSwift = URL(filePath: CommandLine.arguments[0]).deletingLastPathComponent()
-            .appending(path: "clientrate")
 
         @Test func `the Swift client reaches half the rate of the C client`() throws {
             let cluster = try Cluster.started(nodes: 1)
+            let url = "nats://127.0.0.1:\(cluster.nodes[0].port)"
+            let count = Settings.isBench ? "3000000" : "30000"
+            let inSwift = [try Settings.binary(), "bench", "client", "-s", url, "--messages", count]
             print("| what | C | Swift | ratio | must |\n|---|---|---|---|---|")
             for (name, mode) in [("publish only", "pub"), ("1 to 1", "pubsub")] {
                 var theirs: [Double] = []
                 var ours: [Double] = []
                 for _ in 0..<(Settings.isBench ? 5 : 1) {
-                    theirs.append(try measure(inC, mode, cluster.nodes[0].port))
-                    ours.append(try measure(inSwift, mode, cluster.nodes[0].port))
+                    theirs.append(try measure([inC.path, url, mode, count]))
+                    ours.append(try measure(inSwift + (mode == "pubsub" ? ["--subscribe"] : [])))
                 }
                 let (their, our) = (median(theirs), median(ours))
                 let shown = String(format: "%.2f", our / their)
@@ -31,11 +31,9 @@ extension EndToEnd {
         }
 
         /// Returns messages per second.
-        private func measure(_ program: URL, _ mode: String, _ port: Int) throws -> Double {
-            let count = Settings.isBench ? 3_000_000 : 30_000
-            let arguments = [program.path, "nats://127.0.0.1:\(port)", mode, "\(count)"]
+        private func measure(_ arguments: [String]) throws -> Double {
             let command = try Command.run(arguments, within: .seconds(120))
-            let rate = Double(command.output.trimmingCharacters(in: .whitespacesAndNewlines))
+            let rate = Double(command.output.prefix { $0.isNumber })
             return try #require(rate, "\(command.output)\(command.errors)")
         }
     }

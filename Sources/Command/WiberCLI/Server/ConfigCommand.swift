@@ -1,0 +1,84 @@
+import ArgumentParser
+import Foundation
+import WiberBase
+import WiberConfig
+import WiberShardContext
+
+/// The command `wiber config`.
+struct ConfigCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "config",
+        abstract: "Check configuration files.",
+        subcommands: [Check.self]
+    )
+
+    struct Check: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List all errors in a configuration file.",
+            discussion: """
+                Each error has its line and column. The command exits with status 1 if there is an \
+                error. For a valid file, it prints the limits on clients, including the defaults.
+
+                Examples:
+                  wiber config check cluster.yaml
+                  wiber config check cluster.yaml --json
+                """
+        )
+        @Argument(help: "The configuration file (YAML).") var file: String?
+        @Option(name: .long, help: "The configuration file, as an alternative to the argument.")
+        var config: String?
+        @OptionGroup var outputOptions: OutputOptions
+
+        private var output: OutputFormat { outputOptions.format }
+
+        func run() throws {
+            guard let path = file ?? config, file == nil || config == nil else {
+                throw ValidationError(
+                    "Pass exactly one file, as in `wiber config check cluster.yaml`."
+                )
+            }
+            do {
+                let cluster = try ClusterConfiguration.read(path)
+                // This is no error, because the nodes may run in another environment.
+                let refusal = cluster.peerRefusal(environment: ProcessInfo.processInfo.environment)
+                let exposure = refusal.map { [$0] } ?? cluster.exposureWarnings
+                let warnings = cluster.warnings + exposure.map { "\(path): warning: \($0)" }
+                switch output {
+                case .text:
+                    for warning in warnings { Terminal.say(warning) }
+                    let nodes = Plural.of(cluster.nodes.count, "node")
+                    let topics = Plural.of(cluster.topics.count, "topic")
+                    Terminal.say("\(path) is valid: \(nodes), \(topics).")
+                    let limits = cluster.limits.settings.map { "\($0.key) \($0.value)" }
+                    Terminal.say("Limits: \(limits.joined(separator: ", ")).")
+                case .json:
+                    Terminal.printJSON([
+                        "good": true, "nodes": cluster.nodes.map(\.name),
+                        "topics": cluster.topics.map(\.name), "warnings": warnings,
+                        "limits": Self.json(cluster.limits),
+                    ])
+                }
+            } catch {
+                switch output {
+                case .text: Terminal.printError("\(error)")
+                case .json:
+                    let problems = error.problems.map {
+                        ["line": $0.line, "column": $0.column, "text": $0.text] as [String: Any]
+                    }
+                    Terminal.printJSON(["good": false, "errors": problems])
+                }
+                throw ExitCode(1)
+            }
+        }
+
+        /// The limits in the units of `/varz`: bytes, nanoseconds, and 0 for no limit.
+        private static func json(_ limits: ClientLimits) -> [String: Int] {
+            [
+                "client_memory": limits.memoryBytes, "max_payload": limits.payloadBytes,
+                "max_connections": limits.connections, "max_pending": limits.pendingBytes,
+                "ping_interval": Int(clamping: limits.pingInterval.nanoseconds),
+                "max_topics": limits.topics ?? 0,
+            ]
+        }
+    }
+}

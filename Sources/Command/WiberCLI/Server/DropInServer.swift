@@ -1,0 +1,136 @@
+import Foundation
+import WiberClientProtocols
+import WiberConfig
+import WiberLog
+import WiberNIO
+import WiberServer
+import WiberShardContext
+
+/// Runs one node in place of nats-server, with its flags, log lines and exit statuses.
+struct DropInServer {
+    /// The program name that selects this mode.
+    static let programName = "nats-server"
+
+    private let arguments: ServerArguments
+    private let options: NATSServerOptions
+
+    /// Does what the arguments after the program's name ask for, and returns the exit status.
+    static func main(_ typed: [String]) async -> Int32 {
+        do {
+            let arguments = try ServerArguments(typed)
+            switch arguments.action {
+            case .printHelp: print(ServerArguments.usage)
+            case .printVersion: print("\(programName): v\(ServerInfo.protocolVersion)")
+            case .checkFile:
+                _ = try arguments.options()
+                printError("\(programName): configuration file \(arguments.file ?? "") is valid")
+            case .serve:
+                return await Self(arguments: arguments, options: try arguments.options()).serve()
+            }
+            return 0
+        } catch {
+            printError("\(programName): \(error)")
+            return 1
+        }
+    }
+
+    private func serve() async -> Int32 {
+        do {
+            let client = try ReservedPort(address(options.host, options.port, .clients))
+            let http = try options.httpPort.map {
+                try ReservedPort(address(options.httpHost ?? options.host, $0, .http))
+            }
+            defer { withExtendedLifetime((client, http)) {} }
+            try await withStore { try await runner(in: $0, client.address, http?.address).run() }
+            return 0
+        } catch {
+            ExitDeadline.set(seconds: 2)
+            var text = "\(error)"
+            if let address = (error as? ListenError)?.address {
+                text = "Error listening on port: \(address). \(text)"
+            }
+            Self.printError(LogFormat.nats.fatalLine(text))
+            return 1
+        }
+    }
+
+    private func address(
+        _ host: String,
+        _ port: Int,
+        _ purpose: ListenAddress.Purpose
+    ) -> ListenAddress {
+        ListenAddress(host: host, port: port == NATSServerOptions.anyPort ? 0 : port, purpose: purpose)
+    }
+
+    /// Runs `body` with the parent of the node's data directory.
+    ///
+    /// Like nats-server, a server without JetStream does not touch the store directory.
+    private func withStore(_ body: (String) async throws -> Void) async throws {
+        if options.hasJetStream, let path = options.storeDirectory {
+            var status = stat()
+            guard stat(path, &status) != 0 || status.st_mode & S_IFMT == S_IFDIR else {
+                throw OptionError(
+                    "Can't start JetStream: storage directory is not a directory: \(path)"
+                )
+            }
+            return try await body(path + "/wiber")
+        }
+        let parent = FileManager.default.temporaryDirectory.path
+        let prefix = "wiber-nats-server-"
+        let store = try TemporaryStore(in: parent, prefix: prefix)
+        defer { store.remove() }
+        Thread.detachNewThread { TemporaryStore.removeAbandoned(in: parent, prefix: prefix) }
+        try await body(store.path)
+    }
+
+    private func runner(
+        in folder: String,
+        _ client: ListenAddress,
+        _ http: ListenAddress?
+    ) throws -> NodeRunner {
+        var cluster = try options.configuration()
+        cluster.nodes[0].host = client.host
+        cluster.nodes[0].listen = client.host
+        cluster.nodes[0].port = client.port
+        cluster.nodes[0].httpPort = http?.port ?? 0
+        var node = try cluster.node(cluster.nodes[0].name)
+        node.serverName = options.serverName ?? "wiber-\(client.port)"
+        var runner = NodeRunner(
+            configuration: node,
+            directory: folder + "/" + node.nodeName,
+            logFormat: .nats,
+            isVerbose: options.isDebug || options.isTrace,
+            configurationPath: arguments.file,
+            warnings: warnings + cluster.warnings + cluster.exposureWarnings,
+            http: cluster.http
+        )
+        runner.complete(from: cluster)
+        runner.readConfiguration = { [arguments] _ in try arguments.options().configuration() }
+        runner.logFile = options.logFile
+        runner.listeners.http = http.map { .at($0.host) } ?? .off
+        runner.listeners.waitsUntilReady = true
+        runner.listeners.isDualStack = true
+        // Some clients try to reconnect for only 100 ms, into which a restart must fit.
+        runner.listeners.drainTime = .milliseconds(10)
+        // Test suites start hundreds of servers, and WAL files are filled with zeros when created.
+        runner.storage.firstWALFileSize = 512 << 10
+        runner.storage.walFileSize = 2 << 20
+        return runner
+    }
+
+    private var warnings: [String] {
+        guard options.hasJetStream else { return [] }
+        guard let path = options.storeDirectory else {
+            return [
+                "Without a store directory, streams are deleted at exit. Pass -sd to keep them."
+            ]
+        }
+        guard FileManager.default.fileExists(atPath: path + "/jetstream/$G") else { return [] }
+        return ["\(path)/jetstream has streams of nats-server, which Wiber does not read."]
+    }
+
+    private static func printError(_ line: String) {
+        // A closed standard error must not change the exit status.
+        try? FileHandle.standardError.write(contentsOf: Data((line + "\n").utf8))
+    }
+}

@@ -1,0 +1,15 @@
+import WiberConfig
+import WiberConsole
+import WiberServer
+
+extension NodeRunner {
+    /// Adds the web console, and the settings of `cluster` that a reload needs.
+    mutating func complete(from cluster: ClusterConfiguration) {
+        limits = cluster.limits
+        startupSettings = cluster.startupSettings
+        console = { [access = cluster.http.console] router, isMonitoringOnly in
+            ConsoleRoutes(mode: .node, access: access, isMonitoringOnly: isMonitoringOnly)
+                .add(to: router)
+        }
+    }
+}

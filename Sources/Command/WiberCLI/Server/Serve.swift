@@ -1,0 +1,186 @@
+import ArgumentParser
+import CWiber
+import Foundation
+import WiberBase
+import WiberConfig
+import WiberServer
+import WiberShardContext
+
+/// The command `wiber serve`.
+struct Serve: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        abstract: "Run one node in the foreground.",
+        discussion: """
+            Without --config, a single node listens on 127.0.0.1, with client port 4222 and HTTP \
+            port 8222, and stores its data in ./wiber-data.
+
+            A new cluster forms when all configured nodes are up with empty data directories. \
+            After that, it needs only a majority.
+
+            On SIGTERM or Ctrl-C, the node transfers its leadership and stops. On SIGUSR2, it \
+            first enters lame duck mode and asks its clients to reconnect elsewhere. SIGHUP \
+            reloads the limits, the users and the certificates, and SIGUSR1 reopens the log file.
+
+            If a configured node is not on a loopback address, the nodes need TLS between them. \
+            On a trusted network, WIBER_INSECURE_PEERS=1 lifts that rule.
+
+            For demos and tests, the environment variable WIBER_CLOCK_OFFSET shifts the node's \
+            clock by a signed duration, such as +2s or -300ms.
+
+            Examples:
+              wiber serve
+              wiber serve --config cluster.yaml --node n1
+              wiber serve --config cluster.yaml --node n4 --join
+              wiber serve --port 5222 --data /var/lib/wiber
+              wiber serve --listen 0.0.0.0 --allowed-host wiber.example.com
+            """
+    )
+
+    @Option(help: "The cluster's configuration file (YAML).") var config: String?
+    @Option(help: "The ID of this node in the configuration.") var node: String?
+    @Option(help: ArgumentHelp("The address to bind, such as 0.0.0.0.", valueName: "address"))
+    var listen: String?
+    @Option(
+        help: ArgumentHelp(
+            "Another name under which browsers may reach the HTTP port. Can be repeated.",
+            valueName: "name"
+        )
+    )
+    var allowedHost: [String] = []
+    @Option(help: "The data directory. The node uses the subdirectory with its ID.") var data:
+        String?
+    @Option(help: "The client port, if there is no --config. (default: 4222)") var port: Int?
+    @Flag(help: "Join an existing cluster, and never form a new one.") var join = false
+    @Flag(
+        help: """
+            Form a new cluster as soon as a majority of its nodes is up. Use it only for the first \
+            start, and only if the missing nodes have never held data.
+            """
+    ) var forceBootstrap = false
+    @Option(help: "The format of log lines.") var logFormat: OutputFormat = .text
+    @Option(help: .hidden) var parent: Int32?
+
+    func validate() throws {
+        if join, forceBootstrap {
+            throw ValidationError(
+                "Pass --join or --force-bootstrap, not both. A joining node never forms a cluster."
+            )
+        }
+    }
+
+    func run() async throws {
+        if let parent {
+            Self.end(with: parent)
+        }
+        let cluster = try addingAddresses(to: load())
+        let name = try chosenNode(cluster)
+        let folder = data ?? cluster.dataDirectory
+        try check(folder)
+        try requireProtectedPeers(cluster)
+        let directory = folder + "/" + name
+        do {
+            var configuration = try cluster.node(name, onlyJoins: join)
+            configuration.forcesBootstrap = forceBootstrap
+            var runner = NodeRunner(
+                configuration: configuration,
+                directory: directory,
+                archive: cluster.archiveDirectory,
+                logFormat: logFormat == .json ? .json : .text,
+                configurationPath: config,
+                warnings: cluster.warnings + cluster.exposureWarnings,
+                clockOffset: try ClockOffset.read(from: ProcessInfo.processInfo.environment),
+                http: cluster.http
+            )
+            runner.complete(from: cluster)
+            try await runner.run()
+        } catch {
+            ExitDeadline.set(seconds: 2)
+            Terminal.printError("wiber: \(error)")
+            throw ExitCode(1)
+        }
+    }
+
+    /// Stops this node when its `cluster up` parent exits.
+    private static func end(with parent: Int32) {
+        // The parent-death signal is cleared when the requesting thread exits, so this one never
+        // does.
+        Thread.detachNewThread {
+            _ = wiber_signal_on_parent_death(SIGTERM)
+            if getppid() != parent { kill(getpid(), SIGTERM) }
+            while true { pause() }
+        }
+    }
+
+    private func load() throws -> ClusterConfiguration {
+        if let config {
+            if port != nil {
+                throw ValidationError("Pass --port or --config, not both. The file sets the ports.")
+            }
+            return try readConfiguration(config)
+        }
+        if join {
+            throw ValidationError("--join requires --config, which lists the nodes to contact.")
+        }
+        let port = port ?? 4_222
+        guard (1...61_535).contains(port) else {
+            throw ValidationError("--port must be from 1 to 61535, because HTTP uses port + 4000.")
+        }
+        return .single(port: port)
+    }
+
+    /// Applies `--listen` and `--allowed-host`.
+    private func addingAddresses(to cluster: ClusterConfiguration) throws -> ClusterConfiguration {
+        for host in allowedHost + [listen].compactMap({ $0 }) where !HostName.isValid(host) {
+            throw ValidationError(
+                "Invalid address '\(host)': use a host name or IP address without a scheme or"
+                    + " port. Set the port with --port or in the configuration."
+            )
+        }
+        var changed = cluster
+        if let listen { changed.listen(on: listen, node: try chosenNode(cluster)) }
+        changed.http.allowedHosts += allowedHost
+        return changed
+    }
+
+    /// Checks that `folder` is the parent of the nodes' directories.
+    ///
+    /// Without `--config`, it also refuses the data of `cluster up`, because one of those nodes
+    /// alone could not elect a leader.
+    private func check(_ folder: String) throws {
+        guard !FileManager.default.fileExists(atPath: folder + "/super") else {
+            throw ValidationError(
+                "\(folder) is the directory of one node, but --data expects its parent. Use"
+                    + " --data \(URL(filePath: folder).deletingLastPathComponent().relativePath)"
+            )
+        }
+        guard config == nil, FileManager.default.fileExists(atPath: folder + "/n2") else { return }
+        throw ValidationError(
+            "\(folder) contains the data of several nodes. Start them with `wiber cluster up`, or"
+                + " one of them with --config and --node. For a new node, use another --data."
+        )
+    }
+
+    private func chosenNode(_ cluster: ClusterConfiguration) throws -> String {
+        if let node { return node }
+        if let only = cluster.nodes.first, cluster.nodes.count == 1 { return only.name }
+        let names = cluster.nodes.map(\.name).joined(separator: ", ")
+        throw ValidationError("Choose a node with --node. The configuration lists \(names).")
+    }
+}
+
+/// Exits with status 1 if the peer ports would be open to the network by accident.
+func requireProtectedPeers(_ cluster: ClusterConfiguration) throws {
+    if let refusal = cluster.peerRefusal(environment: ProcessInfo.processInfo.environment) {
+        throw OutputFormat.text.failure(refusal)
+    }
+}
+
+/// Reads a configuration file, or prints all of its errors and exits with status 1.
+func readConfiguration(_ path: String) throws -> ClusterConfiguration {
+    do {
+        return try ClusterConfiguration.read(path)
+    } catch {
+        Terminal.printError("\(error)")
+        throw ExitCode(1)
+    }
+}

@@ -1,0 +1,84 @@
+import ArgumentParser
+import Glibc
+import WiberConfig
+
+/// The root command, which groups the server, the client commands and the tools.
+struct Wiber: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "wiber",
+        abstract: "A distributed messaging system with durable topics, replicated by Raft.",
+        discussion: """
+            Examples:
+              wiber cluster up                    Start three nodes on this machine.
+              wiber pub notifications "hello"     Publish a message.
+              wiber sub notifications             Print messages as they arrive.
+              wiber topic view notifications      Read stored messages.
+              wiber topic ls                      List the topics.
+              wiber consumer ls                   List the consumers and their backlogs.
+              wiber kv ls                         List the key-value buckets.
+              wiber cluster status                Check the nodes and the topics.
+
+            \(SecurityOptions.help)
+            """,
+        version: Version.current,
+        groupedSubcommands: [
+            CommandGroup(
+                name: "Messaging",
+                subcommands: [Pub.self, Sub.self, Req.self, Reply.self, History.self, Shell.self]
+            ),
+            CommandGroup(
+                name: "Topic",
+                subcommands: [TopicCommand.self, ConsumerCommand.self, Topics.self, Stats.self]
+            ),
+            CommandGroup(name: "Bucket", subcommands: [KeyValueCommand.self, ObjectCommand.self]),
+            CommandGroup(
+                name: "Cluster",
+                subcommands: [
+                    Serve.self, ClusterCommand.self, TimeCommand.self, Ping.self,
+                    ConfigCommand.self, UpgradeCommand.self,
+                ]
+            ),
+            CommandGroup(
+                name: "Security",
+                subcommands: [TLSCommand.self, PasswordCommand.self, NKeyCommand.self]
+            ),
+            CommandGroup(
+                name: "Storage",
+                subcommands: [
+                    BackupCommand.self, RestoreCommand.self, ArchiveCommand.self, DataCommand.self,
+                ]
+            ),
+            CommandGroup(
+                name: "Other",
+                subcommands: [
+                    GuideCommand.self, DemoCommand.self, BenchCommand.self, SimCommand.self,
+                    CompletionCommand.self, VersionCommand.self,
+                ]
+            ),
+        ]
+    )
+
+    // ArgumentParser starts its usage errors with this, so they look like all other errors.
+    // swift-format-ignore: NoLeadingUnderscores
+    static var _errorPrefix: String { "wiber: " }
+}
+
+/// Runs the command that the process's arguments name, and exits the process if it fails.
+@MainActor
+package func runCommandLine() async {
+    let program = CommandLine.arguments.first?.split(separator: "/").last ?? ""
+    let isDropIn = program == DropInServer.programName
+    let typed = Array(CommandLine.arguments.dropFirst())
+    // These signals must not kill a server before it has installed its handlers.
+    if isDropIn || typed.first == "serve" || typed.starts(with: ["cluster", "up"]) {
+        signal(SIGHUP, SIG_IGN)
+        signal(SIGUSR1, SIG_IGN)
+    }
+    if isDropIn { exit(await DropInServer.main(typed)) }
+    do {
+        await Wiber.main(try Invocation.arguments(from: typed, root: Wiber.self))
+    } catch {
+        Terminal.printError("wiber: \(error)")
+        Wiber.exit(withError: ExitCode.validationFailure)
+    }
+}

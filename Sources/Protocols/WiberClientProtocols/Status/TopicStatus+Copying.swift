@@ -1,0 +1,41 @@
+import WiberBase
+import WiberJSON
+import WiberPeerProtocol
+
+extension TopicStatus {
+    /// Writes the transform, the republishing and the origins, if the topic has them.
+    func writeCopying(into json: inout JSONWriter) {
+        func write(_ rule: TopicConfiguration.Transform, into json: inout JSONWriter) {
+            json.field("source", rule.source)
+            json.field("destination", rule.destination)
+        }
+        let copying = configuration.stream.copying
+        if let rule = copying.transform { json.object("transform") { write(rule, into: &$0) } }
+        if let republish = copying.republish {
+            json.object("republish") { json in
+                write(republish.transform, into: &json)
+                json.field("headers_only", republish.isHeadersOnly)
+            }
+        }
+        guard copying.hasOrigins else { return }
+        let entries = OriginStatus.list(copying.origins, origins)
+        json.field("copying_stopped", entries.contains { $0.status.problem != nil })
+        json.array("origins", entries) { json, entry in
+            let (origin, status) = entry
+            json.object { json in
+                json.field("kind", configuration.isMirror ? "mirror" : "source")
+                json.field("name", origin.name)
+                json.array("rules", origin.rules) { json, rule in
+                    json.object { write(rule, into: &$0) }
+                }
+                json.field("sequence", status.sequence.rawValue)
+                json.field("lag", status.lag)
+                json.field(
+                    "last_contact",
+                    status.lastContact > .zero ? status.lastContact.rfc3339 : nil
+                )
+                json.field("error", status.problem?.text)
+            }
+        }
+    }
+}

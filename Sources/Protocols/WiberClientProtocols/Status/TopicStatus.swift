@@ -1,0 +1,159 @@
+public import WiberBase
+public import WiberJSON
+public import WiberPeerProtocol
+
+/// A node's view of a topic: one element of the document at `/api/topics`.
+public struct TopicStatus: Sendable {
+    /// One replica of a topic.
+    public struct Replica: Sendable {
+        /// The node's ID in the configuration file.
+        public var node: String
+        /// `leader`, `follower`, `learner` (has no vote yet), or `unknown`.
+        public var role: String
+        /// The last index at which the replica's log matches the leader's; known on the leader
+        /// only.
+        public var matchIndex: UInt64?
+        /// Whether the replica has all committed entries; known on the leader only.
+        public var isCurrent: Bool?
+        /// Creates a replica's status.
+        public init(node: String, role: String, matchIndex: UInt64?, isCurrent: Bool?) {
+            self.node = node
+            self.role = role
+            self.matchIndex = matchIndex
+            self.isCurrent = isCurrent
+        }
+    }
+
+    /// The topic's settings.
+    public var configuration: TopicConfiguration
+    /// The ID of the leader's node, if known.
+    public var leader: String?
+    /// The status of each replica.
+    public var replicas: [Replica] = []
+    /// The number of replicas that the topic should have; written only if it has fewer.
+    public var wantedReplicas = 0
+    /// Whether the topic was lost in a recovery of the cluster.
+    public var isLost = false
+    /// The IDs of the nodes to which the topic is moving; `nil` if it is not moving.
+    public var target: [String]?
+    /// The leader's term.
+    public var term: UInt64 = 0
+    /// The last committed entry; `nil` if the answering node has no replica.
+    public var commitIndex: UInt64?
+    /// The first message's sequence.
+    public var firstSequence: UInt64 = 1
+    /// The last message's sequence; one less than the first if there is none.
+    public var lastSequence: UInt64 = 0
+    /// The number of messages.
+    public var messages: UInt64 = 0
+    /// The total size of the message bodies, in bytes.
+    public var bytes: UInt64 = 0
+    /// The number of deleted messages between the first and the last sequence.
+    public var removed: UInt64 = 0
+    /// The number of message ranges that the answering node has yet to erase from its disk.
+    public var erasuresPending: UInt64 = 0
+    /// The approximate number of distinct subjects; known only if the topic has a subject index.
+    public var subjectCount: UInt64?
+    /// The first message's time, if it is known.
+    public var firstTime: Timestamp?
+    /// The last message's time, if there is one.
+    public var lastTime: Timestamp?
+    /// The number of the answering node's connections that subscribe to the topic.
+    public var subscribers: UInt64 = 0
+    /// The number of consumers, as the leader last reported it.
+    public var consumers: UInt64 = 0
+    /// The progress of the mirror or the sources, as the leader last reported it.
+    public var origins: [OriginStatus] = []
+    /// Messages per second over the last ten seconds, multiplied by 1,000.
+    public var publishRateThousandths: UInt64 = 0
+
+    /// Creates the status of an empty topic.
+    public init(configuration: TopicConfiguration) { self.configuration = configuration }
+
+    /// Writes the topic as a value.
+    public func write(into json: inout JSONWriter) {
+        json.object { json in
+            json.field("name", configuration.name)
+            json.field("description", configuration.description)
+            json.array("subjects", configuration.subjects) { $0.string($1) }
+            json.field("leader", leader)
+            json.array("replicas", replicas) { json, replica in
+                json.object { json in
+                    json.field("node", replica.node)
+                    json.field("role", replica.role)
+                    json.field("match_index", replica.matchIndex)
+                    json.field("current", replica.isCurrent ?? false)
+                }
+            }
+            if wantedReplicas > configuration.replicas {
+                json.field("wanted_replicas", UInt64(wantedReplicas))
+            }
+            if isLost { json.field("lost", true) }
+            if configuration.isRestoring { json.field("restoring", true) }
+            if let backup = configuration.restoredFrom {
+                json.field("restored_from", backup.description)
+            }
+            if let target { json.array("moving_to", target) { $0.string($1) } }
+            json.field("term", term)
+            json.field("commit_index", commitIndex)
+            json.field("first_sequence", firstSequence)
+            json.field("last_sequence", lastSequence)
+            json.field("messages", messages)
+            json.field("bytes", bytes)
+            json.field("removed", removed)
+            if erasuresPending > 0 { json.field("erasures_pending", erasuresPending) }
+            if let subjectCount { json.field("subject_count", subjectCount) }
+            json.field("first_time", firstTime?.rfc3339)
+            json.field("last_time", lastTime?.rfc3339)
+            json.field("subscribers", subscribers)
+            json.field("consumers", consumers)
+            json.field("publish_rate", thousandths: publishRateThousandths)
+            writeLimits(into: &json)
+            writeCopying(into: &json)
+        }
+    }
+
+    private func writeLimits(into json: inout JSONWriter) {
+        json.object("retention") { json in
+            json.field("policy", configuration.stream.retentionPolicy.name)
+            json.field("max_age_ms", configuration.retention.maxAge.map { $0 / 1_000_000 })
+            json.field("max_bytes", configuration.retention.maxBytes)
+            json.field("max_messages", configuration.retention.maxMessages)
+            json.field("max_per_subject", configuration.retention.maxPerSubject)
+        }
+        if !configuration.quota.isUnlimited {
+            json.object("quota") { json in
+                json.field("bytes", configuration.quota.bytes)
+                json.field("messages", configuration.quota.messages)
+            }
+        }
+        if !configuration.placement.isAnywhere {
+            json.object("placement") { json in
+                json.array("tags", configuration.placement.tags) { $0.string($1) }
+                json.field("spread", configuration.placement.spread)
+            }
+        }
+        switch configuration.compression {
+        case .none: json.field("compression", "none")
+        case .zstd: json.field("compression", "zstd")
+        }
+        json.field("archive", configuration.isArchived)
+        json.field("rollup", configuration.allowsRollup)
+        json.field("message_ttl", configuration.allowsTimeToLive)
+        if let timeToLive = configuration.timeToLiveDefault {
+            json.field("default_ttl_ms", timeToLive / 1_000_000)
+        }
+        if let floor = configuration.keepFrom { json.field("keep_from", floor) }
+        if let idle = configuration.deleteAfterIdle {
+            json.field("delete_after_idle_ms", idle / 1_000_000)
+        }
+        json.object("dedup") { json in
+            switch configuration.dedupKey {
+            case .none: json.field("by", "none")
+            case .id: json.field("by", "id")
+            case .content: json.field("by", "content")
+            }
+            json.field("window_ms", configuration.dedupWindow / 1_000_000)
+        }
+    }
+}

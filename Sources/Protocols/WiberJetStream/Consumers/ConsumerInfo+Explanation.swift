@@ -1,0 +1,128 @@
+public import WiberBase
+import WiberClientProtocols
+public import WiberConsumer
+
+extension Timestamp {
+    /// The start of the year 2200, which stands for a pause that lasts until it is ended.
+    ///
+    /// The API has no other way to ask for such a pause.
+    public static let endOfLongestPause = Timestamp(rawValue: 7_258_118_400 * 1_000_000_000)
+}
+
+extension ConsumerCondition {
+    /// The value of `wiber_condition`.
+    public var word: String {
+        switch self {
+        case .paused: "paused"
+        case .deadLettersBlocked: "dead_letters_blocked"
+        case .scanning: "scanning"
+        case .noSubscriber: "no_subscriber"
+        case .ackPendingFull: "ack_pending_full"
+        case .memoryFull: "memory_full"
+        case .reordering: "reordering"
+        case .keysBusy: "keys_busy"
+        case .standingBy: "standing_by"
+        case .caughtUp: "caught_up"
+        case .noPullRequest: "no_pull_request"
+        case .flowControlStalled: "flow_control_stalled"
+        case .congested: "congested"
+        case .throttled: "throttled"
+        case .delivering: "delivering"
+        }
+    }
+}
+
+extension ConsumerInfo {
+    /// One or two sentences that say why the consumer is or is not delivering, and what to do.
+    public var explanation: String {
+        let push = configuration.push
+        switch condition {
+        case .paused(let until) where until >= .endOfLongestPause:
+            return "The consumer is paused, with \(backlog). Resume it to continue."
+        case .paused(let until):
+            return "The consumer is paused until \(until.apiText), with \(backlog)."
+                + " Resume it to deliver earlier."
+        case .deadLettersBlocked:
+            let most = configuration.ackPendingMax
+            let effect = most > 0 && ackPending >= most ? ", and delivery has stopped" : ""
+            return "\(Self.messages(deadLetters.waiting, "waits", "wait")) for the dead-letter"
+                + " topic\(effect). \(deadLetters.problem)"
+        case .scanning:
+            return "The leader is reading the stream to find the messages that match the filters,"
+                + " and has found \(pending) so far. No action is needed."
+        case .noSubscriber:
+            let group = push.group.isEmpty ? "" : " in the queue group '\(push.group)'"
+            return "No client subscribes to '\(push.subject)'\(group)."
+                + " The consumer has \(backlog), and starts when a client subscribes."
+        case .ackPendingFull:
+            return "Delivery has stopped, because \(Self.messages(ackPending, "is", "are"))"
+                + " not acknowledged and max_ack_pending is \(configuration.ackPendingMax)."
+                + " Check that the clients acknowledge messages, or raise max_ack_pending."
+        case .memoryFull:
+            return "Delivery has stopped, because the leader has reached consumer_memory."
+                + " Acknowledge messages, delete unused consumers or raise the limit."
+        case .reordering(let held):
+            let window = DurationText.format(nanoseconds: configuration.reorderWindow)
+            return "\(Self.messages(held, "is", "are")) held until the event-time window of"
+                + " \(window) has passed. No action is needed."
+        case .keysBusy(let held):
+            return
+                "\(Self.messages(held, "is", "are")) held until earlier messages with the same key"
+                + " are acknowledged. If this lasts, look for a message that keeps failing."
+        case .standingBy where pin != nil:
+            return "The consumer has \(backlog), but the pinned client is not asking for messages."
+                + " Wait until its pin expires, or unpin it."
+        case .standingBy:
+            return "The consumer has \(backlog), which is below the thresholds of all waiting"
+                + " requests. Start a client that pulls without min_pending and min_ack_pending."
+        case .caughtUp(let nextRedelivery): return caughtUp(nextRedelivery: nextRedelivery)
+        case .noPullRequest:
+            return "The consumer has \(backlog), but no client is asking for messages."
+                + " Start a client that pulls from this consumer."
+        case .flowControlStalled:
+            return "The client has not answered a flow control request, so it is busy or stuck."
+                + " The consumer has \(backlog), and continues when the client catches up."
+        case .congested:
+            return "The connection to the client or to its node is full, with \(backlog)."
+                + " Check the client's speed and the network."
+        case .throttled where push.rateMax > 0:
+            return "The consumer has \(backlog), at no more than \(push.rateMax) bits per second."
+                + " Raise rate_limit_bps to deliver faster."
+        case .throttled:
+            return "The consumer has \(backlog), at the pace at which they were stored."
+                + " A consumer with the replay policy instant delivers faster."
+        case .delivering:
+            return "The consumer is delivering, with \(backlog) and \(ackPending) not acknowledged."
+        }
+    }
+
+    /// The messages that wait for a first delivery, or else those that wait for another one.
+    private var backlog: String {
+        guard pending == 0, ackPending > 0 else { return "\(Self.messages(pending)) to deliver" }
+        return "\(Self.messages(ackPending)) to deliver again"
+    }
+
+    private func caughtUp(nextRedelivery: UInt64?) -> String {
+        guard ackPending > 0 else {
+            guard delivered.consumer == 0, !configuration.filters.isEmpty else {
+                return "The consumer has delivered all messages, and waits for new ones."
+            }
+            return "No message has matched the consumer's filters since its start position."
+                + " If you expect messages, check the filters and the deliver policy."
+        }
+        let open =
+            "The consumer has delivered all messages, and"
+            + " \(Self.messages(ackPending, "is", "are")) not acknowledged yet."
+        guard let nextRedelivery else { return open }
+        let rounded = DurationText.format(nanoseconds: nextRedelivery / 1_000_000 * 1_000_000)
+        return open + " The next redelivery is due in \(rounded)."
+    }
+
+    private static func messages(_ count: UInt64) -> String {
+        count == 1 ? "1 message" : "\(count) messages"
+    }
+
+    private static func messages(_ count: UInt64, _ singular: String, _ plural: String) -> String {
+        "\(messages(count)) \(count == 1 ? singular : plural)"
+    }
+}

@@ -1,0 +1,77 @@
+public import WiberBase
+public import WiberJSON
+
+/// The payload of `CONSUMER.INFO`, `CONSUMER.NAMES` and `CONSUMER.LIST`.
+public struct ConsumerQuery: Equatable, Sendable {
+    /// The number of consumers to skip, from 0 to `Int32.max`.
+    public var offset: Int
+    /// Whether the client asked for the consumers' conditions, with Wiber's `wiber_explain`.
+    public var explains: Bool
+
+    private static let table = FieldTable<(offset: Int64, explains: Bool)>(
+        (0, false),
+        [Field("offset", \.offset, .signed), Field("wiber_explain", \.explains, .flag)]
+    )
+
+    /// Parses a payload, which may be empty.
+    public init(payload: [UInt8]) throws(APIError) {
+        let fields = try Self.table.decodeOptional(ConsumerRequests.bounded(payload))
+        offset = max(0, Int(Int32(clamping: fields.offset)))
+        explains = fields.explains
+    }
+}
+
+/// The payloads that consist of one optional value.
+public enum ConsumerRequests {
+    private static let pause = FieldTable(
+        Timestamp(rawValue: 0),
+        [Field("pause_until", \.self, .time)]
+    )
+    private static let reset = FieldTable(UInt64(0), [Field("seq", \.self, .unsigned)])
+    private static let unpin = FieldTable<ByteString>("", [Field("group", \.self, .text)])
+
+    /// Checks that `CONSUMER.UNPIN` names one of a consumer's priority groups.
+    public static func checkUnpin(_ payload: [UInt8], groups: [ByteString]) throws(APIError) {
+        let group = try unpin.decode(bounded(payload))
+        guard !group.isEmpty else { throw .invalidJSON("consumer group not specified") }
+        try PriorityRules.check(name: group)
+        guard groups.contains(group) else {
+            throw APIError(400, 10_160, "Provided priority group does not exist for this consumer")
+        }
+    }
+
+    /// Returns the end of the pause that `CONSUMER.PAUSE` asks for, or `nil` to resume.
+    public static func pauseTime(_ payload: [UInt8]) throws(APIError) -> Timestamp? {
+        let time = try pause.decodeOptional(bounded(payload))
+        return time.rawValue == 0 ? nil : time
+    }
+
+    /// Returns the sequence at which `CONSUMER.RESET` asks to continue, or 0 if it names none.
+    public static func resetSequence(_ payload: [UInt8]) throws(APIError) -> UInt64 {
+        let sequence = try reset.decodeOptional(bounded(payload))
+        guard sequence <= ConsumerRules.sequenceMax else {
+            throw .invalidReset("sequence is above \(ConsumerRules.sequenceMax)")
+        }
+        return sequence
+    }
+
+    /// Refuses a payload that is too long to be parsed on the leader's thread.
+    static func bounded(_ payload: [UInt8]) throws(APIError) -> [UInt8] {
+        let limit = ConsumerCreateRequest.payloadLengthMax
+        guard payload.count <= limit else {
+            throw APIError(400, 10_003, "request exceeds maximum size of \(limit >> 10)KB")
+        }
+        return payload
+    }
+}
+
+/// The responses about a consumer that do not contain its whole state.
+public enum ConsumerResponses {
+    /// Writes the fields of the response to `CONSUMER.PAUSE`.
+    public static func writePause(until: Timestamp?, now: Timestamp, into json: inout JSONWriter) {
+        let until = until ?? Timestamp(rawValue: 0)
+        json.field("paused", until > now)
+        json.field("pause_until", until.apiText)
+        if until > now { json.field("pause_remaining", until.rawValue - now.rawValue) }
+    }
+}

@@ -1,0 +1,86 @@
+public import WiberBase
+import WiberClientProtocols
+public import WiberConsumer
+
+/// The headers of a dead letter, and those of the message that a redrive makes of it.
+public enum DeadLetterHeaders {
+    private static let prefix = "Wiber-Dead-"
+    /// Marks a header of the original that a redrive restores.
+    private static let originalPrefix = "Wiber-Dead-Original-"
+    private static let eventTimeName = "Wiber-Event-Time:"
+    private static let countName = "Wiber-Redrive-Count:"
+
+    /// The starts of the headers that instruct a topic, and so apply only to the first publish.
+    private static let instructions = [
+        "Nats-Expected-", "Nats-Rollup:", "Nats-TTL:", "Nats-Marker-Reason:", "Nats-Stream-Source:",
+        "Wiber-After:", "Wiber-Lamport:",
+    ]
+
+    /// Returns the header block for the copy of a dead message.
+    public static func letter(
+        _ letter: DeadLetter,
+        of message: Message,
+        subject: UnsafeRawBufferPointer,
+        topic: ByteString,
+        consumer: ByteString
+    ) -> [UInt8] {
+        var lines = lines(of: message.body.headers).map { line in
+            line.has("Nats-Msg-Id:") || line.has(prefix) ? originalPrefix.utf8 + line : line
+        }
+        if message.body.internalID == nil { lines.removeAll { $0.has(countName) } }
+        // The text protocol sets an ID and an event time without headers.
+        if message.body.headers == nil, let id = message.body.id {
+            lines.append("\(originalPrefix)Nats-Msg-Id: ".utf8 + id.filter { $0 >= 0x20 })
+        }
+        if let time = message.body.eventTime, !lines.contains(where: { $0.has(eventTimeName) }) {
+            lines.append(Array("\(eventTimeName) \(time.rawValue)".utf8))
+        }
+        func add(_ name: String, _ value: some Collection<UInt8>) {
+            // A line break in a client's text would start a header of its choice.
+            lines.append("\(prefix)\(name): ".utf8 + value.map { $0 < 0x20 ? 0x20 : $0 })
+        }
+        add("Reason", (letter.cause == .exhausted ? "max_deliver" : "terminated").utf8)
+        if case .terminated(let text) = letter.cause, !text.isEmpty { add("Detail", text.utf8) }
+        add("Deliveries", "\(letter.deliveries)".utf8)
+        add("Topic", topic.utf8)
+        add("Consumer", consumer.utf8)
+        add("Sequence", "\(message.sequence)".utf8)
+        add("Subject", subject)
+        add("Time", message.time.apiText.utf8)
+        return block(lines)
+    }
+
+    /// Returns the header block with which a dead letter goes back to its topic.
+    public static func redriven(_ letter: MessageBody) -> [UInt8] {
+        let earlier = letter.headers.flatMap {
+            NATSHeaders.value(of: "Wiber-Redrive-Count", in: $0)
+        }
+        let count = earlier.flatMap { UInt32(String(decoding: $0, as: UTF8.self)) } ?? 0
+        let kept = lines(of: letter.headers).compactMap { line -> [UInt8]? in
+            guard line.has(originalPrefix) else {
+                return line.has(prefix) || line.has(countName) ? nil : line
+            }
+            let original = Array(line.dropFirst(originalPrefix.utf8.count))
+            return original.has("Nats-Msg-Id:") || original.has(prefix) ? original : nil
+        }
+        return block(kept + [Array("\(countName) \(UInt64(count) + 1)".utf8)])
+    }
+
+    /// Returns the lines after the version, without the instructions.
+    private static func lines(of headers: UnsafeRawBufferPointer?) -> [[UInt8]] {
+        guard let headers else { return [] }
+        return headers.split(separator: UInt8(ascii: "\n")).dropFirst()
+            .map { Array($0.last == UInt8(ascii: "\r") ? $0.dropLast() : $0) }
+            .filter { line in !line.isEmpty && !instructions.contains(where: line.has) }
+    }
+
+    private static func block(_ lines: [[UInt8]]) -> [UInt8] {
+        var block = Array("NATS/1.0\r\n".utf8)
+        for line in lines { block += line + "\r\n".utf8 }
+        return block + "\r\n".utf8
+    }
+}
+
+extension [UInt8] {
+    fileprivate func has(_ prefix: String) -> Bool { starts(with: prefix.utf8) }
+}

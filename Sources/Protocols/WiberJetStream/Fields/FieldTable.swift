@@ -1,0 +1,79 @@
+public import WiberJSON
+
+/// The description of a JSON object, from which it is read, written and checked for updates.
+///
+/// Unknown fields are ignored, so that newer clients work. If a field occurs twice, the last
+/// value counts.
+public struct FieldTable<Root: Sendable>: Sendable {
+    /// The value of an object without fields, before defaults are applied.
+    public let blank: Root
+    /// The fields, in the order in which they are written and checked.
+    public let rows: [Field<Root>]
+
+    /// Creates a table.
+    public init(_ blank: Root, _ rows: [Field<Root>]) {
+        self.blank = blank
+        self.rows = rows
+    }
+
+    /// Reads a payload that consists of one object.
+    ///
+    /// - Throws: ``APIError/invalidJSON(_:)``, or ``APIError/unsupported(_:)``.
+    public func decode(_ payload: [UInt8]) throws(APIError) -> Root {
+        do {
+            return try payload.withUnsafeBytes { bytes in
+                var json = JSONReader(bytes)
+                let root = try read(from: &json)
+                try json.end()
+                return root
+            }
+        } catch let error as APIError {
+            throw error
+        } catch {
+            throw .invalidJSON("\(error)")
+        }
+    }
+
+    /// Reads a payload like ``decode(_:)``, but takes an empty one for an empty object.
+    public func decodeOptional(_ payload: [UInt8]) throws(APIError) -> Root {
+        try decode(payload.allSatisfy(" \t\r\n".utf8.contains) ? Array("{}".utf8) : payload)
+    }
+
+    /// Returns a payload that consists of one object.
+    public func encode(_ root: Root) -> [UInt8] {
+        var json = JSONWriter()
+        json.object { write(root, into: &$0) }
+        return json.bytes
+    }
+
+    /// Writes the fields into an object that the caller has opened.
+    public func write(_ root: Root, into json: inout JSONWriter) {
+        for row in rows { row.write(root, blank, &json) }
+    }
+
+    /// Returns the error of the first field that may not change in this way.
+    public func refusal(ofUpdate old: Root, to new: Root) -> APIError? {
+        rows.lazy.compactMap { $0.refusal?(old, new) }.first
+    }
+
+    /// Reads an object and applies the defaults; `null` counts as an empty object.
+    func read(from json: inout JSONReader) throws -> Root {
+        var root = blank
+        var hasField = try !json.takeNull() && json.openObject()
+        while hasField {
+            let name = try json.name()
+            if let row = rows.first(where: { $0.name == name }) {
+                do {
+                    try row.read(&root, &json)
+                } catch let error as JSONError {
+                    throw APIError.invalidJSON("field \"\(name)\": \(error)")
+                }
+            } else {
+                try json.skip()
+            }
+            hasField = try json.nextField()
+        }
+        for row in rows { row.applyDefault?(&root, blank) }
+        return root
+    }
+}

@@ -1,0 +1,92 @@
+import WiberBase
+import WiberJSON
+import WiberPeerProtocol
+
+/// The JSON of transforms, republishing, mirrors and sources.
+enum CopyingFields {
+    typealias Transform = TopicConfiguration.Transform
+
+    static let transform = FieldTable(
+        Transform(),
+        [Field("src", \.source, .text, .always), Field("dest", \.destination, .text, .always)]
+    )
+
+    static let republish = FieldTable(
+        TopicConfiguration.Republish(),
+        [
+            Field("src", \.transform.source, .text, default: ">"),
+            Field("dest", \.transform.destination, .text, .always),
+            Field("headers_only", \.isHeadersOnly, .flag),
+        ]
+    )
+
+    static let origin = FieldTable(
+        TopicConfiguration.Origin(),
+        [
+            Field("name", \.name, .text, .always),
+            Field("opt_start_seq", \.startSequence, .unsigned),
+            Field("opt_start_time", \.startTime, .time),
+            Field("filter_subject", \.filter, .text),
+            Field("subject_transforms", \.transforms, .list(.object(transform))),
+            .unsupported("external", "mirrors and sources in another account or domain (external)"),
+            .unsupported("consumer", "mirrors and sources that name their own consumer"),
+        ]
+    )
+
+    /// Writes the fields `mirror` and `sources` of stream info.
+    static func write(
+        _ copying: TopicConfiguration.Copying,
+        _ reported: [OriginStatus],
+        now: Timestamp,
+        into json: inout JSONWriter
+    ) {
+        let origins = OriginStatus.list(copying.origins, reported)
+        if copying.mirror != nil, let (origin, status) = origins.first {
+            json.object("mirror") { write(origin, status, now: now, into: &$0) }
+        } else if !origins.isEmpty {
+            json.array("sources", origins) { json, entry in
+                json.object { write(entry.origin, entry.status, now: now, into: &$0) }
+            }
+        }
+    }
+
+    private static func write(
+        _ origin: TopicConfiguration.Origin,
+        _ status: OriginStatus,
+        now: Timestamp,
+        into json: inout JSONWriter
+    ) {
+        json.field("name", origin.name)
+        json.field("lag", status.lag)
+        let silence = now.rawValue - min(now, status.lastContact).rawValue
+        json.field("active", signed: status.lastContact == .zero ? -1 : Int64(clamping: silence))
+        if let error = status.problem?.error {
+            json.object("error") { json in
+                json.field("code", error.status)
+                json.field("err_code", error.code)
+                json.field("description", error.text)
+            }
+        }
+        if !origin.filter.isEmpty { json.field("filter_subject", origin.filter) }
+        guard !origin.transforms.isEmpty else { return }
+        json.array("subject_transforms", origin.transforms) { json, rule in
+            json.object { transform.write(rule, into: &$0) }
+        }
+    }
+}
+
+extension OriginStatus.Problem {
+    fileprivate var error: APIError {
+        switch self {
+        case .missing: .streamNotFound
+        case .unavailable: APIError(503, 10_008, text)
+        case .recreated: APIError(500, 10_029, text)
+        case .full: APIError(503, 10_077, text)
+        case .tooLarge: APIError(400, 10_054, text)
+        case .sealed: APIError(400, 10_109, text)
+        case .resources: APIError(503, 10_023, text)
+        case .kept: APIError(500, 10_111, text)
+        case .consumerRefused: APIError(500, 10_045, text)
+        }
+    }
+}

@@ -1,0 +1,140 @@
+public import WiberBase
+
+/// A change to the subscriptions of a node's NATS clients.
+///
+/// A change with a queue group adds or removes one worker, so it must be sent exactly once.
+public struct InterestChange: Sendable, Equatable {
+    /// The target size of a frame of changes, in bytes.
+    public static let frameBytes = 256 << 10
+
+    /// `true` to subscribe, `false` to unsubscribe.
+    public var isWanted: Bool
+    /// The subject as the client sent it, which may have wildcards.
+    public var subject: [UInt8]
+    /// The queue group; `nil` for a plain subscription.
+    public var queue: [UInt8]?
+
+    /// Creates a change.
+    public init(isWanted: Bool, subject: [UInt8], queue: [UInt8]?) {
+        self.isWanted = isWanted
+        self.subject = subject
+        self.queue = queue
+    }
+
+    /// The approximate encoded size, in bytes.
+    public var encodedLength: Int { 9 + subject.count + (queue?.count ?? 0) }
+
+    func encode(into bytes: inout [UInt8]) {
+        bytes.append((isWanted ? 1 : 0) | (queue == nil ? 0 : 2))
+        bytes.appendBlob(subject)
+        if let queue { bytes.appendBlob(queue) }
+    }
+
+    static func decode(_ reader: inout ByteReader) throws(CodecError) -> InterestChange {
+        let flags = try reader.integer(UInt8.self)
+        guard flags < 4 else { throw .invalid(field: "flags", value: UInt64(flags)) }
+        return InterestChange(
+            isWanted: flags & 1 != 0,
+            subject: try reader.blob(limit: NATSPublish.subjectMax),
+            queue: flags & 2 != 0 ? try reader.blob(limit: NATSPublish.subjectMax) : nil
+        )
+    }
+
+    static func decodeAll(_ reader: inout ByteReader) throws(CodecError) -> [InterestChange] {
+        let count = try reader.integer(UInt32.self)
+        var changes: [InterestChange] = []
+        for _ in 0..<count { changes.append(try decode(&reader)) }
+        return changes
+    }
+}
+
+/// A NATS message that is routed to another node's subscribers.
+///
+///     byte  size  field
+///     0     1     flags     1 plain, 2 reply, 4 headers, 8 target
+///     1     4+n   subject   length u32, bytes
+///     …     4+n   target
+///     …     4+n   reply
+///     …     4+n   headers
+///     …     4     queues    count u32, then each name as 4+n
+///     …     4+n   payload
+public struct RoutedMessage {
+    /// The maximum number of queue groups; a message with more is sent in several parts.
+    public static let queuesMax = 4_096
+    /// The maximum total size of the queue group names, in bytes.
+    public static let queueBytesMax = 512 << 10
+    /// The maximum size of the headers and the payload, in bytes, which leaves space for the names.
+    public static let bodyBytesMax = 13 << 18
+
+    /// The message as the client published it.
+    public var message: NATSPublish
+    /// The subject by which the message is routed, if that is not its own.
+    public var target: UnsafeRawBufferPointer?
+    /// Whether the receiver delivers the message to all its plain subscriptions.
+    public var isPlain: Bool
+    /// The queue groups in which the receiver delivers the message to one member.
+    public var queues: [[UInt8]]
+
+    /// Creates a routed message.
+    public init(message: NATSPublish, isPlain: Bool, queues: [[UInt8]]) {
+        self.message = message
+        self.isPlain = isPlain
+        self.queues = queues
+    }
+
+    /// The approximate encoded size, in bytes.
+    public var encodedLength: Int {
+        queues.reduce(32) { $0 + 4 + $1.count } + message.subject.count + (target?.count ?? 0)
+            + (message.reply?.count ?? 0) + (message.headers?.count ?? 0) + message.payload.count
+    }
+
+    /// Appends the message to a frame's body.
+    public func encode(into bytes: inout [UInt8]) {
+        let flags: UInt8 =
+            (isPlain ? 1 : 0) | (message.reply == nil ? 0 : 2) | (message.headers == nil ? 0 : 4)
+        bytes.append(target == nil ? flags : flags | 8)
+        Self.append(message.subject, &bytes)
+        if let target { Self.append(target, &bytes) }
+        if let reply = message.reply { Self.append(reply, &bytes) }
+        if let headers = message.headers { Self.append(headers, &bytes) }
+        bytes.appendInteger(UInt32(queues.count))
+        for queue in queues { bytes.appendBlob(queue) }
+        Self.append(message.payload, &bytes)
+    }
+
+    private static func append(_ part: UnsafeRawBufferPointer, _ bytes: inout [UInt8]) {
+        bytes.appendInteger(UInt32(part.count))
+        bytes.append(contentsOf: part)
+    }
+
+    /// Decodes the next message of a frame's body; the result borrows from that body.
+    public static func decode(_ reader: inout ByteReader) throws(CodecError) -> RoutedMessage {
+        let flags = try reader.integer(UInt8.self)
+        guard flags < 16 else { throw .invalid(field: "flags", value: UInt64(flags)) }
+        let subject = try slice(&reader)
+        let target = flags & 8 != 0 ? try slice(&reader) : nil
+        let reply = flags & 2 != 0 ? try slice(&reader) : nil
+        let headers = flags & 4 != 0 ? try slice(&reader) : nil
+        let count = try reader.integer(UInt32.self)
+        guard count <= queuesMax else {
+            throw .invalid(field: "queues", value: UInt64(count))
+        }
+        var queues: [[UInt8]] = []
+        for _ in 0..<count { queues.append(try reader.blob(limit: NATSPublish.subjectMax)) }
+        let message = NATSPublish(
+            subject: subject,
+            reply: reply,
+            headers: headers,
+            payload: try slice(&reader)
+        )
+        var routed = RoutedMessage(message: message, isPlain: flags & 1 != 0, queues: queues)
+        routed.target = target
+        return routed
+    }
+
+    private static func slice(
+        _ reader: inout ByteReader
+    ) throws(CodecError) -> UnsafeRawBufferPointer {
+        try reader.slice(Int(try reader.integer(UInt32.self)))
+    }
+}

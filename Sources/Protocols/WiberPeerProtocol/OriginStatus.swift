@@ -1,0 +1,98 @@
+public import WiberBase
+
+/// The progress of a mirror or of one source, as the leader of the copy sees it.
+public struct OriginStatus: Sendable, Equatable {
+    /// The reason why nothing is copied at present.
+    public enum Problem: UInt8, Sendable, CaseIterable {
+        /// No topic has the origin's name.
+        case missing = 1
+        /// The origin has no leader, or cannot be read.
+        case unavailable
+        /// The origin of a mirror was replaced with a topic that reuses its sequences.
+        case recreated
+        /// The copy has reached its quota.
+        case full
+        /// The next message is larger than the copy allows.
+        case tooLarge
+        /// The copy is sealed.
+        case sealed
+        /// The copy's leader lacks memory or disk space, or does not trust its clock.
+        case resources
+        /// The next message is a rollup of messages under the copy's retention hold.
+        case kept
+        /// The origin removes acknowledged messages, and refuses a consumer for the copy.
+        case consumerRefused
+
+        /// An explanation that says what to do.
+        public var text: String {
+            switch self {
+            case .missing: "The origin does not exist. Create it, or remove it from this topic."
+            case .unavailable:
+                "The origin has no leader or cannot be read. Check `wiber cluster status`."
+            case .recreated:
+                "The origin was recreated, and its sequences no longer continue the mirror's."
+                    + " Recreate the mirror, or run `wiber topic promote`."
+            case .full: "This topic is full. Raise its limits or delete messages."
+            case .tooLarge:
+                "The next message or its subject is too large for this topic. Raise"
+                    + " max_msg_size, or delete the message from the origin."
+            case .sealed: "This topic is sealed."
+            case .resources:
+                "This topic's leader lacks memory or disk space, or does not trust its clock."
+                    + " Check `wiber cluster status`."
+            case .kept: "The next message is a rollup. Remove this topic's keep_from."
+            case .consumerRefused:
+                "The origin refuses a consumer for this topic. Check its max_consumers, and"
+                    + " in a work queue remove the consumers with overlapping filters."
+            }
+        }
+    }
+
+    /// The key of the origin among the copy's settings.
+    public var key: UInt64
+    /// The number of the origin's messages that have not been examined and copied yet.
+    public var lag: UInt64 = 0
+    /// The last sequence of the origin that has been examined.
+    public var sequence = Sequence.zero
+    /// The time of the origin's last reply; zero if there was none.
+    public var lastContact = Timestamp.zero
+    /// The reason why nothing is copied, if there is one.
+    public var problem: Problem?
+
+    /// Creates the status of an origin that has not replied yet.
+    public init(key: UInt64) { self.key = key }
+
+    /// Returns each origin with its status among `reported`, or with an empty one.
+    public static func list(
+        _ origins: [TopicConfiguration.Origin],
+        _ reported: [OriginStatus]
+    ) -> [(origin: TopicConfiguration.Origin, status: OriginStatus)] {
+        let byKey = Dictionary(reported.map { ($0.key, $0) }) { first, _ in first }
+        return origins.map { ($0, byKey[$0.key] ?? OriginStatus(key: $0.key)) }
+    }
+
+    func encode(into bytes: inout [UInt8]) {
+        for number in [key, lag, sequence.rawValue, lastContact.rawValue] {
+            bytes.appendInteger(number)
+        }
+        bytes.append(problem?.rawValue ?? 0)
+    }
+
+    static func decode(_ reader: inout ByteReader) throws(CodecError) -> OriginStatus {
+        var status = OriginStatus(key: try reader.integer())
+        status.lag = try reader.integer()
+        status.sequence = try reader.identifier()
+        status.lastContact = try reader.identifier()
+        status.problem = try problem(&reader)
+        return status
+    }
+
+    static func problem(_ reader: inout ByteReader) throws(CodecError) -> Problem? {
+        let number = try reader.integer(UInt8.self)
+        let problem = Problem(rawValue: number)
+        guard number == 0 || problem != nil else {
+            throw .invalid(field: "problem", value: UInt64(number))
+        }
+        return problem
+    }
+}

@@ -1,0 +1,88 @@
+import Foundation
+package import WiberBase
+import WiberConfig
+import WiberJSON
+package import WiberJetStream
+
+/// A request to the JetStream API about a topic's consumers, from a command or an HTTP route.
+package struct ConsumerRequest: Sendable {
+    /// The rule for the names of topics and consumers, for error messages.
+    package static let nameRule = #"use 1 to 255 bytes, without spaces or any of . * > / \"#
+
+    private let endpoint: Endpoint
+    private let topic: String
+    private let consumer: String?
+    /// The request's JSON, which may be empty.
+    package let payload: [UInt8]
+
+    /// Creates a request; the names must be valid, or the subject would address something else.
+    package init(_ endpoint: Endpoint, topic: String, consumer: String?, payload: [UInt8] = []) {
+        self.endpoint = endpoint
+        self.topic = topic
+        self.consumer = consumer
+        self.payload = payload
+    }
+
+    /// The tokens after `$JS.API.`.
+    package var subject: String {
+        [endpoint.row.prefix, topic, consumer].compactMap(\.self).joined(separator: ".")
+    }
+
+    /// Asks for one consumer, with the explanation of its state if the server has one.
+    package static func info(topic: String, consumer: String, explains: Bool = true) -> Self {
+        let payload = explains ? Array(#"{"wiber_explain":true}"#.utf8) : []
+        return Self(.consumerInfo, topic: topic, consumer: consumer, payload: payload)
+    }
+
+    /// Asks for a page of consumers, in the order of their names.
+    package static func list(topic: String, offset: Int, explains: Bool = true) -> Self {
+        let payload = #"{"offset":\#(offset)\#(explains ? #","wiber_explain":true"# : "")}"#
+        return Self(.consumerList, topic: topic, consumer: nil, payload: Array(payload.utf8))
+    }
+
+    /// Pauses a consumer until a time, or resumes it if `end` is `nil`.
+    package static func pause(topic: String, consumer: String, until end: Timestamp?) -> Self {
+        var json = JSONWriter()
+        json.object { json in
+            if let end { json.field("pause_until", end) }
+        }
+        return Self(.consumerPause, topic: topic, consumer: consumer, payload: json.bytes)
+    }
+
+    /// Ends the pin of a priority group.
+    package static func unpin(topic: String, consumer: String, group: String) -> Self {
+        var json = JSONWriter()
+        json.object { $0.field("group", group) }
+        return Self(.consumerUnpin, topic: topic, consumer: consumer, payload: json.bytes)
+    }
+
+    /// Reads the end of a pause from a duration or an RFC 3339 time; `nil` unless it is ahead.
+    package static func pauseEnd(_ text: String) -> Timestamp? {
+        let now = UInt64(max(0, Date().timeIntervalSince1970) * 1e9)
+        // A duration is at most `Int64.max`, so the sum cannot overflow.
+        let end =
+            Timestamp(rfc3339: text)?.rawValue ?? Quantities.nanoseconds(text).map { now + $0 }
+        guard let end, end > now else { return nil }
+        return min(Timestamp(rawValue: end), .endOfLongestPause)
+    }
+
+    /// Describes an error of this request; `hint` completes the text for a missing item.
+    package func describe(_ error: APIError, hint: (_ topic: String?) -> String) -> String {
+        switch error.code {
+        case APIError.streamNotFound.code: "Topic '\(topic)' does not exist. \(hint(nil))"
+        case APIError.consumerNotFound.code:
+            "Topic \(topic) has no consumer '\(consumer ?? "")'. \(hint(topic))"
+        case APIError.unavailable.code:
+            "No leader answered for topic \(topic)."
+                + (isChange ? " The change may still take effect." : "")
+                + " Check the nodes with `wiber cluster status`."
+        case APIError.consumerExists.code:
+            "Topic \(topic) already has a consumer '\(consumer ?? "")' with other settings."
+                + " Choose another name, or delete that consumer first."
+        default: "The server refused the request: \(error.text) (error \(error.code))."
+        }
+    }
+
+    /// Whether the request changes a consumer.
+    package var isChange: Bool { endpoint != .consumerInfo && endpoint != .consumerList }
+}

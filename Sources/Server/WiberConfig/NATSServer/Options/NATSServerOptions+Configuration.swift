@@ -1,0 +1,38 @@
+import WiberAuth
+import WiberBase
+import WiberShardContext
+
+extension NATSServerOptions {
+    /// The configuration of a single node, without its addresses.
+    ///
+    /// - Throws: If the settings for TLS or for users are incomplete or contradict each other.
+    package func configuration() throws(OptionError) -> ClusterConfiguration {
+        var cluster = ClusterConfiguration.single()
+        cluster.autoCreateTopics = false
+        cluster.jetStream.isEnabled = hasJetStream
+        cluster.jetStream.domain = domain
+        cluster.diskQuota = diskQuota
+        cluster.limits = limits
+        cluster.lameDuck = lameDuck
+        cluster.startupSettings = startupSettings
+        cluster.http.treatsVarzAsProbe = true
+        cluster.http.isMonitoringOnlyWithoutUsers = !opensHTTPAPI
+        cluster.tls = try tls.settings()
+        cluster.access = try authorization.policy(mapsCertificates: tls.mapsUsers)
+        if !cluster.access.isEnabled, cluster.tls.clients?.requiresCertificate == true,
+            httpPort != nil
+        {
+            // Certificates are the only authentication, and the HTTP API must not bypass them.
+            let user = User(name: "client", proof: .none)
+            cluster.access = AccessPolicy(users: [user], anonymousUser: user.name.text)
+        }
+        if cluster.access.users.contains(where: Self.hasPlainPassword) {
+            cluster.warnings = ["A password is plain text. Use the hash from `wiber passwd`."]
+        }
+        return cluster
+    }
+
+    private static func hasPlainPassword(_ user: User) -> Bool {
+        if case .password(let secret) = user.proof { !secret.isHash } else { false }
+    }
+}

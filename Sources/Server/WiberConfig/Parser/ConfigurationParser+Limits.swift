@@ -1,0 +1,122 @@
+import WiberBase
+import WiberShardContext
+import Yams
+
+/// Tags, placement, quotas and memory limits.
+extension ConfigurationParser {
+    mutating func parseDiskQuota(_ node: Node?) -> UInt64? {
+        guard let quota = reader.bytes(node, "disk_quota") else { return nil }
+        if quota < ClusterConfiguration.diskQuotaMin {
+            reader.error(
+                node,
+                "`disk_quota` must be at least 512MiB, to leave space beside the write-ahead log."
+            )
+        }
+        return quota
+    }
+
+    /// The smallest useful memory limit, in bytes.
+    private static let memoryMin: UInt64 = 1 << 20
+
+    mutating func parseMemory(_ fields: [String: Node]) -> MemoryLimits {
+        var memory = MemoryLimits()
+        let parts: [(String, WritableKeyPath<MemoryLimits, Int>)] = [
+            ("dedup_memory", \.ids), ("subject_memory", \.subjects), ("ttl_memory", \.timesToLive),
+            ("consumer_memory", \.consumers),
+        ]
+        for (key, part) in parts {
+            guard let size = reader.bytes(fields[key], key) else { continue }
+            if size < Self.memoryMin {
+                reader.error(fields[key], "`\(key)` must be at least 1MiB.")
+            }
+            memory[keyPath: part] = Int(clamping: size)
+        }
+        return memory
+    }
+
+    /// The sorted tags of a node, or of a topic's placement.
+    mutating func parseTags(_ node: Node?) -> [String]? {
+        guard let list = reader.list(node, "tags") else { return nil }
+        if list.count > NodeTag.countMax {
+            reader.error(node, "Too many tags (\(list.count)): use at most \(NodeTag.countMax).")
+        }
+        var tags: [String] = []
+        for entry in list {
+            guard let tag = reader.text(entry, "tag") else { continue }
+            // Check the tag alone, then against each earlier tag, to report every bad one.
+            let groups: [[String]] = [[tag]] + tags.prefix(NodeTag.countMax).map { [$0, tag] }
+            if let refusal = groups.compactMap({ NodeTag.refusal(of: $0) }).first {
+                reader.error(entry, refusal)
+            } else {
+                tags.append(tag)
+            }
+        }
+        return tags.sorted()
+    }
+
+    mutating func parsePlacement(_ node: Node?) -> TopicConfiguration.Placement? {
+        guard let node,
+            let fields = reader.fields(node, "placement", known: ["tags", "spread"])
+        else { return nil }
+        return TopicConfiguration.Placement(
+            tags: parseTags(fields["tags"]) ?? [],
+            spread: parseSpread(fields["spread"])
+        )
+    }
+
+    private mutating func parseSpread(_ node: Node?) -> String? {
+        guard let key = reader.text(node, "placement.spread") else { return nil }
+        guard NodeTag.isValidKey(key) else {
+            reader.error(
+                node,
+                "Invalid tag key '\(ConfigurationReader.shown(key))': use the part of a tag"
+                    + " before the colon, such as zone for zone:a."
+            )
+            return nil
+        }
+        return key
+    }
+
+    mutating func parseQuota(_ node: Node?) -> TopicConfiguration.Quota? {
+        guard let node, let fields = reader.fields(node, "quota", known: ["bytes", "messages"])
+        else { return nil }
+        return TopicConfiguration.Quota(
+            bytes: reader.bytes(fields["bytes"], "quota.bytes"),
+            messages: reader.integer(fields["messages"], "quota.messages", in: 1...Int.max / 2)
+                .map { UInt64($0) }
+        )
+    }
+
+    /// Parses changes to a topic's placement and quota; `null` removes a setting.
+    mutating func parseLimitChanges(_ fields: [String: Node], _ changes: inout TopicChanges) {
+        if let node = fields["placement"] {
+            let parts = reader.fields(node, "placement", known: ["tags", "spread"]) ?? [:]
+            if let tags = parts["tags"] { changes.placementTags = parseTags(tags) ?? [] }
+            changes.spread = change(parts["spread"]) { $0.parseSpread($1) }
+        }
+        if let node = fields["quota"] {
+            let parts = reader.fields(node, "quota", known: ["bytes", "messages"]) ?? [:]
+            changes.quotaBytes = change(parts["bytes"]) { $0.reader.bytes($1, "quota.bytes") }
+            changes.quotaMessages = change(parts["messages"]) { parser, node in
+                parser.reader.integer(node, "quota.messages", in: 1...Int.max / 2)
+                    .map { UInt64($0) }
+            }
+        }
+    }
+
+    /// Returns `nil` if the key is absent, and `.some(nil)` for `null`.
+    private mutating func change<Value>(
+        _ node: Node?,
+        _ read: (inout ConfigurationParser, Node) -> Value?
+    ) -> Value?? {
+        guard let node else { return nil }
+        return node.isNull ? .some(nil) : .some(read(&self, node))
+    }
+}
+
+extension Node {
+    /// Whether the value is `null` or `~`.
+    var isNull: Bool {
+        scalar.map { $0.style == .plain && ["null", "~"].contains($0.string) } ?? false
+    }
+}

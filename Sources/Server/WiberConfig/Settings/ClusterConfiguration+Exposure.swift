@@ -1,0 +1,60 @@
+import Foundation
+import WiberAuth
+import WiberShardContext
+
+/// Checks of the ports that other machines can reach.
+///
+/// They are not part of parsing, because `--listen` and the environment change their result.
+extension ClusterConfiguration {
+    /// The reason why the nodes must not start, or `nil` if they may.
+    package func peerRefusal(environment: [String: String]) -> String? {
+        guard let address = openPeerAddress, !allowsInsecurePeers,
+            environment["WIBER_INSECURE_PEERS"] != "1"
+        else { return nil }
+        return "Nodes do not start without peer TLS, because \(address) is not a loopback address."
+            + " Run `wiber tls generate`, and add `tls` to the configuration. On a trusted"
+            + " network, you can set `insecure_peers: true` or WIBER_INSECURE_PEERS=1 instead."
+    }
+
+    /// Warnings about ports that are less protected than the other settings suggest.
+    package var exposureWarnings: [String] {
+        guard nodes.contains(where: { !Self.isLoopback($0.listen) }) else { return [] }
+        var warnings: [String] = []
+        if access.isEnabled, openPeerAddress != nil {
+            warnings.append(
+                "The peer port has no TLS, so anyone who reaches it can bypass `authorization`."
+                    + " Enable `tls.peers`."
+            )
+        }
+        let hasHTTP = nodes.contains { $0.httpPort != 0 }
+        let ports = [("client", tls.allowsPlainClients ? nil : tls.clients), ("HTTP", tls.http)]
+        let verifies = [tls.clients, tls.http].contains { $0?.requiresCertificate == true }
+        for (name, port) in ports.prefix(hasHTTP ? 2 : 1) {
+            if access.isEnabled, port == nil {
+                warnings.append(
+                    "The \(name) port accepts credentials without encryption. Require TLS on it."
+                )
+            } else if !access.isEnabled, verifies, port?.requiresCertificate != true {
+                warnings.append(
+                    "The \(name) port is open to clients without a certificate. Require TLS with"
+                        + " `verify` on it, or add `authorization`."
+                )
+            }
+        }
+        return warnings
+    }
+
+    /// An address that takes unprotected peer traffic beyond this machine.
+    private var openPeerAddress: String? {
+        guard tls.peers == nil else { return nil }
+        return nodes.filter { $0.rpcPort != nil }.flatMap { [$0.host, $0.listen] }
+            .first { !Self.isLoopback($0) }
+    }
+
+    /// Names other than `localhost` do not count, because each machine resolves them differently.
+    private static func isLoopback(_ host: String) -> Bool {
+        var address = in_addr()
+        return ["localhost", "::1"].contains(host.lowercased())
+            || host.hasPrefix("127.") && inet_pton(AF_INET, host, &address) == 1
+    }
+}

@@ -1,0 +1,241 @@
+package import Foundation
+package import WiberAuth
+package import WiberBase
+package import WiberShardContext
+package import WiberTime
+import Yams
+
+/// The contents of a cluster's YAML configuration file.
+package struct ClusterConfiguration: Sendable {
+    /// The smallest ``diskQuota``, which leaves enough space beside the WAL's files.
+    package static let diskQuotaMin: UInt64 = 512 << 20
+
+    /// The cluster's name.
+    package var cluster = "wiber"
+    /// The nodes, sorted by id.
+    package var nodes: [NodeAddress] = []
+    /// Whether INFO lists the nodes of the cluster (the opposite of `no_advertise`).
+    package var advertisesNodes = true
+    /// The parent of each node's data directory.
+    package var dataDirectory = "./wiber-data"
+    /// Whether PUB and SUB create a missing topic.
+    package var autoCreateTopics = true
+    /// The disk space that each node keeps free, in bytes; `nil` selects the default.
+    package var diskReserve: UInt64?
+    /// The maximum size of each node's directory, in bytes; `nil` means unlimited.
+    package var diskQuota: UInt64?
+    /// The memory limits of each node's indexes.
+    package var memory = MemoryLimits()
+    /// The settings of the JetStream API.
+    package var jetStream = JetStreamSettings()
+    /// The limits on each node's clients.
+    package var limits = ClientLimits()
+    /// A hash of each top-level setting that a reload cannot change, comparable within one process.
+    package var startupSettings: [String: Int] = [:]
+    /// The archive directory that all nodes share; `nil` disables archiving.
+    package var archiveDirectory: String?
+    /// The placement tags of each node, by node ID.
+    package var tags: [String: [String]] = [:]
+    /// The highest feature level that the nodes may use; `nil` allows every supported level.
+    package var levelMax: FeatureLevel?
+    /// The timing of lame duck mode.
+    package var lameDuck = LameDuckConfiguration()
+    /// The clock policy and the assumed clock error.
+    package var clock = ClockSettings()
+    /// The allowed host names and the console's access level.
+    package var http = HTTPSettings()
+    /// The TLS settings, in whose paths `{node}` stands for a node's ID.
+    package var tls = TLSSettings()
+    /// The users.
+    package var access = AccessPolicy()
+    /// Whether nodes may run beyond loopback without peer TLS (`insecure_peers`).
+    package var allowsInsecurePeers = false
+    /// The topics to create.
+    package var topics: [TopicConfiguration] = []
+    /// Warnings about the file, each formatted as `file:line:column: …`.
+    package var warnings: [String] = []
+
+    /// The single node that runs without a configuration.
+    package static func single(port: Int = 4_222) -> ClusterConfiguration {
+        var configuration = ClusterConfiguration()
+        configuration.nodes = [
+            NodeAddress(
+                name: "n1",
+                host: "127.0.0.1",
+                port: port,
+                rpcPort: nil,
+                httpPort: port + 4_000,
+                listen: "127.0.0.1"
+            )
+        ]
+        return configuration
+    }
+
+    /// Nodes n1, n2, … on this machine, from client port 9101 on.
+    package static func local(nodes count: Int) -> ClusterConfiguration {
+        var configuration = ClusterConfiguration()
+        configuration.nodes = (1...max(1, min(count, 15))).map { number in
+            NodeAddress(
+                name: number < 10 && count < 10 ? "n\(number)" : String(format: "n%02d", number),
+                host: "127.0.0.1",
+                port: 9_100 + number,
+                rpcPort: 10_100 + number,
+                httpPort: 13_100 + number,
+                listen: "127.0.0.1"
+            )
+        }
+        return configuration
+    }
+
+    /// Overrides the address that a node listens on.
+    package mutating func listen(on address: String, node name: String) {
+        guard let index = nodes.firstIndex(where: { $0.name == name }) else { return }
+        nodes[index].listen = address
+        // The node that runs without a file has no `host` of its own.
+        if nodes[index].rpcPort == nil, !["0.0.0.0", "::"].contains(address) {
+            nodes[index].host = address
+        }
+    }
+
+    /// Reads and validates a configuration file.
+    ///
+    /// - Throws: ``ConfigurationError`` with every error in the file.
+    package static func read(_ path: String) throws(ConfigurationError) -> ClusterConfiguration {
+        let data: Data
+        do {
+            let file = try FileHandle(forReadingFrom: URL(filePath: path))
+            data = try file.read(upToCount: YAMLGuard.lengthMax + 1) ?? Data()
+        } catch {
+            var reason = "The file cannot be read"
+            if !FileManager.default.fileExists(atPath: path) { reason = "The file does not exist" }
+            let problem = ConfigurationProblem(
+                line: 0,
+                column: 0,
+                text: "\(reason). Specify a readable YAML file, such as examples/cluster.yaml."
+            )
+            throw ConfigurationError(path: path, problems: [problem])
+        }
+        return try parse(data, path: path)
+    }
+
+    /// Parses and validates YAML; `path` appears only in error messages.
+    ///
+    /// With `isEmbedded`, the text describes ``single(port:)`` and must not list nodes or directories.
+    package static func parse(
+        _ data: Data,
+        path: String,
+        isEmbedded: Bool = false
+    ) throws(ConfigurationError) -> ClusterConfiguration {
+        var parser = ConfigurationParser()
+        parser.isEmbedded = isEmbedded
+        let root: Node
+        do throws(ConfigurationError) {
+            root = try Self.root(of: data, path: path)
+        } catch {
+            guard let recovered = DuplicateKeys.recover(data) else { throw error }
+            root = recovered.root
+            parser.reader = ConfigurationReader(duplicates: recovered.problems)
+        }
+        let configuration = parser.parse(root, path: path)
+        guard parser.reader.errors.isEmpty else {
+            throw ConfigurationError(path: path, problems: parser.reader.sortedErrors)
+        }
+        return configuration
+    }
+
+    /// Parses YAML or JSON into a tree.
+    static func root(of data: Data, path: String) throws(ConfigurationError) -> Node {
+        func failure(_ line: Int, _ column: Int, _ text: String) -> ConfigurationError {
+            ConfigurationError(
+                path: path,
+                problems: [ConfigurationProblem(line: line, column: column, text: text)]
+            )
+        }
+        guard data.count <= YAMLGuard.lengthMax, let text = String(data: data, encoding: .utf8)
+        else { throw failure(1, 1, "The configuration must be UTF-8 text of at most 1 MiB.") }
+        if let problem = YAMLGuard.refusal(of: text) {
+            throw ConfigurationError(path: path, problems: [problem])
+        }
+        let root: Node
+        do {
+            guard let composed = try Yams.compose(yaml: text) else {
+                throw failure(1, 1, "The file is empty. It needs at least a `nodes` list.")
+            }
+            root = composed
+        } catch let error as ConfigurationError {
+            throw error
+        } catch {
+            let (mark, problem) = Self.position(of: error)
+            throw failure(mark?.line ?? 1, mark?.column ?? 1, problem)
+        }
+        return root
+    }
+
+    private static func position(of error: any Error) -> (mark: Mark?, problem: String) {
+        func text(_ problem: String) -> String {
+            "Invalid YAML (\(problem)). Check the indentation, quotes and brackets."
+        }
+        return switch error as? YamlError {
+        case .scanner(_, let problem, let mark, _), .parser(_, let problem, let mark, _),
+            .composer(_, let problem, let mark, _):
+            (mark, text(problem))
+        case .duplicatedKeysInMapping(let duplicates, let context):
+            (
+                context.mark,
+                "Duplicate key '"
+                    + duplicates.map { ConfigurationReader.shown("\($0)") }.sorted()
+                    .joined(separator: "', '") + "'. Keep only one."
+            )
+        // The library's own description quotes the line, which may have a password.
+        case .reader(let problem, _, _, _): (nil, text(problem))
+        case _: (nil, text("unreadable"))
+        }
+    }
+
+    /// The configuration of one node.
+    ///
+    /// - Throws: ``UnknownNode`` if there is no such node.
+    package func node(
+        _ name: String,
+        onlyJoins: Bool = false
+    ) throws(UnknownNode) -> NodeConfiguration {
+        guard nodes.contains(where: { $0.name == name }) else {
+            throw UnknownNode(name: name, known: nodes.map(\.name))
+        }
+        var node = NodeConfiguration(
+            cluster: cluster,
+            nodeName: name,
+            nodes: nodes,
+            topics: topics,
+            autoCreateTopics: autoCreateTopics,
+            version: Version.current,
+            lameDuck: lameDuck
+        )
+        node.diskReserve = diskReserve
+        node.diskQuota = diskQuota
+        node.memory = memory
+        node.jetStream = jetStream
+        node.clock = clock
+        node.access = access
+        node.tls = tls.resolved(for: name)
+        node.hasArchive = archiveDirectory != nil
+        node.tags = tags[name] ?? []
+        node.advertisesNodes = advertisesNodes
+        node.onlyJoins = onlyJoins
+        node.releaseLevels = Version.levels
+        node.levels = Version.levels.held(to: levelMax)
+        return node
+    }
+}
+
+/// A node that the configuration does not have.
+package struct UnknownNode: Error, CustomStringConvertible {
+    /// The requested node ID.
+    package var name: String
+    /// The node IDs in the configuration.
+    package var known: [String]
+    /// An error message with the cause and the remedy.
+    package var description: String {
+        "The configuration has no node '\(name)'\(Suggestion.text(for: name, among: known))"
+    }
+}

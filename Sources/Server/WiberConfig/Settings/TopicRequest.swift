@@ -1,0 +1,56 @@
+package import Foundation
+package import WiberBase
+package import WiberShardContext
+import Yams
+
+/// Parses topics from JSON request bodies, which use the keys and values of the configuration.
+package enum TopicRequest {
+    /// Parses a new topic.
+    ///
+    /// - Throws: ``ConfigurationError`` with every error in the body.
+    package static func topic(_ body: Data) throws(ConfigurationError) -> TopicConfiguration {
+        let root = try Self.root(of: body).withoutNulls
+        var parser = ConfigurationParser()
+        var topic = parser.parseTopic(root, nodes: 15)
+        if let fields = root.mapping, fields["replicas"] == nil { topic?.replicas = 0 }
+        return try result(topic, parser)
+    }
+
+    /// Parses a topic update.
+    ///
+    /// - Throws: ``ConfigurationError`` with every error in the body.
+    package static func changes(_ body: Data) throws(ConfigurationError) -> TopicChanges {
+        let root = try Self.root(of: body)
+        var parser = ConfigurationParser()
+        return try result(parser.parseChanges(root), parser)
+    }
+
+    private static func root(of body: Data) throws(ConfigurationError) -> Node {
+        // JSON may escape a character as a surrogate pair, which YAML does not accept.
+        let hasPairs = ["\\ud", "\\uD"].contains { body.firstRange(of: Data($0.utf8)) != nil }
+        let options: JSONSerialization.WritingOptions = [.withoutEscapingSlashes, .sortedKeys]
+        guard hasPairs, let object = try? JSONSerialization.jsonObject(with: body),
+            let plain = try? JSONSerialization.data(withJSONObject: object, options: options)
+        else { return try ClusterConfiguration.root(of: body, path: "body") }
+        return try ClusterConfiguration.root(of: plain, path: "body")
+    }
+
+    private static func result<Value>(
+        _ value: Value?,
+        _ parser: ConfigurationParser
+    ) throws(ConfigurationError) -> Value {
+        guard let value, parser.reader.errors.isEmpty else {
+            throw ConfigurationError(path: "", problems: parser.reader.sortedErrors)
+        }
+        return value
+    }
+}
+
+extension Node {
+    /// The tree without `null` values, which a new topic treats as absent.
+    fileprivate var withoutNulls: Node {
+        guard case .mapping(let mapping) = self else { return self }
+        let pairs = mapping.filter { !$0.value.isNull }.map { ($0.key, $0.value.withoutNulls) }
+        return .mapping(Mapping(pairs, mapping.tag, mapping.style, mapping.mark))
+    }
+}

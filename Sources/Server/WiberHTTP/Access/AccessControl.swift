@@ -1,0 +1,115 @@
+import HTTPTypes
+import Hummingbird
+import Synchronization
+import WiberAuth
+import WiberConfig
+import WiberCredentials
+
+/// Authenticates each request before its body is read, checks the user's role, and audits.
+///
+/// Rules apply to the route that the router has matched, so no spelling of a path avoids them.
+struct AccessControl: RouterMiddleware {
+    typealias Context = BasicRequestContext
+
+    let logins: Logins
+    let tickets: NodeTickets
+    let settings: HTTPSettings
+
+    /// Whether the port refuses all routes but those for monitoring.
+    var isMonitoringOnly: Bool {
+        settings.isMonitoringOnlyWithoutUsers && !logins.authenticator.policy.isEnabled
+    }
+
+    func handle(
+        _ request: Request,
+        context: BasicRequestContext,
+        next: (Request, BasicRequestContext) async throws -> Response
+    ) async throws -> Response {
+        let method = request.method == .head ? .get : request.method
+        let route = context.endpointPath.map { "\(method.rawValue) \($0)" } ?? RouteRule.notFound
+        let connection = HTTPConnection.current
+        guard logins.authenticator.policy.isEnabled else {
+            connection?.admit()
+            if settings.isMonitoringOnlyWithoutUsers, !RouteRule.isMonitoring(route) {
+                return .error(
+                    .forbidden,
+                    "This port serves only monitoring, like that of nats-server. To open the whole"
+                        + " HTTP API, configure users, or start the server with --http_api."
+                )
+            }
+            return try await perform(request, route, as: nil) { try await next(request, context) }
+        }
+        let isNode = await isFromNode(request, route)
+        let verdict = isNode ? .rejected : await logins.identify(request)
+        var user: User?
+        if case .accepted(let found) = verdict, found.role != nil { user = found }
+        let isAdmitted = isNode || user != nil
+        if isAdmitted { connection?.admit() }
+        defer { if !isAdmitted { connection?.endAfterResponse() } }
+        var response =
+            if !isNode, let refusal = refusal(of: request, route, verdict) {
+                refusal
+            } else {
+                try await perform(request, route, as: user) { try await next(request, context) }
+            }
+        if !isAdmitted { response.headers[.connection] = "close" }
+        response.headers[.cacheControl] = "no-store"
+        return response
+    }
+
+    /// Whether another node asks for one of the documents that it fetches for its own readers.
+    private func isFromNode(_ request: Request, _ route: String) async -> Bool {
+        guard let ticket = request.credentials("bearer"), ticket.hasPrefix(NodeTickets.prefix),
+            RemoteDocuments.paths.values.contains(where: { route == "GET \($0)" })
+        else { return false }
+        return await tickets.accepts(ticket)
+    }
+
+    private func refusal(of request: Request, _ route: String, _ verdict: Verdict) -> Response? {
+        guard let needed = RouteRule(route).role else { return nil }
+        switch verdict {
+        case .accepted(let user):
+            if let role = user.role, role >= needed { return nil }
+            logins.record(route, target: request.uri.path, user, AuditRecord.forbidden)
+            return .forbidden(user, needs: needed)
+        case .busy: return .tooManyLogins
+        case .rejected where request.headers[.authorization] != nil:
+            return .unauthorized(
+                request,
+                "The credentials are wrong, or the session has ended. Check them, or log in again."
+            )
+        case .rejected:
+            if settings.treatsVarzAsProbe, route == "GET /varz" { return .json(Array("{}".utf8)) }
+            return .unauthorized(
+                request,
+                "This request needs authentication. Send a user and password, a bearer token or a"
+                    + " client certificate."
+            )
+        }
+    }
+
+    private func perform(
+        _ request: Request,
+        _ route: String,
+        as user: User?,
+        _ answer: () async throws -> Response
+    ) async throws -> Response {
+        let caller = Caller(user: user, address: HTTPConnection.current?.address ?? "")
+        let response = try await Caller.$current.withValue(caller) { try await answer() }
+        if RouteRule(route).isAudited || response.status == .forbidden && user != nil {
+            let target = request.uri.path + (caller.created.withLock { $0 }.map { "/" + $0 } ?? "")
+            logins.record(route, target: target, user, Self.outcome(response.status))
+        }
+        return response
+    }
+
+    private static func outcome(_ status: HTTPResponse.Status) -> String {
+        switch status.code {
+        case ..<300: AuditRecord.ok
+        case ..<400: "redirected"
+        case 403: AuditRecord.forbidden
+        case ..<500: AuditRecord.failed
+        default: "unknown"
+        }
+    }
+}

@@ -1,0 +1,89 @@
+import Synchronization
+import WiberAdminClient
+import WiberAuth
+import WiberClient
+import WiberNIO
+import WiberCredentials
+import WiberShardContext
+
+/// The sender of an HTTP request, with whose permissions a route uses the shard.
+final class Caller: Sendable {
+    /// The caller of the request that this task handles.
+    ///
+    /// A thread or a streamed body must capture it. The default is refused if authentication is on.
+    @TaskLocal static var current = Caller(user: nil, address: "")
+
+    private static let outdated = "A reload has changed your access. Send the request again."
+
+    /// `nil` if authentication is off, or if the route needs no user.
+    let user: User?
+    let address: String
+    /// The name of the topic, consumer or node that the request's body creates, for the audit log.
+    let created = Mutex<String?>(nil)
+
+    init(user: User?, address: String) {
+        self.user = user
+        self.address = address
+    }
+
+    func administer(_ command: AdminCommand, on host: ShardHost) async throws -> AdminOutcome {
+        guard isCurrent(on: host) else { return .forbidden(Self.outdated) }
+        guard let permissions = user?.permissions, !permissions.isUnrestricted else {
+            return try await host.administer(command)
+        }
+        return try await host.administer(.restricted(permissions, command))
+    }
+
+    /// Opens a text-protocol connection to the shard, which blocks.
+    func lineClient(of host: ShardHost) throws -> LineClient {
+        guard isCurrent(on: host) else { throw Self.refusal(Self.outdated) }
+        return try LineClient(connected: InProcessClient(of: host, user, from: address).connect())
+    }
+
+    /// Runs `body` with a NATS connection to the shard, which may also subscribe to its inboxes.
+    ///
+    /// A user that may get single messages of the topic `scanning` may also read them through a
+    /// temporary consumer. All `deny` rules stay in force.
+    func withClient<Result>(
+        of host: ShardHost,
+        scanning topic: String? = nil,
+        _ body: (WiberClient) async throws -> Result
+    ) async throws -> Result {
+        guard isCurrent(on: host) else { throw Self.refusal(Self.outdated) }
+        let widened = try user.map { try Self.widened($0, scanning: topic) }
+        let client = InProcessClient(of: host, widened, from: address)
+        return try await WiberClient.withRouteConnection({ try client.connect() }, body)
+    }
+
+    private static func widened(_ user: User, scanning topic: String?) throws -> User {
+        // Otherwise a publish would be stored, and only its acknowledgement would be refused.
+        if Array("_INBOX.a.b".utf8).withUnsafeBytes({ user.permissions.denies($0, queue: nil) }) {
+            throw refusal(
+                "This request needs a reply, but user \(user.name) is denied _INBOX.>. Narrow the"
+                    + " user's subscribe deny rules."
+            )
+        }
+        var user = user
+        user.permissions.subscribe.allow? += ["_INBOX.>"].compactMap { SubjectRule($0) }
+        if let topic, user.permissions.mayPublish(to: "$JS.API.STREAM.MSG.GET.\(topic)") {
+            user.permissions.publish.allow? += ["CREATE", "INFO", "MSG.NEXT", "DELETE"].compactMap {
+                SubjectRule("$JS.API.CONSUMER.\($0).\(topic).>")
+            }
+        }
+        return user
+    }
+
+    private func isCurrent(on host: ShardHost) -> Bool {
+        let policy = host.authenticator.policy
+        return !policy.isEnabled || user.map { policy.current($0) == $0 } == true
+    }
+
+    private static func refusal(_ text: String) -> ClientError { .refused("ERR FORBIDDEN " + text) }
+}
+
+extension ShardHost {
+    /// Submits a command with the permissions of the current request's user.
+    func administerForCaller(_ command: AdminCommand) async throws -> AdminOutcome {
+        try await Caller.current.administer(command, on: self)
+    }
+}

@@ -1,0 +1,86 @@
+import Foundation
+import Hummingbird
+import Synchronization
+import WiberAuth
+import WiberFrontend
+import WiberNIO
+import WiberNode
+import WiberCredentials
+
+/// The number of requests for each monitoring page.
+final class RequestCounts: Sendable {
+    private let counts = Mutex<[String: UInt64]>([:])
+
+    /// Counts a request.
+    ///
+    /// Pass only existing pages, so that clients cannot grow the table.
+    func count(_ path: String) { counts.withLock { $0[path, default: 0] &+= 1 } }
+
+    var all: [(path: String, count: UInt64)] {
+        counts.withLock { $0.map { (path: $0.key, count: $0.value) } }.sorted { $0.path < $1.path }
+    }
+}
+
+/// The monitoring pages: those that nats-server's tools read, and `/timez`.
+struct MonitoringRoutes: Sendable {
+    let host: ShardHost
+    let api: JetStreamCalls
+    let requests: RequestCounts
+
+    func add(to router: Router<BasicRequestContext>) {
+        HealthRoutes(host: host, requests: requests).add(to: router)
+        page("/varz", router) { _ in
+            let facts = facts
+            return .json(try await host.inspect { $0.varzJSON(facts) })
+        }
+        page("/routez", router) { _ in .json(try await host.inspect { $0.routezJSON() }) }
+        page("/timez", router) { _ in .json(try await host.inspect { $0.timeJSON() }) }
+        page("/connz", router) { query in .json(try await host.inspect { $0.connzJSON(query) }) }
+        page("/subsz", router) { query in .json(try await host.inspect { $0.subszJSON(query) }) }
+        router.get("/jsz") { request, _ in
+            requests.count("/jsz")
+            return try await JetStreamFailure.responding {
+                let page = try JetStreamPage(request.parameters)
+                let summary = try await host.inspect { $0.jetStreamSummary() }
+                return .json(try await page.json(summary, api))
+            }
+        }
+    }
+
+    private func page(
+        _ path: String,
+        _ router: Router<BasicRequestContext>,
+        _ answer: @escaping @Sendable (MonitoringQuery) async throws -> Response
+    ) {
+        let requests = requests
+        router.get(RouterPath(path)) { request, _ in
+            requests.count(path)
+            let query: MonitoringQuery
+            do {
+                query = try MonitoringQuery(request.parameters)
+            } catch {
+                return Response.error(.badRequest, "\(error)")
+            }
+            return try await answer(query)
+        }
+    }
+
+    private var facts: ProcessFacts {
+        let use = ProcessMetrics.use
+        var facts = ProcessFacts(
+            memory: use.memory,
+            cpu: use.cpu,
+            cores: UInt64(ProcessInfo.processInfo.activeProcessorCount),
+            connectionsMax: UInt64(host.clientsMax),
+            requests: requests.all
+        )
+        facts.clientCertificateExpiry = expiry(of: .clients)
+        facts.peerCertificateExpiry = expiry(of: .peers)
+        return facts
+    }
+
+    private func expiry(of port: TLSSettings.PortName) -> String? {
+        host.tls.certificates.first { $0.expiry.kind == .own && $0.expiry.ports.contains(port) }?
+            .notAfterText
+    }
+}

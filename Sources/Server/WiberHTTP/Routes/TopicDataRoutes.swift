@@ -1,0 +1,205 @@
+import Foundation
+import Hummingbird
+import NIOCore
+import WiberAdminClient
+import WiberBase
+import WiberClient
+import WiberNIO
+import WiberNode
+import WiberShardContext
+
+/// Publishing and browsing over HTTP.
+///
+/// These routes are in-process clients of the node, so they behave exactly as other clients
+/// do, also on a node without a replica of the topic.
+struct TopicDataRoutes: Sendable {
+    /// Fits a 1 MiB payload in which JSON escapes every byte, and its headers.
+    private static let bodyMax = 7 << 20
+    private static let example = #"{"subject":"orders.eu","data":"hello","headers":{"A":["b"]}}"#
+
+    let host: ShardHost
+    private let calls = BlockingCalls(limit: 16)
+    private let publishes = CallLimit(16)
+
+    private struct Publish: RequestBody {
+        static let keys = ["subject", "data", "data_base64", "headers"]
+        let subject: String?
+        let data: String?
+        let dataBase64: Data?
+        let headers: [String: [String]]?
+
+        private enum CodingKeys: String, CodingKey {
+            case subject, data, headers
+            case dataBase64 = "data_base64"
+        }
+    }
+
+    private struct Invalid: Error, CustomStringConvertible { let description: String }
+
+    init(host: ShardHost) { self.host = host }
+
+    func add(to router: Router<BasicRequestContext>) {
+        router.get("/api/topics/:name/history") { request, context in
+            let query: HistoryQuery
+            do throws(HistoryQuery.Invalid) {
+                query = try HistoryQuery(request.parameters)
+            } catch {
+                return Response.error(.badRequest, error.description)
+            }
+            let caller = Caller.current
+            return try await host.withTopic(context.name) { json in
+                await calls.respond {
+                    Self.response { try history(query, ofTopic: json, for: caller) }
+                }
+            }
+        }
+        router.post("/api/topics/:name/messages") { request, context in
+            guard request.headers[.contentType]?.hasPrefix("application/json") == true,
+                let body = try? await request.body.collect(upTo: Self.bodyMax)
+            else {
+                let text = "Send Content-Type: application/json and a message of at most 1 MiB."
+                return Response.error(.badRequest, text)
+            }
+            let name = context.name
+            return try await host.withTopic(name) { _ in
+                try await publish(Data(body.readableBytesView), to: name)
+            }
+        }
+    }
+
+    private func history(
+        _ query: HistoryQuery,
+        ofTopic json: [UInt8],
+        for caller: Caller
+    ) throws -> [String: Any] {
+        let topic = try decodeReply(TopicSummary.self, String(decoding: json, as: UTF8.self))
+        let line = try caller.lineClient(of: host)
+        let page = try query.read(first: topic.firstSequence) { from, limit in
+            let start = from.map { "\($0)" } ?? "-"
+            let reply = try line.request("HISTORY \(topic.name) \(start) \(limit)")
+            return try HistoryPage.decode(reply).messages
+        }
+        return [
+            "messages": page.messages.map(\.fields), "scanned_from": page.scannedFrom,
+            "scanned_to": page.scannedTo,
+        ]
+    }
+
+    private func publish(_ body: Data, to topic: String) async throws -> Response {
+        let (message, payload, headers): (Publish, [UInt8], Headers)
+        let limit = try await host.inspect { $0.clientLimits.payloadBytes }
+        do {
+            message = try AdminRoutes.decode(Publish.self, body, Self.example)
+            payload = try Self.payload(of: message, limit: limit)
+            headers = try Self.headers(of: message)
+        } catch {
+            return .error(.badRequest, "\(error)")
+        }
+        let wanted = message.subject
+        let subject = try await host.inspect { core -> String? in
+            guard let wanted else { return core.defaultSubject(ofTopic: topic)?.text }
+            return core.topicName(capturing: wanted) == ByteString(topic) ? wanted : nil
+        }
+        guard let subject, SubjectFilter(subject)?.isLiteral == true, subject.utf8.count <= 255
+        else {
+            let text =
+                "Give a subject that topic \(topic) captures, without wildcards. The message was"
+                + " not stored."
+            return .error(.badRequest, text)
+        }
+        return await publishes.respond {
+            await Self.attempt {
+                do {
+                    let stored = try await Caller.current.withClient(of: host) { client in
+                        try await client.storeOnce(subject, payload, headers: headers, in: topic)
+                    }
+                    return ["sequence": stored.sequence, "duplicate": stored.isDuplicate]
+                } catch let error as WiberError where error.mayBeStored {
+                    throw ClientError.unavailable(
+                        "No acknowledgement arrived, so the message may or may not be stored."
+                            + " Retry with the same message ID, or check the topic's history."
+                    )
+                }
+            }
+        }
+    }
+
+    private static func payload(of message: Publish, limit: Int) throws(Invalid) -> [UInt8] {
+        let forms = [message.data.map { Array($0.utf8) }, message.dataBase64.map { Array($0) }]
+        guard let payload = forms[0] ?? forms[1], forms.contains(nil) else {
+            throw Invalid(description: "Give either data or data_base64. Example: \(example)")
+        }
+        let headers = message.headers ?? [:]
+        let size = headers.reduce(payload.count) { sum, header in
+            header.value.reduce(sum) { $0 + header.key.utf8.count + $1.utf8.count + 16 }
+        }
+        guard size <= limit else {
+            throw Invalid(
+                description:
+                    "The message exceeds max_payload (\(limit) bytes). Split it into smaller"
+                    + " messages."
+            )
+        }
+        return payload
+    }
+
+    private static func headers(of message: Publish) throws(Invalid) -> Headers {
+        var fields: [Headers.Field] = []
+        for (name, values) in (message.headers ?? [:]).sorted(by: { $0.key < $1.key }) {
+            for value in values {
+                guard let field = Headers.Field(parsing: "\(name):\(value)"), field.name == name
+                else {
+                    throw Invalid(
+                        description: "Invalid header '\(name.prefix(64))'. Names are ASCII without"
+                            + " spaces or colons, and values have no line breaks."
+                    )
+                }
+                fields.append(field)
+            }
+        }
+        return Headers(fields: fields)
+    }
+
+    /// Turns a client's result or failure into a response.
+    private static func response(
+        isChange: Bool = false,
+        _ body: () throws -> [String: Any]
+    ) -> Response {
+        do {
+            let options: JSONSerialization.WritingOptions = [.sortedKeys, .withoutEscapingSlashes]
+            return .json(
+                Array(try JSONSerialization.data(withJSONObject: body(), options: options))
+            )
+        } catch {
+            guard let failure = ClientError(reporting: error) else {
+                return .error(.internalServerError, "\(error)")
+            }
+            return .error(status(of: failure, isChange: isChange), failure.description)
+        }
+    }
+
+    /// Turns the result or failure of an asynchronous client into a response.
+    static func attempt(
+        isChange: Bool = false,
+        _ body: () async throws -> [String: Any]
+    ) async -> Response {
+        do {
+            let fields = try await body()
+            return response { fields }
+        } catch {
+            return response(isChange: isChange) { throw error }
+        }
+    }
+
+    private static func status(of error: ClientError, isChange: Bool) -> HTTPResponse.Status {
+        guard case .refused = error else { return .gatewayTimeout }
+        return switch error.code {
+        case "NO_TOPIC", "NO_BUCKET", "NO_KEY": isChange ? .badRequest : .notFound
+        case "FORBIDDEN": .forbidden
+        case "CONFLICT": .conflict
+        case "OVERLOADED", "LIMIT": .tooManyRequests
+        case "NO_LEADER", "UNKNOWN", "STORAGE": .gatewayTimeout
+        case _: .badRequest
+        }
+    }
+}

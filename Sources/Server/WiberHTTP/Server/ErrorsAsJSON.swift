@@ -1,0 +1,59 @@
+import Foundation
+package import Hummingbird
+import NIOCore
+import WiberJSON
+
+/// Turns a failed request into a JSON error message instead of an empty body.
+package struct ErrorsAsJSON: RouterMiddleware {
+    package typealias Context = BasicRequestContext
+
+    package init() {}
+
+    package func handle(
+        _ request: Request,
+        context: BasicRequestContext,
+        next: (Request, BasicRequestContext) async throws -> Response
+    ) async throws -> Response {
+        do {
+            return try await next(request, context)
+        } catch let error as any HTTPResponseError {
+            guard error.status == .notFound else {
+                return .error(error.status, "The request failed: \(error.status.reasonPhrase).")
+            }
+            return .error(
+                .notFound,
+                "Not found. Try GET /healthz, /metrics, /varz, /connz, /subsz, /routez, /jsz,"
+                    + " /api/cluster, /api/consumers, /api/buckets, /api/topics or"
+                    + " /api/topics/<name>."
+            )
+        } catch {
+            return .error(.serviceUnavailable, "The node is shutting down. Try another node.")
+        }
+    }
+}
+
+extension BasicRequestContext {
+    /// The path's `name` parameter, percent-decoded.
+    package var name: String {
+        let part = parameters.get("name") ?? ""
+        return part.removingPercentEncoding ?? part
+    }
+}
+
+extension Response {
+    /// A response whose body is encoded JSON.
+    package static func json(_ bytes: [UInt8], status: HTTPResponse.Status = .ok) -> Response {
+        Response(
+            status: status,
+            headers: [.contentType: "application/json"],
+            body: .init(byteBuffer: ByteBuffer(bytes: bytes))
+        )
+    }
+
+    /// A response with the body `{"error":…}`.
+    package static func error(_ status: HTTPResponse.Status, _ text: String) -> Response {
+        var writer = JSONWriter()
+        writer.object { $0.field("error", text) }
+        return json(writer.bytes, status: status)
+    }
+}

@@ -1,0 +1,89 @@
+import HummingbirdCore
+import Logging
+import NIOCore
+import NIOSSL
+import WiberAuth
+import WiberBase
+import WiberNIO
+import WiberCredentials
+
+/// Sets up each accepted connection with the certificates and limits that are in force then.
+struct HTTPChannel: ServerChildChannel {
+    struct Value: ServerChildChannelValue {
+        let connection: HTTPConnection
+        let http: HTTP1Channel
+        let parts: HTTP1Channel.Value
+        var channel: any Channel { connection.channel }
+    }
+
+    /// The node whose certificates and users apply; `nil` for a server outside a node.
+    let host: ShardHost?
+    let connections: HTTPConnections
+    let responder: HTTPChannelHandler.Responder
+
+    func setup(channel: any Channel, logger: Logger) -> EventLoopFuture<Value> {
+        let connection = HTTPConnection(channel)
+        let policy = host?.authenticator.policy ?? AccessPolicy()
+        let http = http(for: connection, limitsHeaders: policy.isEnabled)
+        return channel.eventLoop.makeCompletedFuture {
+            var handshakeTime: TimeAmount?
+            if let tls = host?.tls, let context = tls.http {
+                handshakeTime = Self.amount(tls.settings.timeout)
+                try channel.pipeline.syncOperations.addHandler(
+                    NIOSSLServerHandler(context: context)
+                )
+            }
+            try channel.pipeline.syncOperations.addHandler(
+                AdmissionHandler(
+                    connection,
+                    handshakeTime: handshakeTime,
+                    requestTime: policy.isEnabled ? Self.amount(policy.timeout) : nil
+                )
+            )
+        }
+        .flatMap { http.setup(channel: channel, logger: logger) }
+        .map { Value(connection: connection, http: http, parts: $0) }
+    }
+
+    func handle(value: Value, logger: Logger) async {
+        await withTaskCancellationHandler {
+            await HTTPConnection.$current.withValue(value.connection) {
+                await value.http.handle(value: value.parts, logger: logger)
+            }
+        } onCancel: {
+            // Hummingbird closes only the input at shutdown, which TLS does not support.
+            if host?.tls.http != nil { value.connection.abort() }
+        }
+    }
+
+    private func http(for connection: HTTPConnection, limitsHeaders: Bool) -> HTTP1Channel {
+        var configuration = HTTP1Channel.Configuration(
+            additionalChannelHandlers: [
+                HTTPConnections.Handler(connections, connection),
+                SlowReaderHandler(timeout: HTTPServer.idleTimeout),
+            ],
+            idleTimeout: HTTPServer.idleTimeout
+        )
+        if limitsHeaders {
+            configuration.httpDecoder = .init(
+                maxHeaderFieldSize: AdmissionHandler.headerBytesMax,
+                maxHeaderListSize: AdmissionHandler.headerBytesMax,
+                maxHeaderFieldCount: 100
+            )
+        }
+        return HTTP1Channel(
+            responder: { (request, writer: consuming ResponseWriter, channel) in
+                // Ignore the requests that were pipelined behind the last one.
+                guard !connection.isEnding else { return }
+                if !connection.isAdmitted { connection.report(.requested) }
+                try await responder(request, writer, channel)
+                if connection.isEnding { connection.report(.ended) }
+            },
+            configuration: configuration
+        )
+    }
+
+    private static func amount(_ span: Instant.Span) -> TimeAmount {
+        .nanoseconds(Int64(clamping: span.nanoseconds))
+    }
+}

@@ -1,0 +1,59 @@
+import NIOCore
+import NIOSSL
+import Synchronization
+import WiberAuth
+import WiberBase
+
+/// One client's connection, as the tasks that answer its requests see it.
+final class HTTPConnection: Sendable {
+    /// The connection whose requests this task answers.
+    @TaskLocal static var current: HTTPConnection?
+
+    let channel: any Channel
+    let ip: String
+    /// The client's IP address and port.
+    let address: String
+    private let names = Mutex<[CertificateName]>([])
+    private let admitted = Atomic(false)
+    private let ending = Atomic(false)
+
+    init(_ channel: any Channel) {
+        self.channel = channel
+        ip = channel.remoteAddress?.ipAddress ?? "unknown"
+        address = "\(HostPort(host: ip, port: channel.remoteAddress?.port ?? 0))"
+    }
+
+    /// The names in the client's verified certificate.
+    var certificateNames: [CertificateName] {
+        get { names.withLock { $0 } }
+        set { names.withLock { $0 = newValue } }
+    }
+
+    /// Whether a request on this connection has authenticated, or did not have to.
+    var isAdmitted: Bool { admitted.load(ordering: .relaxed) }
+    /// Whether the current response is the last one.
+    var isEnding: Bool { ending.load(ordering: .relaxed) }
+
+    /// Lifts the limits that apply before authentication.
+    func admit() {
+        if !admitted.exchange(true, ordering: .relaxed) { report(.admitted) }
+    }
+
+    func endAfterResponse() { ending.store(true, ordering: .relaxed) }
+
+    func report(_ event: AdmissionHandler.Event) {
+        channel.triggerUserOutboundEvent(event, promise: nil)
+    }
+
+    /// Closes the socket without the closing handshake of TLS, which a client could delay.
+    func abort() {
+        guard channel.eventLoop.inEventLoop else {
+            return channel.eventLoop.execute { self.abort() }
+        }
+        let pipeline = channel.pipeline.syncOperations
+        guard let tls = try? pipeline.context(handlerType: NIOSSLServerHandler.self) else {
+            return channel.close(promise: nil)
+        }
+        tls.close(promise: nil)
+    }
+}

@@ -1,0 +1,197 @@
+import NIOCore
+import WiberAuth
+import WiberNode
+import WiberCredentials
+import WiberShardContext
+
+/// Passes a connection's bytes and events to the shard, which makes all protocol decisions.
+final class ConnectionHandler: ChannelInboundHandler {
+    typealias InboundIn = ByteBuffer
+
+    enum Origin {
+        case client
+        case peer
+        /// Dialed by the shard, which already knows its ID.
+        case dialed
+    }
+
+    /// How long a client may take to close its side once it has all replies.
+    static let lingerTime = TimeAmount.seconds(2)
+    /// How long a client may take to read its pending output when the connection closes.
+    static let lastReadTime = TimeAmount.seconds(10)
+
+    let connection: ConnectionID
+    let origin: Origin
+    /// Whether there was a write since the last flush.
+    var isUnflushed = false
+    /// `nil` on a port without TLS.
+    weak var gate: TLSGate?
+    /// `nil` unless the other end is in this process.
+    var inProcess: InProcessClient?
+    /// `nil` before the connection is open.
+    private(set) var channel: (any Channel)?
+    private(set) var isClosing = false
+    private let host: ShardHost
+    private var hasInputEnded = false
+    /// Whether all output has been sent since ``close()``.
+    private var isDrained = false
+    private var unwritableSince: NIODeadline?
+    private var wasReset = false
+    private var receiveBuffer = ReceiveBuffer()
+    /// `nil` for connections between nodes, which have flow control of their own.
+    private let meter: BacklogMeter?
+
+    init(host: ShardHost, connection: ConnectionID, origin: Origin) {
+        self.host = host
+        self.connection = connection
+        self.origin = origin
+        meter = origin == .client ? BacklogMeter(host: host, connection: connection) : nil
+    }
+
+    func channelActive(context: ChannelHandlerContext) {
+        channel = context.channel
+        // The shard hears of a node only once its certificate is verified.
+        if origin == .client || gate == nil { host.opened(self, address: address) }
+        if let inProcess { identified(.inProcess(inProcess.user)) }
+        context.fireChannelActive()
+    }
+
+    /// Reports a complete TLS handshake.
+    func identified(_ identity: ConnectionIdentity) {
+        if origin != .client { host.opened(self, address: address) }
+        if origin != .dialed { host.handle(.identified(connection, identity)) }
+    }
+
+    /// Notes why the connection is about to close.
+    func failed(_ reason: String) {
+        wasReset = true
+        if origin == .dialed { host.dialFailed(connection, reason) }
+    }
+
+    /// Whether the connection can do nothing without credentials.
+    var needsLogin: Bool {
+        let policy = host.authenticator.policy
+        return origin == .client && policy.isEnabled && policy.anonymousUser == nil
+    }
+
+    private var address: String {
+        inProcess?.address ?? channel?.remoteAddress.map(Self.text) ?? "unknown"
+    }
+
+    private static func text(_ address: SocketAddress) -> String {
+        let host = address.ipAddress ?? "unknown"
+        return (host.contains(":") ? "[\(host)]" : host) + ":\(address.port ?? 0)"
+    }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        let buffer = unwrapInboundIn(data)
+        if gate == nil { noteReceiveBuffer(buffer) }
+        host.outsideTurn {
+            guard !self.isClosing else { return }
+            buffer.withUnsafeReadableBytes { self.host.received(self.connection, $0) }
+        }
+    }
+
+    func channelWritabilityChanged(context: ChannelHandlerContext) {
+        writabilityChanged(context.channel.isWritable)
+        context.fireChannelWritabilityChanged()
+    }
+
+    func writabilityChanged(_ isWritable: Bool) {
+        unwritableSince = isWritable ? nil : .now()
+        host.handle(.writable(connection, isWritable))
+    }
+
+    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if event as? ChannelEvent == .inputClosed {
+            hasInputEnded = true
+            if !isClosing {
+                host.handle(.inputEnded(connection))
+            } else if isDrained {
+                context.close(promise: nil)
+            }
+        }
+        context.fireUserInboundEventTriggered(event)
+    }
+
+    func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        wasReset = true
+        context.close(promise: nil)
+    }
+
+    func channelInactive(context: ChannelHandlerContext) {
+        if origin == .dialed { host.dialFailed(connection, "connection closed") }
+        host.outsideTurn { self.host.closed(self, wasReset: self.wasReset) }
+        context.fireChannelInactive()
+    }
+
+    /// Writes without a flush.
+    func write(_ buffer: ByteBuffer) {
+        guard !isClosing, let channel else { return }
+        channel.write(buffer, promise: nil)
+        meter?.add(buffer.readableBytes)
+    }
+
+    /// Writes a buffer that other connections get too, without a flush.
+    func write(_ shared: SharedBuffer) {
+        guard !isClosing, let channel else { return }
+        channel.write(shared.buffer, promise: nil)
+        meter?.add(shared)
+    }
+
+    /// Notes the buffer into which the socket has read.
+    func noteReceiveBuffer(_ buffer: ByteBuffer) {
+        host.buffers.noteReceiveBuffer(of: self, grewBy: receiveBuffer.note(buffer))
+    }
+
+    /// Frees the buffer that the channel keeps for its next read.
+    func releaseReceiveBuffer() {
+        if let channel { receiveBuffer.release(in: channel) }
+    }
+
+    /// Writes and flushes through `buffer`, which can be reused unless the socket is full.
+    func writeAndFlush(_ bytes: [UInt8], by buffer: inout ByteBuffer) {
+        guard !isClosing, let channel else { return }
+        buffer.clear(minimumCapacity: bytes.count)
+        buffer.writeBytes(bytes)
+        channel.writeAndFlush(buffer, promise: nil)
+        meter?.add(buffer.capacity)
+        meter?.flushed(channel)
+    }
+
+    func flush() {
+        isUnflushed = false
+        guard let channel else { return }
+        channel.flush()
+        meter?.flushed(channel)
+    }
+
+    /// Closes the connection once its output is sent, or after at most ``lastReadTime``.
+    func close() {
+        guard !isClosing, let channel else { return }
+        isClosing = true
+        channel.flush()
+        let most = origin == .client ? Self.lastReadTime : Self.lingerTime
+        let timeout = unwritableSince.map { $0 + Self.lastReadTime - .now() } ?? most
+        guard timeout > .zero else { return channel.close(promise: nil) }
+        let limit = channel.eventLoop.scheduleTask(in: timeout) { channel.close(promise: nil) }
+        channel.writeAndFlush(channel.allocator.buffer(capacity: 0)).assumeIsolated()
+            .whenComplete { result in
+                limit.cancel()
+                // The channel may already be closed, and at shutdown its loop may be gone too.
+                guard case .success = result, channel.isActive else { return }
+                self.drained(channel)
+            }
+    }
+
+    /// Closes the connection after all output has been sent.
+    ///
+    /// A client gets ``lingerTime`` to stop sending. Closing a socket with unread input resets the
+    /// connection, and the reset may overtake the last reply.
+    private func drained(_ channel: any Channel) {
+        isDrained = true
+        guard origin == .client, !hasInputEnded else { return channel.close(promise: nil) }
+        channel.close(mode: .output, promise: nil)
+        channel.eventLoop.scheduleTask(in: Self.lingerTime) { channel.close(promise: nil) }
+    }
+}

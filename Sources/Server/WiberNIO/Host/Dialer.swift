@@ -1,0 +1,104 @@
+import Glibc
+import NIOCore
+import NIOPosix
+import WiberCredentials
+import WiberShardContext
+
+// SAFETY: the variables are accessed only on `loop`.
+/// Opens the shard's connections to other nodes.
+final class Dialer: @unchecked Sendable {
+    private struct Dial {
+        let connection: ConnectionID
+        let node: String
+        let port: Int
+        let host: ShardHost
+    }
+
+    private let loop: any EventLoop
+    private let names: NameResolver
+    private let connectTimeouts: ConnectTimeouts
+    private let tls: TLSPort?
+    /// The connections that are not open yet.
+    private var dialing: Set<ConnectionID> = []
+
+    init(loop: any EventLoop, tls: TLSContexts, trace: @escaping (TraceEvent) -> Void) {
+        self.loop = loop
+        names = NameResolver(loop: loop)
+        connectTimeouts = ConnectTimeouts(loop: loop)
+        self.tls = TLSPort(.dialed, tls, loop: loop, trace: trace)
+    }
+
+    func dial(
+        _ connection: ConnectionID,
+        node: String,
+        at name: String,
+        port: Int,
+        for host: ShardHost
+    ) {
+        dialing.insert(connection)
+        let dial = Dial(connection: connection, node: node, port: port, host: host)
+        names.resolve(name) { found in
+            switch found {
+            case .success(let addresses): self.connect(dial, addresses[...])
+            case .failure(let failure): host.dialFailed(connection, failure.reason)
+            }
+        }
+    }
+
+    /// Ends a dial, and returns whether the shard was still waiting for it.
+    @discardableResult
+    func finish(_ connection: ConnectionID) -> Bool { dialing.remove(connection) != nil }
+
+    /// Tries the addresses in order.
+    private func connect(_ dial: Dial, _ addresses: ArraySlice<SocketAddress>) {
+        guard dialing.contains(dial.connection), var first = addresses.first else { return }
+        first.port = dial.port
+        let (address, start, limit) = (first, loop.now, connectTimeouts.limit(for: first))
+        bootstrap(dial, within: limit).connect(to: address).whenComplete { result in
+            guard case .failure(let error) = result else {
+                return self.connectTimeouts.connected(to: address, after: self.loop.now - start)
+            }
+            if case .connectTimeout? = error as? ChannelError {
+                self.connectTimeouts.timedOut(address, after: limit)
+            }
+            guard addresses.count == 1 else { return self.connect(dial, addresses.dropFirst()) }
+            dial.host.dialFailed(dial.connection, Self.reason(error))
+        }
+    }
+
+    private func bootstrap(_ dial: Dial, within limit: TimeAmount) -> ClientBootstrap {
+        let silence = Int(max(5_000, 2 * limit.nanoseconds / 1_000_000))
+        return ClientBootstrap(group: loop)
+            .connectTimeout(limit)
+            .channelOption(.tcpOption(.tcp_nodelay), value: 1)
+            // Close the connection if data stays unacknowledged for this long. Otherwise the
+            // kernel's retransmission backoff would last long after a partition has healed.
+            .channelOption(.tcp(TCP_USER_TIMEOUT), value: silence)
+            // Keepalives detect a dead peer while this node has nothing to send.
+            .channelOption(.socketOption(.so_keepalive), value: 1)
+            .channelOption(.tcp(TCP_KEEPIDLE), value: 2)
+            .channelOption(.tcp(TCP_KEEPINTVL), value: 2)
+            .channelOption(.writeBufferWaterMark, value: SocketBuffers.linkWaterMark)
+            .channelOption(.recvAllocator, value: SocketBuffers.receiveAllocator)
+            .channelInitializer { channel in
+                channel.eventLoop.makeCompletedFuture {
+                    let handler = ConnectionHandler(
+                        host: dial.host,
+                        connection: dial.connection,
+                        origin: .dialed
+                    )
+                    if let tls = self.tls {
+                        try TLSGate(.dialed(dial.node), on: channel, port: tls, owner: handler)
+                    }
+                    try channel.pipeline.syncOperations.addHandler(handler)
+                }
+            }
+    }
+
+    /// A short description of a network error.
+    private static func reason(_ error: any Error) -> String {
+        if let error = error as? IOError { return String(cString: strerror(error.errnoCode)) }
+        if case .connectTimeout? = error as? ChannelError { return "connection timed out" }
+        return "\(error)"
+    }
+}

@@ -1,0 +1,37 @@
+import NIOCore
+import WiberNode
+public import WiberShardContext
+
+/// Passes operator commands to the shard.
+extension ShardHost {
+    /// Submits a command to the shard and waits for its outcome, which is a refusal at shutdown.
+    public func administer(_ command: AdminCommand) async throws -> AdminOutcome {
+        let promise = loop.makePromise(of: AdminOutcome.self)
+        loop.execute {
+            guard !self.isEnding else {
+                return promise.succeed(.refused("The node is shutting down. Try another node."))
+            }
+            let token = self.nextCommand
+            self.nextCommand += 1
+            self.commands[token] = promise
+            self.handle(.admin(token, command))
+        }
+        return try await promise.futureResult.get()
+    }
+
+    func commandDone(_ token: UInt64, _ outcome: AdminOutcome) {
+        commands.removeValue(forKey: token)?.succeed(outcome)
+    }
+
+    /// Fails the commands in progress, which the stopped shard will never answer.
+    func abandonCommands() {
+        for (_, promise) in commands {
+            promise.succeed(
+                .late(
+                    "The node shut down before the command finished. Check the result on another node."
+                )
+            )
+        }
+        commands = [:]
+    }
+}

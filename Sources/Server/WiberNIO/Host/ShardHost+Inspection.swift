@@ -1,0 +1,44 @@
+import NIOCore
+import WiberBase
+public import WiberNode
+import WiberShardContext
+
+/// Gives HTTP handlers read access to the shard.
+extension ShardHost {
+    /// Runs `body` on the shard's event loop, one inspection at a time.
+    ///
+    /// NIO polls its sockets only when no task is due. Each inspection is therefore followed by an
+    /// equally long pause, so that monitoring takes at most half of the loop's time.
+    public func inspect<Result: Sendable>(
+        _ body: @escaping @Sendable (ShardCore) -> Result
+    ) async throws -> Result {
+        try await loop.flatSubmit {
+            let promise = self.loop.makePromise(of: Result.self)
+            let inspection = { promise.succeed(body(self.core)) }
+            if self.isEnding {
+                inspection()
+            } else {
+                self.inspections.append(inspection)
+                if self.inspections.count == 1 { self.scheduleInspection() }
+            }
+            return promise.futureResult
+        }.get()
+    }
+
+    private func scheduleInspection() {
+        let pause = nextInspection.since(SystemClock.now).nanoseconds
+        loop.scheduleTask(in: .nanoseconds(Int64(clamping: pause))) {
+            guard let inspection = self.inspections.first else { return }
+            let start = SystemClock.now
+            inspection()
+            self.inspections.removeFirst()
+            let end = SystemClock.now
+            var timing = TurnTiming()
+            timing.add(.inspection, took: end.since(start))
+            self.core.record(timing)
+            self.nextInspection =
+                end + max(Instant.Span(nanoseconds: Self.delayMin), end.since(start))
+            if !self.inspections.isEmpty { self.scheduleInspection() }
+        }
+    }
+}

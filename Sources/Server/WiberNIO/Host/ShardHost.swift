@@ -1,0 +1,388 @@
+import NIOCore
+import NIOPosix
+import Synchronization
+public import WiberAuth
+import WiberBase
+public import WiberLog
+public import WiberNode
+public import WiberCredentials
+public import WiberShardContext
+
+// SAFETY: the shard and all variables are accessed only on `loop`. Public methods such as `start`,
+// `stop`, `close` and `inspect` hop there first. The threads use only `disk`, `callbacks`,
+// `watchdog` and `firstFailure`.
+/// Runs a shard on one event loop, with its sockets, its timer and its disk threads.
+public final class ShardHost: @unchecked Sendable {
+    /// Handlers for the shard's log events and lifecycle.
+    public struct Callbacks: Sendable {
+        /// Receives an event to log, on any thread.
+        public var trace: @Sendable (TraceEvent) -> Void
+        /// Whether to log each connection that opens or closes.
+        public var tracesConnections: Bool
+        /// Receives the reason why the shard has halted for good, on any thread.
+        ///
+        /// The receiver must end the process or call ``ShardHost/close(drainTime:)``.
+        public var fatal: @Sendable (String) -> Void
+        /// Called when an orderly shutdown is complete.
+        public var stopped: @Sendable () -> Void
+
+        /// Creates the handlers, which must not block.
+        public init(
+            trace: @escaping @Sendable (TraceEvent) -> Void,
+            tracesConnections: Bool = false,
+            fatal: @escaping @Sendable (String) -> Void,
+            stopped: @escaping @Sendable () -> Void
+        ) {
+            self.trace = trace
+            self.tracesConnections = tracesConnections
+            self.fatal = fatal
+            self.stopped = stopped
+        }
+    }
+
+    /// The ports that a host has bound.
+    public struct Ports: Sendable {
+        /// The port for clients.
+        public var client: Int
+        /// The port for other nodes, or `nil` if the host does not listen for them.
+        public var peer: Int?
+    }
+
+    private enum NextTurn {
+        case unscheduled
+        /// The turn runs after the events that are ready.
+        case scheduled
+        /// The turn waits for the timer, so that NIO polls its sockets first.
+        case afterPoll
+    }
+
+    /// The delay before a job that found the disk full is retried.
+    static let fullDiskRetry = TimeAmount.seconds(1)
+    /// The time between two readings of the kernel's clock error.
+    static let clockErrorInterval = TimeAmount.seconds(1)
+    /// The write sizes that justify their own system call, and are small enough for `scratch`.
+    private static let largeWriteSizes = 8 << 10...1 << 20
+    /// The most input bytes that the shard processes before it may have to send its output.
+    static let pieceBytes = 64 << 10
+    /// The shortest delay of a timer, which lets NIO poll its sockets, in nanoseconds.
+    static let delayMin: UInt64 = 50_000
+    /// The time that clients have at shutdown to read their last replies.
+    public static let drainTime = Duration.milliseconds(250)
+
+    private let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
+    let loop: any EventLoop
+    let core: ShardCore
+    let disk: any Disk
+    let callbacks: Callbacks
+    let clock: SystemClock
+    /// The maximum number of client connections.
+    public let clientsMax: Int
+    /// Checks credentials, for the HTTP port too.
+    public let authenticator: Authenticator
+    /// The certificates of all ports.
+    public let tls: TLSContexts
+    let threads = DiskThreads()
+    let archive: ArchiveThreads?
+    var connections: [ConnectionID: ConnectionHandler] = [:]
+    let acceptor: Acceptor
+    let dialer: Dialer
+    let watchdog: Watchdog
+    private let firstFailure = AtomicLazyReference<ShardFailure>()
+    var nextConnection: UInt64 = 2
+    private var effects: [ShardEffect] = []
+    private var unflushed: [ConnectionHandler] = []
+    /// A buffer that large writes reuse, so that its memory stays in the CPU cache.
+    private var scratch = ByteBuffer()
+    let buffers = SocketBuffers()
+    /// Admin commands that the shard has not answered yet.
+    var commands: [UInt64: EventLoopPromise<AdminOutcome>] = [:]
+    var nextCommand: UInt64 = 1
+    /// The time that the current turn has taken so far.
+    var timing = TurnTiming()
+    private var nextTurn = NextTurn.unscheduled
+    /// Whether the effects of a turn are being performed.
+    private var isInTurn = false
+    /// Whether the host is closing its last connections, and runs no more turns or timers.
+    private(set) var isEnding = false
+    /// Inspections that wait to run.
+    var inspections: [() -> Void] = []
+    /// The earliest start of the next inspection.
+    var nextInspection = Instant.zero
+    private var timer: (at: Instant, task: Scheduled<Void>)?
+
+    /// Takes ownership of a shard, which does not run before ``start(client:peer:)``.
+    public init(
+        core: sending ShardCore,
+        disk: any Disk,
+        archive: (any ArchiveStore)? = nil,
+        clientsMax: Int = ClientLimits.connectionsMax,
+        clock: SystemClock = SystemClock(),
+        authenticator: Authenticator = Authenticator(),
+        tls: TLSContexts = TLSContexts(),
+        callbacks: Callbacks
+    ) {
+        loop = group.any()
+        acceptor = Acceptor(loop: loop, tls: tls, trace: callbacks.trace)
+        dialer = Dialer(loop: loop, tls: tls, trace: callbacks.trace)
+        self.tls = tls
+        self.core = core
+        self.disk = disk
+        self.archive = archive.map { ArchiveThreads($0) }
+        self.clientsMax = clientsMax
+        self.clock = clock
+        self.authenticator = authenticator
+        self.callbacks = callbacks
+        watchdog = Watchdog(disk: disk as? PosixDisk, loop: loop)
+    }
+
+    /// Binds the ports and starts the shard.
+    ///
+    /// - Returns: The bound ports, which differ from the requested ones if those were 0.
+    /// - Throws: ``ListenError`` if a port cannot be bound.
+    @discardableResult
+    public func start(
+        client: ListenAddress,
+        peer: ListenAddress?
+    ) async throws(ListenError) -> Ports {
+        threads.start()
+        var ports = Ports(client: 0, peer: nil)
+        if let peer { ports.peer = try await acceptor.listen(peer, .peer, for: self) }
+        ports.client = try await acceptor.listen(client, .client, for: self)
+        startTurns()
+        return ports
+    }
+
+    /// Starts a shard that has no peers, and binds its port once it is ready.
+    ///
+    /// A shard that is not ready after `limit`, for example on a full disk, listens anyway. With
+    /// `isDualStack`, a fixed port on 0.0.0.0 also accepts IPv6 clients, if that is possible.
+    ///
+    /// - Throws: ``ListenError`` if the port cannot be bound.
+    public func start(
+        client: ListenAddress,
+        isDualStack: Bool,
+        whenReadyOrAfter limit: Duration
+    ) async throws(ListenError) -> Ports {
+        threads.start()
+        startTurns()
+        let deadline = ContinuousClock.now + limit
+        while ContinuousClock.now < deadline,
+            (try? await loop.submit { self.core.readiness() == nil }.get()) == false
+        {
+            try? await Task.sleep(for: .milliseconds(1))
+        }
+        if isDualStack, client.host == "0.0.0.0", client.port != 0 {
+            // This fails on a machine without IPv6.
+            let ipv6 = ListenAddress(host: "::", port: client.port)
+            _ = try? await acceptor.listen(ipv6, .client, for: self, isIPv6Only: true)
+        }
+        return Ports(client: try await acceptor.listen(client, .client, for: self), peer: nil)
+    }
+
+    private func startTurns() {
+        loop.execute {
+            self.watchClock()
+            self.startWatchdog()
+            self.buffers.tidy(on: self)
+            self.scheduleTurn()
+        }
+    }
+
+    /// Transfers leaderships and shuts the shard down, then calls ``Callbacks/stopped``.
+    public func stop() {
+        loop.execute { self.handle(.shutdown) }
+    }
+
+    /// Enters lame duck mode, so that clients move before the shutdown or a call of ``stop()``.
+    public func leave() {
+        loop.execute { self.handle(.lameDuck) }
+    }
+
+    /// Replaces the limits on clients; ``clientsMax`` still caps the connections.
+    public func reload(_ limits: ClientLimits) {
+        var capped = limits
+        capped.connections = min(limits.connections, clientsMax)
+        loop.execute { [capped] in self.handle(.limitsReloaded(capped)) }
+    }
+
+    /// Tells the shard which of the loaded certificates expires first.
+    public func announce(_ certificate: CertificateExpiry) {
+        loop.execute { self.handle(.certificatesLoaded(certificate)) }
+    }
+
+    /// Closes all connections and stops the threads, after which the host must not be used.
+    ///
+    /// Clients get `drainTime` to read their last replies. The call waits for running jobs.
+    public func close(drainTime: Duration = ShardHost.drainTime) async {
+        let channels = try? await loop.submit { self.beginClosing() }.get()
+        let closings = (channels ?? []).map(\.closeFuture)
+        let all = EventLoopFuture.andAllComplete(closings, on: loop)
+        let timeout = loop.scheduleTask(in: TimeAmount(drainTime)) {
+            for channel in channels ?? [] { channel.close(promise: nil) }
+        }
+        try? await all.get()
+        timeout.cancel()
+        await authenticator.cancelAll()
+        await threads.stop()
+        try? await group.shutdownGracefully()
+    }
+
+    private func beginClosing() -> [any Channel] {
+        isEnding = true
+        watchdog.stop()
+        abandonCommands()
+        timer?.task.cancel()
+        for inspection in inspections { inspection() }
+        inspections = []
+        acceptor.stopListening(.client)
+        acceptor.stopListening(.peer)
+        let handlers = Array(connections.values)
+        for handler in handlers { handler.close() }
+        return handlers.compactMap(\.channel)
+    }
+
+    /// The reason why the shard has halted, or `nil` if it has not.
+    public var failure: ShardFailure? { firstFailure.load() }
+
+    /// Halts the shard from any thread, so that it gets no more events and has no more effects.
+    func fail(_ reason: String) {
+        _ = firstFailure.storeIfNil(ShardFailure(reason))
+        callbacks.fatal(reason)
+    }
+
+    // MARK: Turns
+
+    func handle(_ event: ShardEvent) {
+        loop.preconditionInEventLoop()
+        guard failure == nil else { return abandonCommands() }
+        let time = clock.time
+        core.handle(event, at: time)
+        if !isInTurn { timing.add(.event, took: SystemClock.now.since(time.now)) }
+        scheduleTurn()
+    }
+
+    /// Ends the turn after all events that are ready have been handled.
+    func scheduleTurn() {
+        guard nextTurn == .unscheduled, !isEnding else { return }
+        nextTurn = .scheduled
+        loop.execute { self.endTurn() }
+    }
+
+    private func endTurn() {
+        guard nextTurn == .scheduled else { return }
+        nextTurn = .unscheduled
+        runTurn()
+    }
+
+    /// Ends the turn now and performs its effects, unless the host is closing.
+    ///
+    /// A partial turn ends in the middle of a read, and its time counts for that read.
+    func runTurn(isPartial: Bool = false) {
+        guard !isEnding, failure == nil else { return }
+        isInTurn = true
+        defer { isInTurn = false }
+        let time = clock.time
+        core.endTurn(at: time, effects: &effects, isPartial: isPartial)
+        let ended = SystemClock.now
+        for effect in effects where failure == nil { perform(effect) }
+        effects.removeAll(keepingCapacity: true)
+        buffers.endTurn()
+        for handler in unflushed { handler.flush() }
+        unflushed.removeAll(keepingCapacity: true)
+        guard !isPartial else { return scheduleTurn() }
+        armTimer()
+        timing.add(.end, took: ended.since(time.now))
+        timing.add(.output, took: SystemClock.now.since(ended))
+        core.record(timing)
+        timing = TurnTiming()
+    }
+
+    /// Runs `body` now, or after the effects of the current turn.
+    ///
+    /// When a write finds a connection closed, NIO reads the remaining input inside that write.
+    /// Handling it there would reorder events, and could start a nested turn.
+    func outsideTurn(_ body: @escaping () -> Void) {
+        guard isInTurn else { return body() }
+        loop.assumeIsolated().execute(body)
+    }
+
+    /// Reports the kernel's clock error to the shard, now and then once a second.
+    private func watchClock() {
+        guard !isEnding else { return }
+        handle(.clockError(SystemClock.error))
+        let interval = Self.clockErrorInterval
+        loop.scheduleRepeatedTask(initialDelay: interval, delay: interval) { task in
+            guard !self.isEnding else { return task.cancel() }
+            self.handle(.clockError(SystemClock.error))
+        }
+    }
+
+    private func armTimer() {
+        let (deadline, now) = (core.nextDeadline, SystemClock.now)
+        // A turn's writes cause events. If each event started the next turn, a shard with leftover
+        // work would never read its sockets.
+        if deadline <= now {
+            nextTurn = .afterPoll
+        } else if let timer, timer.at <= deadline {
+            return
+        }
+        timer?.task.cancel()
+        // NIO polls its sockets only when no task is due, so even an expired deadline must wait.
+        let wait = max(Self.delayMin, deadline.since(now).nanoseconds)
+        let task = loop.scheduleTask(in: .nanoseconds(Int64(clamping: wait))) {
+            self.timer = nil
+            if self.nextTurn == .afterPoll { self.nextTurn = .unscheduled }
+            self.handle(.tick)
+        }
+        timer = (deadline, task)
+    }
+
+    private func perform(_ effect: ShardEffect) {
+        switch effect {
+        case .write(let connection, let bytes): write(bytes, to: connection)
+        case .writeShared(let connection, let payload): write(payload, to: connection)
+        case .close(let connection, _): close(connection)
+        case .abort(let connection): connections[connection]?.channel?.close(promise: nil)
+        case .dial(let connection, let node, let host, let port):
+            dialer.dial(connection, node: node, at: host, port: port, for: self)
+        case .setReading(let connection, let isReading):
+            connections[connection]?.channel?.setOption(.autoRead, value: isReading)
+                .whenFailure { _ in }  // This fails only on a closed channel.
+        case .authenticate(let connection, let login): authenticate(connection, login)
+        case .stopListening: acceptor.stopListening(.client)
+        case .runLog(let job): run(job)
+        case .runFlush(let job): run(job)
+        case .runMark(let job): run(job)
+        case .runRead(let token, let plan): run(plan, token: token)
+        case .runRecovery(let token, let plan): run(plan, token: token)
+        case .runArchive(let token, let job): run(job, token: token)
+        case .adminDone(let token, let outcome): commandDone(token, outcome)
+        case .trace(let event): callbacks.trace(event)
+        case .fatal(let reason): fail(reason)
+        case .stopped: callbacks.stopped()
+        }
+    }
+
+    /// Sends a large write at once, and leaves small ones for one flush at the end of the turn.
+    private func write(_ bytes: [UInt8], to connection: ConnectionID) {
+        guard let handler = connections[connection] else { return }
+        if Self.largeWriteSizes.contains(bytes.count) {
+            return handler.writeAndFlush(bytes, by: &scratch)
+        }
+        handler.write(ByteBuffer(bytes: bytes))
+        markUnflushed(handler)
+    }
+
+    /// Writes a payload from one buffer that all its recipients share, even in their backlogs.
+    private func write(_ payload: SharedBytes, to connection: ConnectionID) {
+        guard let handler = connections[connection] else { return }
+        handler.write(buffers.buffer(of: payload))
+        markUnflushed(handler)
+    }
+
+    private func markUnflushed(_ handler: ConnectionHandler) {
+        guard !handler.isUnflushed else { return }
+        handler.isUnflushed = true
+        unflushed.append(handler)
+    }
+}

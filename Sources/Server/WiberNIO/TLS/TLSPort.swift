@@ -1,0 +1,60 @@
+import NIOCore
+import WiberAuth
+import WiberBase
+import WiberCredentials
+import WiberShardContext
+
+/// The state that the TLS connections of one origin share.
+///
+/// Confined to the shard's event loop.
+final class TLSPort {
+    /// The period in which each reason for a failure is logged once.
+    private static let logPeriod = TimeAmount.seconds(10)
+    private static let linesPerPeriodMax = 16
+    /// Nodes get as long for a handshake as for their HELLO.
+    private static let peerTimeoutMin = TimeAmount.seconds(5)
+
+    let contexts: TLSContexts
+    let handshakes: HandshakeScheduler
+    /// The time limit of a handshake.
+    let timeout: TimeAmount
+    private let trace: (TraceEvent) -> Void
+    private var failures: UInt64 = 0
+    private var logged: Set<[String]> = []
+    private var periodEnd = NIODeadline.distantPast
+
+    /// Fails if connections of this origin use no TLS.
+    init?(
+        _ origin: ConnectionHandler.Origin,
+        _ contexts: TLSContexts,
+        loop: any EventLoop,
+        trace: @escaping (TraceEvent) -> Void
+    ) {
+        let settings = contexts.settings
+        guard (origin == .client ? settings.clients : settings.peers) != nil else { return nil }
+        self.contexts = contexts
+        self.trace = trace
+        handshakes = HandshakeScheduler(loop: loop)
+        let configured = TimeAmount.nanoseconds(Int64(clamping: settings.timeout.nanoseconds))
+        timeout = origin == .client ? configured : max(configured, Self.peerTimeoutMin)
+    }
+
+    /// Counts a failure, and logs it unless the same reason was logged recently.
+    func report(_ reason: String, of gate: TLSGate) {
+        failures += 1
+        if periodEnd <= .now() { (logged, periodEnd) = ([], .now() + Self.logPeriod) }
+        let side =
+            switch gate.role {
+            case .client: ("port", "client")
+            case .peer: ("port", "peer")
+            case .dialed(let node): ("node", node)
+            }
+        guard logged.count < Self.linesPerPeriodMax, logged.insert([side.1, reason]).inserted else {
+            return
+        }
+        let facts = [
+            side, ("address", gate.source), ("why", reason), ("failed_so_far", "\(failures)"),
+        ]
+        trace(TraceEvent(level: .warning, message: "TLS connection failed", metadata: facts))
+    }
+}

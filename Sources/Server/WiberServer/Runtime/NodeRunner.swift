@@ -1,0 +1,365 @@
+import CWiber
+import Glibc
+import Logging
+import UnixSignals
+import WiberAuth
+import WiberBase
+package import WiberConfig
+package import WiberHTTP
+package import WiberLog
+import WiberNIO
+import WiberNode
+import WiberCredentials
+package import WiberShardContext
+
+/// Runs one node until it is asked to stop.
+package struct NodeRunner: Sendable {
+    /// The cluster's settings and this node's identity.
+    package var configuration: NodeConfiguration
+    /// The directory of this node's files.
+    package var directory: String
+    /// The directory of the archive that all nodes share.
+    package var archive: String?
+    /// The format of log lines.
+    package var logFormat: LogFormat
+    /// Whether each connection is logged.
+    package var isVerbose: Bool
+    /// The configuration file, which the first log line names; `nil` if there is none.
+    package var configurationPath: String?
+    /// Warnings about the configuration file, which are logged after the first line.
+    package var warnings: [String]
+    /// A deliberate error of the wall clock, for demos and tests.
+    package var clockOffset: ClockOffset?
+    /// The allowed host names and the console's access level.
+    package var http: HTTPSettings
+    /// Adds the web console to the HTTP port.
+    package var console: ConsoleInstaller?
+    /// The limits on clients, until SIGHUP reloads them.
+    package var limits = ClientLimits()
+    /// The settings of the configuration file that a reload compares.
+    package var startupSettings: [String: Int] = [:]
+    /// Reads the file at ``configurationPath`` for a reload.
+    package var readConfiguration: @Sendable (String) throws -> ClusterConfiguration = {
+        try ClusterConfiguration.read($0)
+    }
+    /// A file that gets all log lines, in place of standard error and `console.log`.
+    package var logFile: String?
+    /// When and where the node listens.
+    package var listeners = ListenerSettings()
+    /// The sizes of the files in the data directory.
+    package var storage = LogOptions()
+
+    /// The time limit for an orderly stop, which takes under a second unless the disk hangs.
+    static let stopTime = Duration.seconds(10)
+    /// The process exits this many seconds after SIGTERM or SIGINT, even if it is blocked.
+    private static let exitSeconds = 15
+
+    /// Creates a runner without starting the node.
+    package init(
+        configuration: NodeConfiguration,
+        directory: String,
+        archive: String? = nil,
+        logFormat: LogFormat = .text,
+        isVerbose: Bool = false,
+        configurationPath: String? = nil,
+        warnings: [String] = [],
+        clockOffset: ClockOffset? = nil,
+        http: HTTPSettings = HTTPSettings()
+    ) {
+        self.configuration = configuration
+        self.directory = directory
+        self.archive = archive
+        self.logFormat = logFormat
+        self.isVerbose = isVerbose
+        self.configurationPath = configurationPath
+        self.warnings = warnings
+        self.clockOffset = clockOffset
+        self.http = http
+    }
+
+    /// Opens the data, listens, and serves until SIGTERM or SIGINT, or SIGUSR2 for lame duck mode.
+    ///
+    /// SIGHUP reloads the limits, users and certificates, and SIGUSR1 reopens the log file.
+    ///
+    /// - Throws: an error whose description is one line that says what to do.
+    package func run() async throws {
+        // A closed terminal or pipe must not kill the node.
+        signal(SIGPIPE, SIG_IGN)
+        let stops = AsyncStream<StopRequest>.makeStream()
+        let maintenance = AsyncStream<MaintenanceRequest>.makeStream()
+        let signals = await UnixSignalsSequence(
+            trapping: [.sigterm, .sigint, .sigusr2, .sighup, .sigusr1]
+        )
+        let waiting = Task {
+            for await signal in signals {
+                if signal == .sighup || signal == .sigusr1 {
+                    maintenance.continuation.yield(signal == .sighup ? .reload : .reopenLog)
+                } else {
+                    if signal != .sigusr2 { ExitDeadline.set(seconds: Self.exitSeconds) }
+                    stops.continuation.yield(signal == .sigusr2 ? .lameDuck : .now)
+                }
+            }
+        }
+        defer { waiting.cancel() }
+        try await run(until: stops.stream, maintenance: maintenance.stream)
+    }
+
+    /// Serves until `stops` yields a request, and passes the bound ports to `ready`.
+    ///
+    /// Requests in `maintenance` wait until the node listens.
+    func run(
+        until stops: AsyncStream<StopRequest>,
+        maintenance: AsyncStream<MaintenanceRequest> = AsyncStream { $0.finish() },
+        ready: @escaping @Sendable (NodePorts) -> Void = { _ in }
+    ) async throws {
+        let data = try DataDirectory(path: directory)
+        // A hung disk call may still write, so it keeps the directory locked.
+        var isDiskHung = false
+        defer { if isDiskHung { data.removeProcessID() } else { data.release() } }
+        try DirectoryRecovery(path: directory).requireFinished()
+        let sink = try LogSink(directory: directory + "/logs", format: logFormat, only: logFile)
+        defer { sink.flush() }
+        let format = logFormat
+        let level: Logger.Level = isVerbose ? .debug : .info
+        var logger = Logger(label: "wiber") { _ in
+            NodeLogHandler(sink: sink, format: format, level: level)
+        }
+        // JSON logs are often aggregated from many nodes.
+        if format == .json { logger[metadataKey: "node_id"] = "\(configuration.nodeName)" }
+        logStart(logger)
+        do {
+            let audit = try AuditLog(directory: directory + "/logs")
+            defer { audit.flush() }
+            let node = try open(data, in: ownProcess(sink, audit, logger, data))
+            let reloader = Reloader(
+                path: configurationPath,
+                read: readConfiguration,
+                startupSettings: startupSettings,
+                host: node.host,
+                certificates: node.certificates,
+                sink: sink,
+                audit: audit,
+                logger: logger
+            )
+            // A reload makes the shard run, which must not happen before its threads have started.
+            let started = AsyncStream<Void>.makeStream()
+            let reloading = Task {
+                for await _ in started.stream { await reloader.serve(maintenance, limits: limits) }
+            }
+            defer { reloading.cancel() }
+            let ports = try await node.start()
+            started.continuation.yield()
+            ready(ports)
+            try await node.serve(until: stops)
+        } catch {
+            isDiskHung = error is StopError
+            // The command prints the error to standard error.
+            sink.writeToFile(format.fatalLine("\(error)"))
+            throw error
+        }
+    }
+
+    /// Adjusts the process to the node, which is its only user and ends it after a failure.
+    private func ownProcess(
+        _ sink: LogSink,
+        _ audit: AuditLog,
+        _ logger: Logger,
+        _ data: DataDirectory
+    ) -> NodeSurroundings {
+        // A turn's buffers total a few megabytes at most. Returning them to the kernel costs a page
+        // fault per page on reuse, which lowers client-to-client throughput from 2.4 to 1.5 million
+        // messages per second.
+        wiber_keep_buffers(8 << 20)
+        return NodeSurroundings(
+            logger: logger,
+            files: FileLimit.raise(),
+            console: console,
+            recentLines: sink.recent,
+            audit: { audit.write($0) },
+            metrics: { ProcessMetrics.current + [sink.droppedLinesMetric] },
+            fatal: { reason in
+                ExitDeadline.set(seconds: 3)
+                sink.write(logFormat.fatalLine(reason))
+                sink.flush()
+                audit.flush()
+                data.removeProcessID()
+                _exit(1)  // Without exit handlers: other threads still run.
+            }
+        )
+    }
+
+    func logStart(_ logger: Logger) {
+        let file = configurationPath.map { Self.absolute($0) } ?? "none"
+        logger.info(
+            "starting wiber",
+            metadata: [
+                "version": "\(configuration.version)", "config": "\(file)",
+                "data_dir": "\(Self.absolute(directory))",
+            ]
+        )
+        for warning in warnings {
+            logger.warning("check the configuration", metadata: ["what": "\(warning)"])
+        }
+        if configuration.forcesBootstrap {
+            logger.warning(
+                "remove --force-bootstrap after the first start: it can form a second cluster"
+            )
+        }
+        if let clockOffset {
+            logger.warning(
+                "the clock is shifted by WIBER_CLOCK_OFFSET, which is only for demos and tests",
+                metadata: ["offset": "\(clockOffset.text)"]
+            )
+        }
+    }
+
+    /// Resolves the listen address, and notes in the configuration if peers cannot reach it.
+    private func resolveListenAddress(_ logger: Logger) -> (NodeAddress, NodeConfiguration) {
+        var address = own
+        let bound = BindAddress(resolving: address.listen)
+        address.listen = bound.ip
+        var checked = configuration
+        let peers = checked.nodes.filter { $0.name != address.name }
+        checked.listenProblem = bound.problem(forPeers: peers.map(\.host))
+        if let problem = checked.listenProblem {
+            logger.warning("other machines cannot reach this node", metadata: ["why": "\(problem)"])
+        }
+        return (address, checked)
+    }
+
+    private var clock: SystemClock { SystemClock(offsetNanoseconds: clockOffset?.nanoseconds ?? 0) }
+
+    private static func absolute(_ path: String) -> String {
+        guard let resolved = realpath(path, nil) else { return path }
+        defer { free(resolved) }
+        return String(cString: resolved)
+    }
+
+    private var own: NodeAddress {
+        configuration.nodes.first { $0.name == configuration.nodeName }
+            ?? NodeAddress(
+                name: configuration.nodeName,
+                host: "127.0.0.1",
+                port: 4222,
+                rpcPort: nil,
+                httpPort: 8222,
+                listen: "127.0.0.1"
+            )
+    }
+
+    // MARK: The data directory
+
+    /// Recovers the data, which blocks, and returns a node that has not started yet.
+    func open(_ data: DataDirectory, in surroundings: NodeSurroundings) throws -> RunningNode {
+        let logger = surroundings.logger
+        let events = AsyncStream<NodeEvent>.makeStream()
+        let clientsMax = surroundings.files.clients
+        if clientsMax < limits.connections {
+            logger.info(
+                "client connections limited by `ulimit -n`",
+                metadata: ["most": "\(clientsMax)"]
+            )
+        }
+        let (address, configuration) = resolveListenAddress(logger)
+        let tls = try loadCertificates()
+        let host = ShardHost(
+            core: try openShard(configuration, data.disk, logger, clientsMax),
+            disk: data.disk,
+            archive: archive.map { DirectoryArchive($0) },
+            clientsMax: clientsMax,
+            clock: clock,
+            authenticator: Authenticator(configuration.access),
+            tls: tls,
+            callbacks: ShardHost.Callbacks(
+                trace: { event in
+                    guard event.level == .audit else { return logger.log(event) }
+                    surroundings.audit(AuditRecord(event))
+                },
+                tracesConnections: isVerbose,
+                fatal: { reason in
+                    surroundings.fatal(reason)
+                    events.continuation.yield(.failed)
+                },
+                stopped: { events.continuation.yield(.stopped) }
+            )
+        )
+        return RunningNode(
+            address: address,
+            listeners: listeners,
+            host: host,
+            certificates: CertificateWatch(host: host, logger: logger),
+            surroundings: surroundings,
+            settings: http,
+            version: configuration.version,
+            events: events
+        )
+    }
+
+    private func loadCertificates() throws -> TLSContexts {
+        var settings = configuration.tls
+        // A node without a peer port needs no node certificate.
+        if own.rpcPort == nil { settings.peers = nil }
+        let node = NodeIdentity(cluster: configuration.cluster, node: configuration.nodeName)
+        return try TLSContexts(settings, node: node, access: configuration.access)
+    }
+
+    private func openShard(
+        _ configuration: NodeConfiguration,
+        _ disk: PosixDisk,
+        _ logger: Logger,
+        _ clientsMax: Int
+    ) throws -> sending ShardCore {
+        var options = storage
+        options.hasReplicas = configuration.nodes.count > 1
+        let (store, recovery) = try LogStore.open(disk, options: options, identity: identity)
+        report(recovery, logger)
+        var random = SystemRandomNumberGenerator()
+        var limits = NodeLimits()
+        limits.clients = self.limits
+        limits.clients.connections = min(self.limits.connections, clientsMax)
+        return ShardCore(
+            configuration: configuration,
+            limits: limits,
+            store: store,
+            recovery: recovery,
+            reader: { plan throws(LogError) in try plan.run(on: disk) },
+            digester: sha256Digester,
+            seed: random.next(),
+            time: clock.time
+        )
+    }
+
+    private var identity: LogIdentity {
+        var random = SystemRandomNumberGenerator()
+        var identity = LogIdentity(
+            nodeID: configuration.nodeID,
+            nodeName: configuration.nodeName,
+            newStoreID: UniqueID(high: random.next(), low: random.next() | 1),
+            bootID: BootID.current
+        )
+        identity.levels = configuration.levels
+        identity.releaseLevels = configuration.releaseLevels
+        identity.software = configuration.version
+        return identity
+    }
+
+    private func report(_ recovery: Recovery, _ logger: Logger) {
+        logger.info(
+            "data recovered",
+            metadata: [
+                "groups": "\(recovery.groups.count)", "new": "\(recovery.isNew)",
+                "replayed_entries": "\(recovery.replayedEntries)",
+                "rewritten_bytes": "\(recovery.rewrittenBytes)",
+            ]
+        )
+        if recovery.isContinuedInPlace {
+            logger.warning("no disk space for a new WAL file; continuing in the existing files")
+        }
+        if let torn = recovery.tornTail {
+            logger.info("incomplete last batch discarded", metadata: ["what": "\(torn)"])
+        }
+        for repair in recovery.repairs {
+            logger.warning("damaged or outdated data found", metadata: ["what": "\(repair)"])
+        }
+    }
+}

@@ -1,0 +1,124 @@
+import Logging
+import WiberAuth
+import WiberConfig
+import WiberHTTP
+import WiberNIO
+import WiberCredentials
+import WiberShardContext
+
+/// A request that a running node handles without stopping.
+enum MaintenanceRequest: Sendable {
+    /// SIGHUP: read the limits and the users from the configuration file again.
+    case reload
+    /// SIGUSR1: open the log file again, after another program has renamed it.
+    case reopenLog
+}
+
+/// Handles a node's maintenance requests.
+struct Reloader: Sendable {
+    /// The configuration file; `nil` if the node has none.
+    let path: String?
+    let read: @Sendable (String) throws -> ClusterConfiguration
+    /// The settings with which the node started (``ClusterConfiguration/startupSettings``).
+    let startupSettings: [String: Int]
+    let host: ShardHost
+    let certificates: CertificateWatch
+    let sink: LogSink
+    let audit: AuditLog
+    let logger: Logger
+
+    /// Handles requests until the task is cancelled; `limits` are those in force at first.
+    func serve(_ requests: AsyncStream<MaintenanceRequest>, limits: ClientLimits) async {
+        var limits = limits
+        for await request in requests {
+            switch request {
+            case .reload:
+                if host.tls.isEnabled { reloadCertificates() }
+                limits = reload(replacing: limits)
+            case .reopenLog: reopenLog()
+            }
+        }
+    }
+
+    private func reloadCertificates() {
+        do {
+            try host.tls.reload()
+            record("certificates", AuditRecord.ok)
+            certificates.didLoad()
+            logger.info("certificates reloaded")
+        } catch {
+            record("certificates", AuditRecord.failed)
+            logger.error(
+                "certificates not reloaded: the old ones stay in force",
+                metadata: ["why": "\(error)"]
+            )
+        }
+    }
+
+    /// Returns the limits that are in force afterwards.
+    private func reload(replacing old: ClientLimits) -> ClientLimits {
+        guard let path else {
+            if host.tls.isEnabled { return old }
+            logger.info("nothing to reload: the node was started without --config")
+            return old
+        }
+        let file: ClusterConfiguration
+        do {
+            file = try read(path)
+        } catch {
+            record(path, AuditRecord.failed)
+            let problems = "\(error)".split(separator: "\n").prefix(10)
+            logger.error(
+                "configuration not reloaded: the file is invalid, and the old settings stay in force",
+                metadata: ["what": "\(problems.joined(separator: " "))"]
+            )
+            return old
+        }
+        host.reload(file.limits)
+        var changes = zip(old.settings, file.limits.settings).filter { $0.value != $1.value }
+            .map { "\($1.key): \($0.value) to \($1.value)" }
+        if reloadUsers(file.access) { changes.append("users") }
+        let changed = changes.isEmpty ? "nothing" : changes.joined(separator: ", ")
+        record(path, AuditRecord.ok)
+        logger.info("configuration reloaded", metadata: ["changed": "\(changed)"])
+        let ignored = Set(startupSettings.keys).union(file.startupSettings.keys)
+            .filter { startupSettings[$0] != file.startupSettings[$0] }
+        if !ignored.isEmpty {
+            logger.warning(
+                "changed settings need a restart to take effect",
+                metadata: ["settings": "\(ignored.sorted().joined(separator: ", "))"]
+            )
+        }
+        return file.limits
+    }
+
+    /// Returns whether the users have changed.
+    private func reloadUsers(_ policy: AccessPolicy) -> Bool {
+        let old = host.authenticator.policy
+        // A file that was cut short is often still valid, and must not open a running node.
+        guard policy.isEnabled || !old.isEnabled else {
+            logger.warning(
+                "the old users stay in force: turning authentication off needs a restart"
+            )
+            return false
+        }
+        host.reload(policy)
+        return policy != old
+    }
+
+    private func record(_ target: String, _ outcome: String) {
+        audit.write(
+            AuditRecord(user: nil, address: "", action: "reload", target: target, outcome: outcome)
+        )
+    }
+
+    private func reopenLog() {
+        audit.reopen { [logger] in
+            logger.error("audit log not reopened", metadata: ["why": "\($0)"])
+        }
+        sink.reopenFile { [logger] failure in
+            guard let failure else { return logger.info("log file reopened") }
+            logger.error("log file not reopened", metadata: ["why": "\(failure)"])
+        }
+    }
+}

@@ -1,0 +1,173 @@
+import Hummingbird
+import Logging
+import WiberBase
+import WiberConfig
+import WiberHTTP
+import WiberNIO
+import WiberShardContext
+
+/// How a node is asked to stop.
+enum StopRequest: Sendable {
+    /// Stop immediately.
+    case now
+    /// Stop after clients have had time to move to other nodes.
+    case lameDuck
+}
+
+/// An event that starts or ends a node's shutdown.
+enum NodeEvent: Sendable {
+    case stopAsked(StopRequest)
+    case stopped
+    case failed
+    case overdue
+}
+
+/// The ports that a node has bound.
+struct NodePorts: Sendable {
+    var client: Int
+    var peer: Int?
+    /// Zero if the node has no HTTP port.
+    var http: Int
+}
+
+/// The node did not stop within its time limit.
+package struct StopError: Error, CustomStringConvertible {
+    /// The cause and its consequences.
+    package var description: String {
+        "The node could not shut down cleanly within 10 s because its disk is not"
+            + " responding. Acknowledged messages are safe. The next start may take longer."
+    }
+}
+
+/// Runs the listeners and the shutdown of a node whose data directory is open.
+struct RunningNode: Sendable {
+    /// The longest time for which the ports stay closed because the node is not ready.
+    private static let readyTime = Duration.seconds(3)
+
+    let address: NodeAddress
+    let listeners: ListenerSettings
+    let host: ShardHost
+    let certificates: CertificateWatch
+    let surroundings: NodeSurroundings
+    let settings: HTTPSettings
+    let version: String
+    let events: (stream: AsyncStream<NodeEvent>, continuation: AsyncStream<NodeEvent>.Continuation)
+    let http = HTTPServer()
+
+    private var logger: Logger { surroundings.logger }
+
+    /// Starts the shard and opens the ports.
+    ///
+    /// - Throws: `ListenError`, after which the node is closed.
+    func start() async throws -> NodePorts {
+        do {
+            return try await listen()
+        } catch {
+            await close()
+            throw error
+        }
+    }
+
+    /// Serves until `stops` yields a request or the shard fails, then shuts down and closes.
+    ///
+    /// In lame duck mode, the shutdown takes the configured duration.
+    ///
+    /// - Throws: `ShardFailure`, or ``StopError``, after which the node is not closed.
+    func serve(until stops: AsyncStream<StopRequest>) async throws {
+        let watching = Task { await certificates.run() }
+        defer { watching.cancel() }
+        try await waitForEnd(stops)
+        // Closing would wait for the hung thread.
+        guard Health(of: host).storageProblem == nil else { throw StopError() }
+        await close()
+        if let failure = host.failure { throw failure }
+        logger.info("stopped")
+    }
+
+    /// Closes the ports and connections, and waits for the threads to end.
+    func close() async {
+        await http.stop()
+        await host.close(drainTime: listeners.drainTime)
+    }
+
+    private func listen() async throws -> NodePorts {
+        let ports = try await startHost()
+        certificates.didLoad()
+        let httpHost: String? =
+            switch listeners.http {
+            case .shared: address.listen
+            case .at(let ip): ip
+            case .off: nil
+            }
+        var httpAddress = httpHost.map { HostPort(host: $0, port: address.httpPort) }
+        if let wanted = httpAddress {
+            httpAddress?.port = try await http.start(
+                routes.router,
+                at: ListenAddress(host: wanted.host, port: wanted.port, purpose: .http),
+                securedBy: host
+            )
+        }
+        let bound = { HostPort(host: address.listen, port: $0) }
+        logger.info("Listening for client connections on \(bound(ports.client))")
+        if let peer = ports.peer { logger.info("Listening for peer connections on \(bound(peer))") }
+        var metadata: Logger.Metadata = ["node": "\(address.name)"]
+        if let httpAddress {
+            logger.info("Listening for HTTP connections on \(httpAddress)")
+            metadata["http_port"] = "\(httpAddress.port)"
+        }
+        logger.info("Server is ready", metadata: metadata)
+        return NodePorts(client: ports.client, peer: ports.peer, http: httpAddress?.port ?? 0)
+    }
+
+    private func startHost() async throws -> ShardHost.Ports {
+        let client = ListenAddress(host: address.listen, port: address.port, purpose: .clients)
+        let peer = address.rpcPort.map {
+            ListenAddress(host: address.listen, port: $0, purpose: .nodes)
+        }
+        guard listeners.waitsUntilReady, peer == nil else {
+            return try await host.start(client: client, peer: peer)
+        }
+        return try await host.start(
+            client: client,
+            isDualStack: listeners.isDualStack,
+            whenReadyOrAfter: Self.readyTime
+        )
+    }
+
+    private var routes: NodeRoutes {
+        NodeRoutes(
+            host: host,
+            node: address,
+            settings: settings,
+            console: surroundings.console,
+            log: surroundings.recentLines,
+            audit: surroundings.audit,
+            extraMetrics: { [certificates, surroundings] in
+                certificates.metrics + surroundings.metrics()
+            }
+        )
+    }
+
+    private func waitForEnd(_ stops: AsyncStream<StopRequest>) async throws {
+        let waiting = Task {
+            for await request in stops { events.continuation.yield(.stopAsked(request)) }
+        }
+        defer { waiting.cancel() }
+        var deadline: Task<Void, any Error>?
+        defer { deadline?.cancel() }
+        for await event in events.stream {
+            switch event {
+            case .stopped, .failed: return
+            case .overdue: throw StopError()
+            case .stopAsked(.lameDuck): host.leave()
+            case .stopAsked(.now):
+                guard deadline == nil else { continue }
+                host.stop()
+                deadline = Task {
+                    try await Task.sleep(for: NodeRunner.stopTime)
+                    events.continuation.yield(.overdue)
+                }
+            }
+        }
+    }
+}

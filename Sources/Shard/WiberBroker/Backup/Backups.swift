@@ -1,0 +1,260 @@
+import WiberBackup
+package import WiberBase
+import WiberReplica
+import WiberShardContext
+import WiberStorage
+import WiberTopic
+
+/// Serves backups of topics.
+///
+/// A backup contains the messages that were committed when it started, and the state of the
+/// consumers at the same log index. The client reads it block by block while publishing continues.
+/// The segments with those messages are kept until the backup ends or times out.
+package final class Backups {
+    private let shard: ShardContext
+    private let disk: DiskHealth
+    private let diskReads: DiskReads
+    private let groups: GroupTable
+    private let readIndex: ReadIndex
+    private let consumerLog: ConsumerLog
+
+    /// The maximum number of backups in progress.
+    static let sessionsMax = 16
+
+    /// The time after which a backup that is not being read is ended.
+    private static let idleTimeout = Instant.Span.seconds(60)
+
+    private static let gapText =
+        "Some messages that existed when the backup started can no longer be read. Run the"
+        + " backup again, on another node if this node's data is corrupt."
+
+    /// Called with the slot of a topic when a backup ends, so that its files may be trimmed.
+    var onEnd: (Int) -> Void = { _ in }
+    /// The backups in progress, by session number.
+    private var sessions: [UInt64: BackupSession] = [:]
+    private var startedCount: UInt64 = 0
+
+    init(_ lower: BrokerDependencies, _ consumerLog: ConsumerLog) {
+        shard = lower.shard
+        disk = lower.storage.disk
+        diskReads = lower.storage.diskReads
+        groups = lower.replicas.groups
+        readIndex = lower.replicas.readIndex
+        self.consumerLog = consumerLog
+    }
+
+    // MARK: - Commands
+
+    /// Starts a backup, and answers the command `token` with the block that describes the topic.
+    func begin(_ token: UInt64, of id: GroupID) {
+        guard let slot = groups.slotOfGroup[id] else { return }
+        let name = groups[slot].configuration.name
+        guard !groups[slot].configuration.isRestoring else {
+            return shard.refuse(
+                token,
+                "Topic \(name) is being restored. Back it up after the restore has finished."
+            )
+        }
+        guard disk.fullDisk == nil else {
+            return shard.refuse(
+                token,
+                "This node's disk is nearly full, and a backup prevents files from being"
+                    + " deleted. Use another node."
+            )
+        }
+        guard sessions.count < Self.sessionsMax else {
+            return shard.refuse(
+                token,
+                "This node is already serving \(sessions.count) backups. Try again when one"
+                    + " has finished."
+            )
+        }
+        guard !groups[slot].proxiesReads else {
+            return shard.finishCommand(
+                token,
+                groups.redirect(slot) ?? .refused(groups.unreadableText(slot))
+            )
+        }
+        let session = shard.token()
+        sessions[session] = BackupSession(group: id, pendingToken: token, lastUse: shard.now)
+        startedCount += 1
+        readIndex.request(slot) { [unowned self] result in
+            switch result {
+            case .applied: sendFirstBlock(session, slot)
+            case .timedOut: fail(session, groups.unreadableText(slot))
+            }
+        }
+    }
+
+    /// Answers the command `token` with the next block of a backup.
+    func read(_ token: UInt64, _ session: UInt64) {
+        guard let backup = sessions[session], backup.pendingToken == nil else {
+            return shard.refuse(token, "This backup has ended. Start a new one.")
+        }
+        sessions[session]?.pendingToken = token
+        sessions[session]?.lastUse = shard.now
+        advance(session)
+    }
+
+    /// Ends a backup, and releases its segments.
+    func end(_ session: UInt64) {
+        guard let backup = sessions.removeValue(forKey: session) else { return }
+        if let slot = groups.slotOfGroup[backup.group] { onEnd(slot) }
+    }
+
+    // MARK: - Sessions
+
+    /// Returns whether a backup of the topic is in progress.
+    package func isBackedUp(_ group: GroupID) -> Bool {
+        sessions.values.contains { $0.group == group }
+    }
+
+    /// Returns the lowest sequence that a backup of the topic may read, or the maximum if there is
+    /// none.
+    func firstPinnedSequence(_ group: GroupID) -> Sequence {
+        sessions.values.filter { $0.group == group }
+            .map { $0.cursor?.contents.firstSequence ?? .zero }.min() ?? Sequence(.max)
+    }
+
+    /// Fails the backups that still wait for their read index, because the local replica is gone.
+    package func failWaiting(of group: GroupID, _ text: String) {
+        for session in sessions.keys.sorted() {
+            guard let backup = sessions[session], backup.group == group, backup.cursor == nil
+            else {
+                continue
+            }
+            fail(session, text)
+        }
+    }
+
+    /// Starts the backups that have waited for a replica to load its consumers.
+    func endTurn(of slot: Int) {
+        guard !sessions.isEmpty else { return }
+        let id = groups[slot].id
+        for session in sessions.keys.sorted()
+        where sessions[session]?.awaitsConsumers == true && sessions[session]?.group == id {
+            sendFirstBlock(session, slot)
+        }
+    }
+
+    /// Ends idle backups, or all backups if the disk is full.
+    package func sweep() {
+        for session in sessions.keys.sorted() {
+            if disk.fullDisk != nil {
+                fail(
+                    session,
+                    "This node's disk is nearly full. Run the backup on another node."
+                )
+            } else if let backup = sessions[session],
+                shard.now.since(backup.lastUse) > Self.idleTimeout
+            {
+                fail(
+                    session,
+                    "The backup timed out because it was not read for a minute. Run it again."
+                )
+            }
+        }
+    }
+
+    private func fail(_ session: UInt64, _ text: String) {
+        let token = sessions[session]?.pendingToken
+        end(session)
+        if let token { shard.refuse(token, text) }
+    }
+
+    // MARK: - Building blocks
+
+    /// Captures the topic's contents and sends the first block, once the read index is applied.
+    private func sendFirstBlock(_ session: UInt64, _ slot: Int) {
+        guard let token = sessions[session]?.pendingToken else { return }
+        consumerLog.load(slot)
+        let consumers = consumerLog.consumers(slot)
+        sessions[session]?.awaitsConsumers = consumers == nil
+        guard let consumers else { return }
+        let contents = groups[slot].topic.contents
+        var cursor = BackupSession.Cursor(contents, consumers)
+        let topic = TopicBlock(
+            backup: UniqueID(high: shard.random.next(), low: shard.random.next() | 1),
+            takenAt: shard.clock.estimate,
+            firstSequence: contents.firstSequence,
+            nextSequence: contents.nextSequence,
+            totals: BackupTotals(messages: contents.liveMessages, bytes: contents.liveBytes),
+            configuration: groups[slot].configuration
+        )
+        let block = cursor.writer.block(.topic, topic.payload)
+        sessions[session]?.cursor = cursor
+        sessions[session]?.pendingToken = nil
+        sessions[session]?.lastUse = shard.now
+        shard.finishCommand(token, .block(session: session, block, isLast: false))
+    }
+
+    /// Fills the next block until it can be sent or needs a disk read.
+    ///
+    /// `chunks` is the result of the previous read, if there was one.
+    private func advance(_ session: UInt64, _ chunks: [Chunk]? = nil) {
+        guard let group = sessions[session]?.group, var cursor = sessions[session]?.cursor else {
+            return
+        }
+        guard let slot = groups.slotOfGroup[group] else {
+            return fail(session, "The topic was deleted during the backup.")
+        }
+        // Keep a single reference, so that the block is mutated without a copy.
+        sessions[session]?.cursor = nil
+        if let chunks {
+            let before = cursor.next
+            cursor.isReading = false
+            for chunk in chunks { cursor.add(chunk) }
+            guard cursor.next > before else { return fail(session, Self.gapText) }
+        }
+        while !cursor.messages.isFull, !cursor.isReading {
+            cursor.next = cursor.contents.firstKept(from: cursor.next)
+            guard cursor.next < cursor.contents.nextSequence else { break }
+            let before = cursor.next
+            switch groups.locate(of: before, slot, relocations: cursor.contents.relocations) {
+            case .chunk(let chunk):
+                cursor.add(chunk)
+                guard cursor.next > before else {
+                    return sendBlock(session, cursor)
+                }
+            case .plan(let plan):
+                cursor.isReading = true
+                diskReads.read(plan) { [unowned self] chunks in
+                    guard let chunks else { return fail(session, DiskReads.failureText) }
+                    advance(session, chunks)
+                }
+            case .gap, .end: return fail(session, Self.gapText)
+            }
+        }
+        guard cursor.isReading else { return sendBlock(session, cursor) }
+        sessions[session]?.cursor = cursor
+    }
+
+    /// Sends the collected messages to the client, or else the consumers, or else the final block.
+    private func sendBlock(_ session: UInt64, _ progress: BackupSession.Cursor) {
+        var cursor = progress
+        guard let token = sessions[session]?.pendingToken else { return }
+        let hasMessages = cursor.messages.count > 0
+        if !hasMessages, cursor.totals.messages != cursor.contents.liveMessages {
+            return fail(session, Self.gapText)
+        }
+        let next = hasMessages ? cursor.messageBlock() : cursor.consumerBlock()
+        let (block, isLast) = (next ?? cursor.endBlock(), next == nil)
+        sessions[session]?.pendingToken = nil
+        sessions[session]?.cursor = cursor
+        if isLast { end(session) }
+        shard.finishCommand(token, .block(session: session, block, isLast: isLast))
+    }
+
+    // MARK: - Metrics
+
+    var queueLimits: [QueueLimit] {
+        [QueueLimit("backups", sessions.count, limit: Self.sessionsMax)]
+    }
+
+    var metrics: [Metric] {
+        [
+            .counter("wiber_backups_total", "Backups started on this node.", startedCount),
+            .gauge("wiber_backups_open", "Backups in progress.", sessions.count),
+        ]
+    }
+}

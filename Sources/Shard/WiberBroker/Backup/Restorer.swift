@@ -1,0 +1,242 @@
+import WiberBackup
+import WiberBase
+import WiberCluster
+import WiberConsumer
+import WiberJetStream
+import WiberLog
+import WiberPeerProtocol
+import WiberRaft
+import WiberReplica
+import WiberShardContext
+import WiberStorage
+import WiberTopic
+
+/// Appends the blocks of a backup to a topic.
+///
+/// The topic's leader accepts one block at a time, and replies once it is committed. Messages that
+/// the topic already has are skipped, and the records of consumers only state facts again. A client
+/// may therefore safely resend a block.
+final class Restorer {
+    private let shard: ShardContext
+    private let log: LogScheduler
+    private let disk: DiskHealth
+    private let groups: GroupTable
+    private let consensus: RaftDriver
+    private let commands: CommandRouter
+    private let commits: CommitQueue
+    private let consumerLog: ConsumerLog
+    private let purger: Purger
+
+    /// The maximum number of chunks that one topic appends in a turn.
+    private static let chunksPerTurn = 64
+
+    /// The state of each group, indexed by slot.
+    private var states: ContiguousArray<State> = []
+    private var blockCount: UInt64 = 0
+
+    private final class State {
+        /// The block that is being appended.
+        var importTask: ImportTask?
+    }
+
+    init(
+        _ lower: BrokerDependencies,
+        _ commits: CommitQueue,
+        _ consumerLog: ConsumerLog,
+        _ purger: Purger
+    ) {
+        shard = lower.shard
+        log = lower.storage.log
+        disk = lower.storage.disk
+        groups = lower.replicas.groups
+        consensus = lower.replicas.consensus
+        commands = lower.cluster.commands
+        self.commits = commits
+        self.consumerLog = consumerLog
+        self.purger = purger
+    }
+
+    // MARK: - Importing a block
+
+    /// Accepts an encoded block as the topic's leader, or refuses it.
+    func begin(_ bytes: [UInt8], _ slot: Int, _ origin: CommandOrigin) {
+        let name = groups[slot].configuration.name
+        guard groups[slot].configuration.isRestoring else {
+            return commands.answer(origin, .refused, text: ImportError.notRestoring.text(name))
+        }
+        guard mayImport(slot), states[slot].importTask == nil else {
+            return commands.answer(origin, .notNow)
+        }
+        let task: ImportTask
+        do throws(BackupError) {
+            task = try makeTask(try Block.decode(bytes[...]), slot, origin)
+        } catch {
+            return commands.answer(origin, .refused, text: "\(error)")
+        }
+        // The consumers are compared with the applied log, which must include the earlier blocks.
+        guard task.nextSequence == nil || consumerLog.mayAppend(slot) else {
+            return commands.answer(origin, .notNow)
+        }
+        if let text = refusal(of: task, slot) ?? refusal(ofConsumersIn: task, slot) {
+            return purger.refuseAsLeader(origin, text, slot)
+        }
+        states[slot].importTask = task
+        blockCount += 1
+        groups.markDirty(slot)
+    }
+
+    /// Appends as much of the current block as the log accepts now.
+    func advance(_ slot: Int) {
+        guard var task = states[slot].importTask, groups[slot].isLeader else { return }
+        states[slot].importTask = nil
+        do throws(ImportError) {
+            for _ in 0..<Self.chunksPerTurn {
+                guard mayImport(slot) else { break }
+                if let chunk = try nextChunk(slot, &task) {
+                    consensus.propose(slot, chunk)
+                } else if task.records.isEmpty {
+                    return finishImport(slot, task)
+                } else if consumerLog.mayAppend(slot) {
+                    consumerLog.append(StatePiece(records: task.records), slot)
+                    task.records = []
+                }
+            }
+        } catch {
+            let text = error.text(groups[slot].configuration.name)
+            return commands.answer(task.origin, .refused, text: text)
+        }
+        // Continue after the next commit or sweep.
+        states[slot].importTask = task
+        groups.retryLater(slot)
+    }
+
+    /// Returns whether a block is being appended.
+    func isImporting(_ slot: Int) -> Bool { states[slot].importTask != nil }
+
+    /// Reports an unknown outcome for the current block, because this node is no longer the leader.
+    func failImport(_ slot: Int) {
+        guard let task = states[slot].importTask else { return }
+        states[slot].importTask = nil
+        commands.answer(task.origin, .unknown)
+    }
+
+    // MARK: - Helpers
+
+    private func makeTask(
+        _ block: Block,
+        _ slot: Int,
+        _ origin: CommandOrigin
+    ) throws(BackupError) -> ImportTask {
+        if block.kind == .end {
+            let end = try EndBlock(block)
+            return ImportTask(
+                origin: origin,
+                after: end.last,
+                nextSequence: end.nextSequence,
+                end: end
+            )
+        }
+        if block.kind == .consumers {
+            let consumers = try ConsumerBlock(block)
+            return ImportTask(
+                origin: origin,
+                after: consumers.last,
+                nextSequence: consumers.nextSequence,
+                records: consumers.records
+            )
+        }
+        let next = groups[slot].topic.importNext
+        let messages = try MessageBlock(block)
+        let remaining = messages.messages.drop { $0.sequence < next }
+        return ImportTask(origin: origin, after: messages.after, messages: remaining)
+    }
+
+    /// Returns an error message if a block would leave a gap or its totals do not match the
+    /// topic's.
+    private func refusal(of task: ImportTask, _ slot: Int) -> String? {
+        let topic = groups[slot].topic
+        let name = groups[slot].configuration.name
+        guard task.after < topic.importNext else {
+            return
+                "Messages up to sequence \(task.after) must be restored first. Run `wiber"
+                + " restore` again."
+        }
+        guard let end = task.end else { return nil }
+        let (messages, bytes) = topic.importTotals
+        guard end.totals != BackupTotals(messages: messages, bytes: bytes) else { return nil }
+        return
+            "Topic \(name) has \(messages) messages (\(bytes) bytes), but the backup has"
+            + " \(end.totals.messages) (\(end.totals.bytes) bytes). Delete the topic with"
+            + " `wiber topic rm`, then restore it again."
+    }
+
+    /// Returns an error message if a block's consumers are invalid or too large, or if the final
+    /// block finds some missing.
+    private func refusal(ofConsumersIn task: ImportTask, _ slot: Int) -> String? {
+        guard let next = task.nextSequence, let present = consumerLog.consumers(slot) else {
+            return nil
+        }
+        let advice =
+            " Delete the topic with `wiber topic rm`, then restore it again, if necessary with"
+            + " --no-consumers."
+        if let end = task.end, Int(end.consumers) != present.count {
+            let name = groups[slot].configuration.name
+            return "Topic \(name) has \(present.count) consumers, but the backup has"
+                + " \(end.consumers).\(advice)"
+        }
+        let checked = task.records.withUnsafeBytes { try? CheckpointPiece($0, nextSequence: next) }
+        guard let piece = checked else { return "The backup's consumers are corrupt.\(advice)" }
+        if let error = piece.configurations.lazy.compactMap(\.refusalAsStored).first {
+            return "A consumer in the backup is invalid: \(error.text).\(advice)"
+        }
+        // The sum would count a repeated block twice. The next block checks the new total.
+        guard max(piece.memoryBytes, present.memoryBytes) <= shard.configuration.memory.consumers
+        else { return "The backup's consumers need more than consumer_memory.\(advice)" }
+        return nil
+    }
+
+    /// Returns whether the log accepts another chunk now.
+    private func mayImport(_ slot: Int) -> Bool {
+        guard !shard.isStopping, disk.fullDisk == nil, let raft = groups[slot].raft else {
+            return false
+        }
+        return raft.refusal == nil && !log.store.mustWait(groups[slot].id)
+            && !groups.needsExhaustedReplica(slot)
+    }
+
+    /// Returns the next chunk to append, or `nil` if all messages and gaps are in the log.
+    private func nextChunk(_ slot: Int, _ task: inout ImportTask) throws(ImportError) -> Chunk? {
+        guard let raft = groups[slot].raft else { return nil }
+        let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)
+        let id = groups[slot].id
+        guard task.messages.isEmpty else {
+            let next = try groups[slot].topic.importChunk(task.messages, group: id, entry: entry)
+            task.messages = task.messages.dropFirst(next.count)
+            return next.chunk
+        }
+        guard let next = task.nextSequence else { return nil }
+        return try groups[slot].topic.importGap(to: next, group: id, entry: entry)
+    }
+
+    /// Replies to the client once the appended chunks are committed.
+    private func finishImport(_ slot: Int, _ task: ImportTask) {
+        let fence = groups[slot].raft?.lastIndex ?? .zero
+        commits.wait(for: fence, slot, answering: task.origin)
+        commits.answerWaiters(slot)
+    }
+
+    // MARK: - Lifecycle and metrics
+
+    /// Clears the state of a slot that now holds another group, or none.
+    func reset(_ slot: Int) { states.store(State(), at: slot) }
+
+    var metrics: [Metric] {
+        [
+            .counter(
+                "wiber_restored_blocks_total",
+                "Backup blocks restored into topics led by this node.",
+                blockCount
+            )
+        ]
+    }
+}

@@ -1,0 +1,194 @@
+package import WiberCluster
+import WiberPeerProtocol
+package import WiberRepair
+package import WiberReplica
+package import WiberShardContext
+package import WiberStorage
+import WiberTopic
+package import WiberTransport
+
+/// The operations on topics, independent of the client protocol.
+///
+/// `Broker` builds the components, and handles the events that concern more than one of them. The
+/// order of the calls in each handler determines the order of effects.
+package final class Broker {
+    private let groups: GroupTable
+    private let commands: CommandRouter
+    private let admission: PublishAdmission
+    private let restorer: Restorer
+
+    package let commits: CommitQueue
+    package let consumerLog: ConsumerLog
+    package let idle: IdleExpiry
+    package let publisher: Publisher
+    package let internalPublisher: InternalPublisher
+    package let autoCreation: TopicAutoCreation
+    package let timeEntries: TimeEntryWriter
+    package let backups: Backups
+    package let archive: ArchiveReader
+    package let archiver: Archiver
+    package let retention: Retention
+    package let relocator: Relocator
+    package let indexer: SubjectIndexer
+    package let purger: Purger
+    package let messages: MessageReader
+    package let admin: AdminService
+    package let copies: CopyWriter
+    package var republisher: Republisher { admission.republisher }
+
+    /// Creates the components on top of the lower layers.
+    package init(
+        _ shard: ShardContext,
+        _ storage: Storage,
+        _ transport: Transport,
+        _ replicas: Replicas,
+        _ repair: Repair,
+        _ cluster: Cluster
+    ) {
+        let lower = BrokerDependencies(
+            shard: shard,
+            storage: storage,
+            transport: transport,
+            replicas: replicas,
+            repair: repair,
+            cluster: cluster
+        )
+        groups = replicas.groups
+        commands = cluster.commands
+        commits = CommitQueue(lower)
+        consumerLog = ConsumerLog(lower)
+        idle = IdleExpiry(lower, commits)
+        admission = PublishAdmission(lower, commits, idle)
+        publisher = Publisher(lower, commits, idle, admission)
+        internalPublisher = InternalPublisher(lower, publisher)
+        autoCreation = TopicAutoCreation(lower, publisher)
+        timeEntries = TimeEntryWriter(lower, commits)
+        backups = Backups(lower, consumerLog)
+        archive = ArchiveReader(lower)
+        archiver = Archiver(lower, archive)
+        let markers = MarkerWriter(lower, commits, admission)
+        retention = Retention(lower, commits, consumerLog, backups, archiver, markers)
+        relocator = Relocator(lower, commits, consumerLog)
+        indexer = SubjectIndexer(lower, commits)
+        purger = Purger(lower, commits, archive)
+        restorer = Restorer(lower, commits, consumerLog, purger)
+        messages = MessageReader(lower, archive)
+        admin = AdminService(lower, backups, messages)
+        copies = CopyWriter(lower, commits, consumerLog, idle, admission)
+        backups.onEnd = { [unowned retention] slot in retention.trimFiles(slot) }
+    }
+
+    /// Sets the component that knows which new messages consumers need.
+    package func connect(to interest: any InterestOracle) { admission.interest = interest }
+
+    // MARK: - Group events
+
+    /// Appends the requests that a group has collected during the turn, and sends the replies that
+    /// are due.
+    package func endTurn(of slot: Int) {
+        consumerLog.load(slot)
+        publisher.flush(slot)
+        backups.endTurn(of: slot)
+        restorer.advance(slot)
+        consumerLog.checkpointPositions(slot)
+        commits.answerWaiters(slot)  // A duplicate of a committed message needs no new commit.
+    }
+
+    /// Continues the work that waited for a commit.
+    package func didCommit(in slot: Int) {
+        if groups[slot].isLeader { retention.loadHead(slot) }
+        commits.answerWaiters(slot)
+        purger.answerPurges(slot)
+    }
+
+    /// Fails any requests that this node accepted while it led the group.
+    package func didStepWithoutLeading(_ slot: Int) {
+        guard commits.hasWaiters(slot) || purger.hasPurges(slot) || restorer.isImporting(slot)
+        else { return }
+        failAccepted(slot)
+    }
+
+    /// Fails the accepted requests, and returns forwarded batches to their senders.
+    package func stopLeading(_ slot: Int) {
+        failAccepted(slot)
+        publisher.returnForwards(slot)
+        consumerLog.stopLeading(slot)
+        republisher.stopLeading(slot)
+    }
+
+    /// Abandons the disk reads for a retired replica.
+    package func didRetire(_ slot: Int) {
+        consumerLog.reset(slot)
+        retention.didRetire(slot)
+        relocator.reset(slot)
+        indexer.didRetire(slot)
+        admission.didRetire(slot)
+    }
+
+    /// Clears the state of a slot that now holds another group, or none.
+    package func reset(_ slot: Int) {
+        commits.reset(slot)
+        consumerLog.reset(slot)
+        idle.reset(slot)
+        admission.reset(slot)
+        publisher.reset(slot)
+        retention.reset(slot)
+        relocator.reset(slot)
+        indexer.reset(slot)
+        purger.reset(slot)
+        restorer.reset(slot)
+    }
+
+    /// Reports an unknown outcome for accepted requests, which the next leader may still commit.
+    private func failAccepted(_ slot: Int) {
+        groups[slot].topic.discardBuilder()
+        purger.failPurges(slot)
+        restorer.failImport(slot)
+        commits.failWaiters(slot)
+    }
+
+    // MARK: - Requests and results
+
+    /// Performs an encoded `TopicCommand` as the topic's leader, and replies to `origin`.
+    package func perform(topicCommand bytes: [UInt8], _ slot: Int, for origin: CommandOrigin) {
+        guard let command = try? TopicCommand.decode(bytes) else {
+            let text =
+                "The leader does not support this command. It may be running an older version."
+            return commands.answer(origin, .refused, text: text)
+        }
+        if case .importBlock(let block) = command {
+            return restorer.begin(block, slot, origin)
+        }
+        purger.begin(command, slot, origin)
+    }
+
+    /// Handles the host's result for a `.runArchive` effect.
+    package func archiveCompleted(_ token: UInt64, _ result: Result<ArchiveAnswer, ArchiveError>) {
+        guard archiver.isWriting(token) else { return archive.readCompleted(token, result) }
+        guard let slot = archiver.writeCompleted(result) else { return }
+        retention.sweep(slot)
+        archiver.startNextExport(after: slot)
+    }
+
+    /// Returns whether the group has queued publishes, a purge or a restore block in progress.
+    package func hasWaitingRequests(_ slot: Int) -> Bool {
+        publisher.hasQueued(slot) || purger.hasPurges(slot) || restorer.isImporting(slot)
+    }
+
+    // MARK: - Metrics
+
+    /// The current length and the limit of each bounded queue.
+    package var queueLimits: [QueueLimit] {
+        publisher.queueLimits + autoCreation.queueLimits + backups.queueLimits
+            + messages.queueLimits
+    }
+
+    /// The metrics of all components.
+    package var metrics: [Metric] {
+        [
+            commits.metrics, admission.metrics, publisher.metrics, autoCreation.metrics,
+            backups.metrics, archive.metrics, archiver.metrics, retention.metrics, purger.metrics,
+            relocator.metrics, restorer.metrics, messages.metrics, admin.metrics,
+        ].flatMap { $0 }
+    }
+}

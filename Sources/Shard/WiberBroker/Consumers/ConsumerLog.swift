@@ -1,0 +1,330 @@
+package import WiberBase
+package import WiberConsumer
+import WiberLog
+import WiberRaft
+import WiberReplica
+import WiberShardContext
+import WiberStorage
+import WiberTopic
+
+/// The records of one state entry, and its place in a checkpoint.
+package struct StatePiece {
+    package var records: [UInt8]
+    /// Whether this is the first entry of a checkpoint.
+    package var startsCheckpoint = false
+    /// Whether this is the last entry of a checkpoint, which makes earlier entries unnecessary.
+    package var endsCheckpoint = false
+    /// Whether the topic has no logged consumers after this entry.
+    package var leavesNone = false
+    /// Whether the leader has logged everything, and is about to hand over.
+    package var isHandover = false
+
+    package init(records: [UInt8]) { self.records = records }
+}
+
+/// Keeps the consumer state of each replica in step with its log, and appends state entries.
+///
+/// After an activation, the state is loaded in the background by replaying the state entries from
+/// the last checkpoint on. From then on it follows the applied entries (decision 33).
+package final class ConsumerLog {
+    private let shard: ShardContext
+    private let log: LogScheduler
+    private let disk: DiskHealth
+    private let diskReads: DiskReads
+    private let groups: GroupTable
+    private let clocks: TopicClocks
+    private let consensus: RaftDriver
+
+    /// The maximum number of entries in memory that one step of a replay visits.
+    private static let entriesPerStep = 4_096
+    /// The growth of the log that justifies stating a position again, in bytes.
+    private static let growthPerPosition = 512
+
+    /// The state of each group, indexed by slot.
+    private var states: ContiguousArray<State> = []
+
+    private final class State {
+        var phase = Phase.unknown
+        var replayed = Replayed()
+        /// The value of `stateFrom` at the end of the log, once this leader has appended an entry.
+        var appendedFrom: LogIndex?
+        /// The first entry of the checkpoint that this leader is appending.
+        var checkpointStart = LogIndex.zero
+        /// The number of this leader's state entries that are not applied yet.
+        var unapplied: UInt64 = 0
+        /// The positions of the mirror or the sources, once this leader has appended one.
+        var appendedPositions: CopyPositions?
+        /// The last state entry of this leader that has more than a position.
+        var lastConsumerEntry = LogIndex.zero
+    }
+
+    private enum Phase {
+        /// The replica is not active, or nothing has asked for its consumers yet.
+        case unknown
+        /// The entries from `start` on are being replayed.
+        case loading(start: LogIndex, next: LogIndex, isReading: Bool)
+        case current
+    }
+
+    /// The result of the entries so far.
+    private struct Replayed {
+        var consumers = ConsumerState()
+        var lastEntry = StateEntry(stateFrom: .zero)
+        /// The size of the entries since `stateFrom` last moved, in bytes.
+        var growth: UInt64 = 0
+
+        mutating func apply(_ chunk: Chunk) throws(CodecError) {
+            growth &+= UInt64(chunk.header.length)
+            // The segment that ends here can be deleted only after a checkpoint, so one is due.
+            if TrimAnnouncement(chunk)?.startsSegment == true { growth = .max / 2 }
+            consumers.positions.follow(chunk.id)
+            guard chunk.header.kind == .state else { return }
+            let entry = try StateEntry.apply(chunk, to: &consumers)
+            if entry.stateFrom != lastEntry.stateFrom { growth = 0 }
+            lastEntry = entry
+        }
+    }
+
+    init(_ lower: BrokerDependencies) {
+        shard = lower.shard
+        log = lower.storage.log
+        disk = lower.storage.disk
+        diskReads = lower.storage.diskReads
+        groups = lower.replicas.groups
+        clocks = lower.replicas.clocks
+        consensus = lower.replicas.consensus
+    }
+
+    // MARK: - Reading the state
+
+    /// Returns whether the state reflects all applied entries.
+    ///
+    /// After a snapshot, it is complete only once the replica has also caught up with the leader.
+    package func isCurrent(_ slot: Int) -> Bool {
+        if case .current = states[slot].phase { true } else { false }
+    }
+
+    /// Returns the consumers in the applied log, or `nil` unless the state is current.
+    package func consumers(_ slot: Int) -> ConsumerState? {
+        isCurrent(slot) ? states[slot].replayed.consumers : nil
+    }
+
+    /// Returns the fixed part of the last applied state entry, or `nil` unless the state is current.
+    package func lastEntry(_ slot: Int) -> StateEntry? {
+        isCurrent(slot) ? states[slot].replayed.lastEntry : nil
+    }
+
+    /// Returns by how many bytes the applied log has grown since the last checkpoint.
+    package func growth(_ slot: Int) -> UInt64 { states[slot].replayed.growth }
+
+    /// Returns the number of state entries that this leader has appended and not applied.
+    func unappliedCount(_ slot: Int) -> UInt64 { states[slot].unapplied }
+
+    // MARK: - Following the log
+
+    /// Applies a committed entry, unless a replay will reach it.
+    package func didApply(_ chunk: Chunk, in slot: Int) {
+        let state = states[slot]
+        guard case .current = state.phase else { return load(slot) }
+        guard chunk.header.hasState || chunk.header.kind == .state else { return }
+        if chunk.header.kind == .state { state.unapplied -= min(1, state.unapplied) }
+        apply(chunk, slot)
+    }
+
+    /// Starts or continues loading the state of an active replica.
+    package func load(_ slot: Int) {
+        switch states[slot].phase {
+        case .current, .loading(_, _, isReading: true): return
+        case .loading(let start, let next, isReading: false): replay(slot, start, from: next)
+        case .unknown:
+            guard groups[slot].raft != nil else { return }
+            guard groups.withTopic(slot, { $0.committed.hasState }) else {
+                states[slot].phase = .current
+                return
+            }
+            restart(slot, from: segmentStart(slot, containing: groups[slot].applied))
+        }
+    }
+
+    private func restart(_ slot: Int, from start: LogIndex) {
+        let start = max(start, oldestIndex(slot))
+        states[slot].replayed = Replayed()
+        states[slot].phase = .loading(start: start, next: start, isReading: false)
+        groups.markDirty(slot)
+    }
+
+    private func replay(_ slot: Int, _ start: LogIndex, from first: LogIndex) {
+        // A newer checkpoint has let retention delete the entries that were next.
+        guard first >= oldestIndex(slot) else { return restart(slot, from: .zero) }
+        let id = groups[slot].id
+        var next = first
+        for _ in 0..<Self.entriesPerStep where next <= groups[slot].applied {
+            guard let chunk = log.withStore({ $0.chunk(id, at: next) }) else {
+                return read(slot, start, from: next)
+            }
+            apply(chunk, slot)
+            next = next.next
+        }
+        states[slot].phase = .loading(start: start, next: next, isReading: false)
+        groups.markDirty(slot)
+        if next > groups[slot].applied { finishReplay(slot, start) }
+    }
+
+    private func read(_ slot: Int, _ start: LogIndex, from next: LogIndex) {
+        let (id, state) = (groups[slot].id, states[slot])
+        state.phase = .loading(start: start, next: next, isReading: false)
+        guard var plan = log.store.plan(id, from: next, byteBudget: 1 << 20) else { return }
+        plan.bodiesFrom = LogIndex(.max)
+        state.phase = .loading(start: start, next: next, isReading: true)
+        diskReads.read(plan, .trimmable) { [unowned self] chunks in
+            guard states[slot] === state else { return }
+            var reached = next
+            for chunk in chunks ?? []
+            where chunk.header.index == reached && reached <= groups[slot].applied {
+                apply(chunk, slot)
+                reached = reached.next
+            }
+            state.phase = .loading(start: start, next: reached, isReading: false)
+            if reached > next { load(slot) }  // Otherwise a sweep tries again.
+        }
+    }
+
+    /// Ends a replay that began early enough, or starts an earlier one.
+    private func finishReplay(_ slot: Int, _ start: LogIndex) {
+        let stateFrom = states[slot].replayed.lastEntry.stateFrom
+        var isComplete =
+            stateFrom >= start || start <= oldestIndex(slot)
+            || !groups.withTopic(slot) { $0.committed.hasState }
+        if Mutant.replayFromLastSegment.isOn { isComplete = true }
+        guard !isComplete else {
+            states[slot].phase = .current
+            return
+        }
+        let earlier = stateFrom > .zero ? stateFrom : segmentStart(slot, containing: start.previous)
+        restart(slot, from: earlier)
+    }
+
+    private func apply(_ chunk: Chunk, _ slot: Int) {
+        do {
+            try states[slot].replayed.apply(chunk)
+        } catch {
+            // All replicas skip the same records, so they still agree.
+            let metadata = [("topic", groups[slot].configuration.name), ("error", "\(error)")]
+            shard.trace(.error, "ignoring an invalid consumer state entry", metadata)
+        }
+    }
+
+    private func oldestIndex(_ slot: Int) -> LogIndex {
+        let id = groups[slot].id
+        return max(log.withStore { $0.firstIndex(id) } ?? LogIndex(1), groups[slot].skippedTo)
+    }
+
+    private func segmentStart(_ slot: Int, containing index: LogIndex) -> LogIndex {
+        log.store.segmentStart(groups[slot].id, containing: index) ?? .zero
+    }
+
+    // MARK: - Appending
+
+    /// Returns whether this node may append a state entry now.
+    package func mayAppend(_ slot: Int) -> Bool {
+        let group = groups[slot]
+        return !shard.isStopping && group.acceptsProposals && group.isTermCommitted
+            && isCurrent(slot) && disk.fullDisk?.isLogOpen ?? true
+            && !log.withStore { $0.mustWait(group.id) }
+    }
+
+    /// Appends a state entry, and returns its index.
+    ///
+    /// - Precondition: ``mayAppend(_:)``.
+    @discardableResult
+    package func append(_ piece: StatePiece, _ slot: Int) -> LogIndex {
+        var piece = piece
+        let positions = appendedPositions(slot)
+        if positions.count > 0, piece.leavesNone {
+            // The positions are all that is left, so this entry is a complete checkpoint.
+            (piece.leavesNone, piece.startsCheckpoint, piece.endsCheckpoint) = (false, true, true)
+        }
+        var restated = piece.startsCheckpoint ? positions.restated : []
+        if Mutant.positionsNotRestated.isOn { restated = [] }
+        piece.records += restated
+        states[slot].lastConsumerEntry = groups[slot].lastEntry.index.next
+        return propose(piece, slot)
+    }
+
+    /// Returns the positions of the mirror or the sources at the end of the leader's log.
+    package func appendedPositions(_ slot: Int) -> CopyPositions {
+        states[slot].appendedPositions ?? states[slot].replayed.consumers.positions
+    }
+
+    /// Appends the position of a mirror or a source, which counts together with the open chunk.
+    ///
+    /// - Precondition: ``mayAppend(_:)``, and the caller seals the open chunk next.
+    func append(_ position: CopyPosition, for key: UInt64, _ slot: Int) {
+        var positions = appendedPositions(slot)
+        var records: [UInt8] = []
+        if positions[key] == nil, positions.count == CopyPositions.countMax {
+            let used = Set(groups[slot].configuration.stream.copying.origins.map(\.key))
+            for unused in positions.keys.filter({ !used.contains($0) }).prefix(1) {
+                positions[unused] = nil
+                records += CopyPositions.record(CopyPosition(), for: unused, awaitsChunk: false)
+            }
+        }
+        positions[key] = position
+        states[slot].appendedPositions = positions
+        let awaitsChunk = !groups.withTopic(slot) { $0.isBuilderEmpty }
+        records += CopyPositions.record(position, for: key, awaitsChunk: awaitsChunk)
+        _ = propose(StatePiece(records: records), slot)
+    }
+
+    /// Writes a checkpoint if one is due in a topic that has positions and no logged consumers.
+    ///
+    /// In other topics, the checkpoints of the consumers include the positions.
+    func checkpointPositions(_ slot: Int) {
+        let state = states[slot]
+        guard state.replayed.consumers.positions.count > 0, state.replayed.consumers.count == 0,
+            state.replayed.growth >= log.withStore({ $0.segmentSize }),
+            state.replayed.growth >= Self.growthPerPosition
+                * state.replayed.consumers.positions.count,
+            state.lastConsumerEntry <= groups[slot].applied, mayAppend(slot)
+        else { return }
+        var piece = StatePiece(records: [])
+        piece.leavesNone = true
+        append(piece, slot)
+    }
+
+    private func propose(_ piece: StatePiece, _ slot: Int) -> LogIndex {
+        let (group, state) = (groups[slot], states[slot])
+        let id = EntryID(index: group.lastEntry.index.next, term: group.raft?.currentTerm ?? .zero)
+        var entry = StateEntry(stateFrom: state.appendedFrom ?? state.replayed.lastEntry.stateFrom)
+        if piece.isHandover { entry.handedOverAt = shard.clock.estimate }
+        if piece.startsCheckpoint { state.checkpointStart = id.index }
+        if piece.endsCheckpoint { entry.stateFrom = state.checkpointStart }
+        if Mutant.checkpointEndsAtOnce.isOn, piece.endsCheckpoint { entry.stateFrom = id.index }
+        if entry.stateFrom == .zero { entry.stateFrom = id.index }
+        if piece.leavesNone { entry.stateFrom = .zero }
+        state.appendedFrom = entry.stateFrom
+        state.unapplied += 1
+        let chunk = group.topic.control(
+            .state,
+            entry.encoded(with: piece.records),
+            group: group.id,
+            entry: id,
+            wall: clocks.logTime(slot),
+            hasState: entry.stateFrom > .zero
+        )
+        consensus.propose(slot, chunk)
+        return id.index
+    }
+
+    // MARK: - Lifecycle
+
+    /// Forgets the entries that this node appended as the leader.
+    func stopLeading(_ slot: Int) {
+        let state = states[slot]
+        (state.appendedFrom, state.unapplied) = (nil, 0)
+        (state.appendedPositions, state.lastConsumerEntry) = (nil, .zero)
+    }
+
+    /// Discards the state of a retired replica, or of a slot that now holds another group.
+    func reset(_ slot: Int) { states.store(State(), at: slot) }
+}

@@ -1,0 +1,148 @@
+package import WiberBase
+package import WiberConsumer
+package import WiberPeerProtocol
+import WiberRaft
+import WiberReplica
+import WiberShardContext
+import WiberStorage
+import WiberSubject
+import WiberTopic
+
+/// Adds the messages of mirrors and sources to a topic, as its leader (decision 40).
+///
+/// Copies pass the topic's limits, quotas and deduplication like publishes. Their conditions were
+/// checked by the origin, and are not checked again.
+package final class CopyWriter {
+    /// The result of an attempt to store a copy.
+    package enum Outcome {
+        /// The message is in the open chunk, or duplicates an earlier one.
+        case done
+        /// The open chunk must be sealed first.
+        case chunkFull
+        /// The log or the subject index is not ready. A later attempt will succeed.
+        case later
+        /// The topic refuses the message for now.
+        case refused(OriginStatus.Problem)
+    }
+
+    private let shard: ShardContext
+    private let disk: DiskHealth
+    private let groups: GroupTable
+    private let clocks: TopicClocks
+    private let consensus: RaftDriver
+    private let commits: CommitQueue
+    private let consumerLog: ConsumerLog
+    private let idle: IdleExpiry
+    private let admission: PublishAdmission
+
+    init(
+        _ lower: BrokerDependencies,
+        _ commits: CommitQueue,
+        _ consumerLog: ConsumerLog,
+        _ idle: IdleExpiry,
+        _ admission: PublishAdmission
+    ) {
+        shard = lower.shard
+        disk = lower.storage.disk
+        groups = lower.replicas.groups
+        clocks = lower.replicas.clocks
+        consensus = lower.replicas.consensus
+        self.commits = commits
+        self.consumerLog = consumerLog
+        self.idle = idle
+        self.admission = admission
+    }
+
+    /// Returns why the topic takes no copies now, or `nil` if it takes messages and a position.
+    package func obstacle(_ slot: Int) -> Outcome? {
+        if groups[slot].configuration.stream.isSealed { return .refused(.sealed) }
+        if disk.fullDisk != nil || groups.needsExhaustedReplica(slot)
+            || shard.clock.refusesPublishes(as: shard.selfID)
+        {
+            return .refused(.resources)
+        }
+        if admission.mayAdmit(slot), consumerLog.mayAppend(slot) { return nil }
+        if idle.needsClaim(slot) { idle.requestClaim(slot) }
+        return .later
+    }
+
+    /// Adds a message of a source to the open chunk, and never seals that chunk.
+    ///
+    /// `size` is the size of the original, which is what `max_msg_size` limits.
+    package func append(_ body: MessageBody, size: Int, _ slot: Int) -> Outcome {
+        var body = body
+        if groups[slot].configuration.dedupWindow == 0 { body.id = nil }
+        return admit(body, size: size, at: clocks.messageTime(slot), slot)
+    }
+
+    /// Adds a message to a mirror with its sequence and time, after logging any gap before it.
+    package func mirror(_ message: Message, size: Int, _ slot: Int) -> Outcome {
+        while case let next = groups.withTopic(slot, { $0.admittedNextSequence }),
+            next != message.sequence
+        {
+            guard next < message.sequence else { return .done }
+            commits.seal(slot)
+            if let outcome = obstacle(slot) { return outcome }
+            let (id, last) = (groups[slot].id, groups[slot].lastEntry)
+            let entry = EntryID(index: last.index.next, term: last.term)
+            let gap = groups.withTopic(slot) {
+                try? $0.importGap(to: message.sequence, group: id, entry: entry)
+            }
+            guard let gap else { return .refused(.resources) }
+            consensus.propose(slot, gap)
+        }
+        var body = message.body
+        body.id = nil  // The origin has deduplicated, and a mirror may not skip a message.
+        return admit(body, size: size, at: message.time, slot)
+    }
+
+    /// Logs a position together with the open chunk, so that both count or neither does.
+    ///
+    /// - Precondition: There was no ``obstacle(_:)`` when the last entry was appended.
+    package func log(_ position: CopyPosition, for key: UInt64, _ slot: Int) {
+        consumerLog.append(position, for: key, slot)
+        commits.seal(slot)
+    }
+
+    private func admit(_ copy: MessageBody, size: Int, at time: Timestamp, _ slot: Int) -> Outcome {
+        let group = groups[slot]
+        let sizeMax = group.configuration.stream.messageSizeMax
+        guard sizeMax == 0 || size <= sizeMax else { return .refused(.tooLarge) }
+        var body = copy
+        body.internalID = nil  // It names a consumer of the origin.
+        let ownLifetime = group.configuration.allowsTimeToLive ? body.timeToLive : nil
+        body.timeToLive = ownLifetime ?? group.configuration.timeToLiveDefault
+        var conditions = PublishConditions()
+        if group.configuration.allowsRollup {
+            conditions.rollup = body.headers.flatMap { try? PublishHeaders.rollup($0) }
+        }
+        let subject = admission.mapper.subject(of: body, slot)
+        return (subject ?? []).withUnsafeBytes { mapped in
+            if subject != nil { body.subject = mapped }
+            guard body.subject?.count ?? 0 <= SubjectTransform.lengthMax else {
+                return .refused(.tooLarge)
+            }
+            guard !admission.awaitsIndex(slot, body) else { return .later }
+            let length = body.encodedLength
+            guard groups.withTopic(slot, { $0.fits(length: length, wall: time) }) else {
+                return .chunkFull
+            }
+            guard case .refused(let reason) = admission.append(body, conditions, at: time, slot)
+            else { return .done }
+            return reason.problem.map { .refused($0) } ?? .later
+        }
+    }
+}
+
+extension AdmissionRefusal {
+    fileprivate var problem: OriginStatus.Problem? {
+        switch self {
+        case .subjectsUnknown, .lastIDUnknown: nil
+        case .dedupMemoryFull, .subjectMemoryFull, .deadlineMemoryFull, .wildcardTooCostly:
+            .resources
+        case .quotaOfMessages, .quotaOfBytes, .quotaOfSubject: .full
+        case .tooLarge, .fieldTooLong: .tooLarge
+        case .kept: .kept
+        }
+    }
+}

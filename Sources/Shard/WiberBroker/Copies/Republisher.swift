@@ -1,0 +1,116 @@
+package import WiberBase
+import WiberClientProtocols
+import WiberReplica
+import WiberSubject
+import WiberTopic
+
+/// Publishes the committed messages of topics with a `republish` setting, at most once.
+///
+/// Only the leader that has admitted a message publishes it.
+package final class Republisher {
+    private let groups: GroupTable
+    /// Publishes a message that has been republished `hops` times, which a topic may capture.
+    package var publish: (NATSPublish, _ hops: UInt8) -> Void = { _, _ in }
+
+    /// The number of times that a message is republished, which ends a loop through several topics.
+    private static let hopsMax = 8
+
+    private final class State {
+        var rule: TopicConfiguration.Transform?
+        var checked: SubjectTransform?
+        /// The uncommitted messages, each with the previous sequence of its subject.
+        var admitted = RingBuffer<(sequence: Sequence, previous: Sequence)>()
+    }
+
+    /// The state of each topic that this node leads and has republished for, by slot.
+    private var states: [Int: State] = [:]
+    private(set) var publishCount: UInt64 = 0
+
+    init(_ groups: GroupTable) { self.groups = groups }
+
+    /// Returns the last sequence of a new message's subject, or `nil` if the topic does not
+    /// republish.
+    ///
+    /// The result is zero if the subject has no message, or the subject index is not available.
+    func previousSequence(of body: MessageBody, _ slot: Int) -> Sequence? {
+        guard groups[slot].configuration.stream.copying.republish != nil else { return nil }
+        return groups.withTopic(slot) {
+            !$0.awaitsIndex() && $0.isIndexComplete ? $0.newestSequence(of: body) : .zero
+        }
+    }
+
+    /// Notes a message that is to be published once it is committed.
+    func didAdmit(_ sequence: Sequence, previous: Sequence, _ slot: Int) {
+        let state = states[slot] ?? State()
+        states[slot] = state
+        state.admitted.append((sequence, previous))
+    }
+
+    /// Publishes the messages of a committed chunk.
+    package func didApply(_ chunk: Chunk, in slot: Int) {
+        guard !states.isEmpty, chunk.header.count > 0, let state = states[slot] else { return }
+        guard let setting = groups[slot].configuration.stream.copying.republish else {
+            return stopLeading(slot)
+        }
+        if state.rule != setting.transform {
+            (state.rule, state.checked) = (
+                setting.transform, try? SubjectTransform(setting.transform)
+            )
+        }
+        groups[slot].ownSubject.withUnsafeBytes { ownSubject in
+            chunk.forEachMessage { message in
+                guard let (sequence, previous) = state.admitted.first else { return false }
+                guard sequence == message.sequence else { return true }
+                state.admitted.popFirst()
+                var message = message
+                let subject = message.body.subject ?? ownSubject
+                message.body.subject = subject
+                if !setting.transform.destination.isEmpty,
+                    let target = state.checked?.apply(to: subject)
+                {
+                    send(message, previous: previous, to: target, setting.isHeadersOnly, slot)
+                }
+                return true
+            }
+        }
+    }
+
+    /// Forgets the uncommitted messages, because this node no longer leads the topic.
+    func stopLeading(_ slot: Int) { if !states.isEmpty { states[slot] = nil } }
+
+    private func send(
+        _ message: Message,
+        previous: Sequence,
+        to target: [UInt8],
+        _ isHeadersOnly: Bool,
+        _ slot: Int
+    ) {
+        let body = message.body
+        var fields: [(name: String, value: [UInt8])] = [
+            ("Nats-Stream", groups[slot].nameBytes),
+            ("Nats-Subject", body.subject.map { Array($0) } ?? []),
+            ("Nats-Sequence", Array("\(message.sequence)".utf8)),
+            ("Nats-Time-Stamp", Array(message.time.rfc3339.utf8)),
+            ("Nats-Last-Sequence", Array("\(previous)".utf8)),
+        ]
+        if isHeadersOnly { fields.append(("Nats-Msg-Size", Array("\(body.payload.count)".utf8))) }
+        let headers = NATSHeaders.rewritten(
+            body.headers,
+            dropping: { line in
+                line.starts(with: "Nats-Expected-".utf8)
+                    || body.hops == 0 && NATSHeaders.isDescription(line)
+            },
+            adding: fields
+        )
+        guard body.hops < Self.hopsMax, target.count <= SubjectTransform.lengthMax else { return }
+        publishCount += 1
+        (target + headers).withUnsafeBytes { bytes in
+            var outgoing = NATSPublish(
+                subject: UnsafeRawBufferPointer(rebasing: bytes[..<target.count]),
+                payload: isHeadersOnly ? .init(start: nil, count: 0) : body.payload
+            )
+            outgoing.headers = UnsafeRawBufferPointer(rebasing: bytes[target.count...])
+            publish(outgoing, body.hops + 1)
+        }
+    }
+}

@@ -1,0 +1,26 @@
+import WiberBase
+import WiberShardContext
+
+/// A request for a single message.
+struct MessageLookup {
+    /// The receiver of a lookup's outcome.
+    enum Requester {
+        /// The admin command with this token.
+        case command(UInt64)
+        /// A component of this node.
+        case component((MessageLookupResult) -> Void)
+    }
+
+    let requester: Requester
+    let group: GroupID
+    let query: MessageQuery
+    let deadline: Instant
+    /// The read index, or `nil` until the leader has confirmed it and this node has applied it.
+    var index: LogIndex?
+    /// The sequence that is being read from disk or the archive, or `nil` if there is no read.
+    ///
+    /// A query by time uses the maximum sequence.
+    var reading: Sequence?
+    /// For a query by time, the first sequence that has not been scanned.
+    var next: Sequence?
+}

@@ -1,0 +1,442 @@
+package import WiberBase
+import WiberClientProtocols
+import WiberJSON
+import WiberLog
+import WiberReplica
+package import WiberShardContext
+import WiberStorage
+import WiberTopic
+
+/// The result of resolving a query to a sequence.
+private enum Resolution {
+    case at(Sequence)
+    /// The message does not exist, or the query ends with another outcome.
+    case ended(AdminOutcome)
+    /// The subject index is still loading.
+    case pending
+}
+
+/// Looks up single messages by sequence, subject or time.
+///
+/// A lookup first obtains a read index from the leader, and is then served from this node's log or
+/// archive (docs/invariants.md, "Linearizable reads"). Each lookup is answered exactly once, at the
+/// latest by the first sweep after its deadline.
+package final class MessageReader {
+    private let shard: ShardContext
+    private let log: LogScheduler
+    private let diskReads: DiskReads
+    private let groups: GroupTable
+    private let readIndex: ReadIndex
+    private let archive: ArchiveReader
+
+    /// The maximum number of lookups in progress for admin commands.
+    static let lookupsMax = 64
+    /// The maximum number of lookups in progress for components.
+    private static let findsMax = 1_024
+
+    /// The time allowed for a lookup, including an election, loading the subject index and a
+    /// repair.
+    private static let timeout = Instant.Span.seconds(10)
+
+    /// The maximum number of ranges in the reply to a query for removed messages.
+    private static let removedRunsMax = 1_000
+
+    /// The maximum number of chunks that a query by time scans in one step.
+    private static let chunksPerScan = 64
+
+    private static let unreadableText =
+        "This node could not read the message from disk or repair it in time. Use another"
+        + " node, and run `wiber data check` on this one."
+
+    /// The lookups in progress, by token.
+    private var lookups: [UInt64: MessageLookup] = [:]
+    /// The number of those that components have started.
+    private var findCount = 0
+    private var lookupCount: UInt64 = 0
+
+    init(_ lower: BrokerDependencies, _ archive: ArchiveReader) {
+        shard = lower.shard
+        log = lower.storage.log
+        diskReads = lower.storage.diskReads
+        groups = lower.replicas.groups
+        readIndex = lower.replicas.readIndex
+        self.archive = archive
+    }
+
+    // MARK: - Starting and ending lookups
+
+    /// Starts a lookup in the named topic for the admin command `token`.
+    func begin(_ token: UInt64, _ name: String, _ query: MessageQuery) {
+        guard let slot = groups.slotOfName[Array(name.utf8)] else {
+            let text = "Topic '\(name)' does not exist. Run `wiber topic ls` to list the topics."
+            return shard.finishCommand(token, .missing(text))
+        }
+        if let text = query.refusal { return shard.refuse(token, text) }
+        guard lookups.count - findCount < Self.lookupsMax else {
+            let text =
+                "This node already has \(lookups.count) message lookups in progress."
+                + " Try again in a moment, or use another node."
+            return shard.finishCommand(token, .busy(text))
+        }
+        guard !groups[slot].proxiesReads else {
+            return shard.finishCommand(
+                token,
+                groups.redirect(slot) ?? .late(groups.unreadableText(slot))
+            )
+        }
+        let id = shard.token()
+        lookups[id] = MessageLookup(
+            requester: .command(token),
+            group: groups[slot].id,
+            query: query,
+            deadline: shard.now + Self.timeout
+        )
+        lookupCount += 1
+        readIndex.request(slot) { [unowned self] result in
+            switch result {
+            case .applied(let index): didConfirm(id, index)
+            case .timedOut: finish(id, .late(groups.unreadableText(slot)))
+            }
+        }
+    }
+
+    /// Looks up a message in the state that this node has applied, without a read index.
+    ///
+    /// `completion` is called once, possibly before this function returns. The archive is not read.
+    package func find(
+        _ query: MessageQuery,
+        _ slot: Int,
+        completion: @escaping (MessageLookupResult) -> Void
+    ) {
+        guard findCount < Self.findsMax else { return completion(.failed) }
+        let id = shard.token()
+        lookups[id] = MessageLookup(
+            requester: .component(completion),
+            group: groups[slot].id,
+            query: query,
+            deadline: shard.now + Self.timeout
+        )
+        findCount += 1
+        lookupCount += 1
+        didConfirm(id, groups[slot].applied)
+    }
+
+    /// Whether any lookup is in progress.
+    package var isReading: Bool { !lookups.isEmpty }
+
+    /// Continues the lookups that are waiting, and ends those whose deadline has passed.
+    package func sweep() {
+        for id in lookups.keys.sorted() {
+            advance(id)
+            guard let lookup = lookups[id], lookup.deadline <= shard.now else { continue }
+            finish(id, .late(timeoutText(lookup)))
+        }
+    }
+
+    /// Ends all lookups in a topic with the same outcome.
+    package func endReads(of group: GroupID, _ outcome: AdminOutcome) {
+        for id in lookups.keys.sorted() where lookups[id]?.group == group {
+            finish(id, outcome)
+        }
+    }
+
+    /// Redirects a topic's lookups to another node, because this node no longer has a replica.
+    package func redirectReads(_ slot: Int) {
+        let outcome = groups.redirect(slot) ?? .late(groups.unreadableText(slot))
+        endReads(of: groups[slot].id, outcome)
+    }
+
+    /// Continues a lookup once this node has applied its read index.
+    private func didConfirm(_ id: UInt64, _ index: LogIndex) {
+        lookups[id]?.index = index
+        advance(id)
+        // Start loading the subject index without delay.
+        if lookups[id]?.query.subject != nil { shard.requestSweep() }
+    }
+
+    /// Serves a lookup, unless it still waits for its read index, a read or the subject index.
+    private func advance(_ id: UInt64) {
+        guard let lookup = lookups[id], lookup.reading == nil, let slot = slot(for: lookup) else {
+            return
+        }
+        if case .at(let sequence) = lookup.query, case .command = lookup.requester,
+            archive.mayBeArchived(sequence, slot)
+        {
+            lookups[id]?.reading = sequence
+            return readArchived(sequence, slot, for: id)
+        }
+        if case .since(let start) = lookup.query { return scan(id, since: start, slot) }
+        switch resolve(lookup.query, slot) {
+        case .pending: break
+        case .ended(let outcome): finish(id, outcome)
+        case .at(let sequence):
+            switch groups.locate(of: sequence, slot, byteBudget: 1) {
+            case .chunk(let chunk): deliver(id, sequence, [chunk], slot)
+            case .plan(let plan):
+                lookups[id]?.reading = sequence
+                diskReads.read(plan) { [unowned self] in finishDiskRead(id, $0 ?? []) }
+            case .gap, .end: finish(id, .late(Self.unreadableText))
+            }
+        }
+    }
+
+    private func finish(_ id: UInt64, _ outcome: AdminOutcome) {
+        guard let lookup = lookups.removeValue(forKey: id) else { return }
+        switch lookup.requester {
+        case .command(let token): shard.finishCommand(token, outcome)
+        case .component(let completion):
+            findCount -= 1
+            if case .missing = outcome { completion(.missing) } else { completion(.failed) }
+        }
+    }
+
+    /// Returns the topic's slot, or `nil` unless the local replica has applied the lookup's read
+    /// index.
+    private func slot(for lookup: MessageLookup) -> Int? {
+        guard let slot = groups.slotOfGroup[lookup.group], let index = lookup.index,
+            groups[slot].raft != nil, groups[slot].canRead(at: index)
+        else { return nil }
+        return slot
+    }
+
+    private func timeoutText(_ lookup: MessageLookup) -> String {
+        if lookup.reading != nil { return Self.unreadableText }
+        guard let slot = slot(for: lookup) else {
+            return
+                "This node's replica of the topic is behind or being repaired. Use another node."
+        }
+        return
+            "The subject index of topic \(groups[slot].configuration.name) is still loading."
+            + " Try again in a moment."
+    }
+
+    // MARK: - Resolving a query
+
+    /// Resolves a query against the applied state.
+    ///
+    /// A query by time needs a scan instead.
+    private func resolve(_ query: MessageQuery, _ slot: Int) -> Resolution {
+        let found: Sequence?
+        switch query {
+        case .at(let sequence):
+            let text = missingText(of: sequence, slot)
+            return text.map { .ended(.missing($0)) } ?? .at(sequence)
+        case .since: return .pending
+        case .removed(let from): return .ended(.message(removedRunsJSON(from: from, slot)))
+        case .last(let subject):
+            if let resolution = requireIndex(slot) { return resolution }
+            found = groups[slot].topic.newest(of: Array(subject.utf8))
+        case .next(let subject, let from):
+            if let resolution = requireIndex(slot) { return resolution }
+            found = groups[slot].topic.first(of: Array(subject.utf8), from: from)
+        }
+        if let found { return .at(found) }
+        let name = groups[slot].configuration.name
+        return .ended(.missing("Topic \(name) has no matching message on this subject."))
+    }
+
+    /// Returns why the topic does not contain a message, or `nil` if it does.
+    private func missingText(of sequence: Sequence, _ slot: Int) -> String? {
+        let name = groups[slot].configuration.name
+        let next = groups[slot].topic.appliedNextSequence
+        if sequence >= next {
+            return
+                "Message \(sequence) of topic \(name) does not exist yet. The next sequence"
+                + " is \(next)."
+        }
+        return groups[slot].topic.isRemoved(sequence)
+            ? "Message \(sequence) of topic \(name) has expired or was removed."
+            : nil
+    }
+
+    /// Requests the subject index if necessary, and returns `nil` if the index is ready.
+    private func requireIndex(_ slot: Int) -> Resolution? {
+        guard !groups[slot].configuration.isRestoring else {
+            let text =
+                "Topic \(groups[slot].configuration.name) is being restored. Look up the"
+                + " message by sequence, or wait for the restore to finish."
+            return .ended(.refused(text))
+        }
+        if groups[slot].topic.isIndexComplete { return nil }
+        guard !groups[slot].topic.isIndexTooLarge else {
+            let text =
+                "The topic's subject index exceeds the node's limit of"
+                + " \(groups.subjectBudget.limit) bytes (subject_memory). Look up the message by"
+                + " sequence instead."
+            return .ended(.refused(text))
+        }
+        groups.askForIndex(slot)
+        return .pending
+    }
+
+    /// Lists the ranges of messages that were removed from the middle of the topic.
+    ///
+    /// The field `removed` has pairs of a first and a last sequence. If the list is truncated,
+    /// `next` is the sequence at which to continue.
+    private func removedRunsJSON(from start: Sequence, _ slot: Int) -> [UInt8] {
+        let runs = groups[slot].topic.contents.removedRuns(from: start, most: Self.removedRunsMax)
+        let pairs = runs.map { "[\($0.lowerBound),\($0.upperBound.previous)]" }
+        let more =
+            runs.count == Self.removedRunsMax ? runs.last.map { ",\"next\":\($0.upperBound)" } : nil
+        return Array("{\"removed\":[\(pairs.joined(separator: ","))]\(more ?? "")}".utf8)
+    }
+
+    // MARK: - Reading a message
+
+    /// Handles the end of a disk read, where `chunks` is empty if the read failed.
+    ///
+    /// The query is resolved again, because the message may have been deleted or superseded.
+    private func finishDiskRead(_ id: UInt64, _ chunks: [Chunk]) {
+        guard let lookup = lookups[id], let sequence = lookup.reading else { return }
+        if case .since(let start) = lookup.query { return finishScanRead(id, since: start, chunks) }
+        lookups[id]?.reading = nil
+        guard let slot = slot(for: lookup), case .at(sequence) = resolve(lookup.query, slot) else {
+            return advance(id)
+        }
+        deliver(id, sequence, chunks, slot)
+    }
+
+    private func deliver(_ id: UInt64, _ sequence: Sequence, _ chunks: [Chunk], _ slot: Int) {
+        if case .component(let completion) = lookups[id]?.requester,
+            let chunk = chunks.first(where: { TopicState.length(of: sequence, in: $0) != nil })
+        {
+            lookups[id] = nil
+            findCount -= 1
+            return completion(.found(chunk, sequence))
+        }
+        let defaultSubject =
+            groups[slot].configuration.ownSubject ?? groups[slot].configuration.name
+        var json: [UInt8]?
+        for chunk in chunks {
+            chunk.forEachMessage(from: sequence) { message in
+                guard message.sequence == sequence else { return false }
+                var writer = JSONWriter()
+                writer.object(message, subject: defaultSubject)
+                json = writer.bytes
+                return false
+            }
+        }
+        finish(id, json.map { .message($0) } ?? .late(Self.unreadableText))
+    }
+
+    private func readArchived(_ sequence: Sequence, _ slot: Int, for id: UInt64) {
+        let isStarted = archive.read(sequence, slot) { [unowned self] result in
+            switch result {
+            case .messages(let messages, _): finishArchiveRead(id, messages)
+            case .failed(let text): finish(id, .late(text))
+            }
+        }
+        if !isStarted { finish(id, .busy(ArchiveReader.busyText)) }
+    }
+
+    private func finishArchiveRead(_ id: UInt64, _ messages: [ImportedMessage]) {
+        guard let lookup = lookups[id], case .at(let sequence) = lookup.query,
+            let slot = groups.slotOfGroup[lookup.group]
+        else { return }
+        let defaultSubject =
+            groups[slot].configuration.ownSubject ?? groups[slot].configuration.name
+        guard let message = messages.first(where: { $0.sequence == sequence }) else {
+            let name = groups[slot].configuration.name
+            let text =
+                "Message \(sequence) of topic \(name) has expired or was removed, and it is"
+                + " not in the archive."
+            return finish(id, .missing(text))
+        }
+        var json = JSONWriter()
+        message.withMessage { json.object($0, subject: defaultSubject) }
+        finish(id, .message(json.bytes))
+    }
+
+    // MARK: - Searching by time
+
+    /// Continues the search for the first message at or after `start`.
+    private func scan(_ id: UInt64, since start: Timestamp, _ slot: Int) {
+        for _ in 0..<Self.chunksPerScan {
+            guard let lookup = lookups[id] else { return }
+            let next = lookup.next.map { groups[slot].topic.firstKept(from: $0) }
+            switch next.map({ groups.locate(of: $0, slot, byteBudget: 64 << 10) })
+                ?? locate(at: start, slot)
+            {
+            case .chunk(let chunk):
+                if deliverFirst(for: id, since: start, in: [chunk], slot) { return }
+            case .plan(let plan):
+                lookups[id]?.reading = Sequence(.max)
+                diskReads.read(plan) { [unowned self] in finishDiskRead(id, $0 ?? []) }
+                return
+            case .gap(let next): lookups[id]?.next = next
+            case .end:
+                let name = groups[slot].configuration.name
+                let text = "Topic \(name) has no message at or after \(start.rfc3339)."
+                return finish(id, .missing(text))
+            }
+        }
+        shard.requestSweep()
+    }
+
+    private func finishScanRead(_ id: UInt64, since start: Timestamp, _ chunks: [Chunk]) {
+        lookups[id]?.reading = nil
+        guard let lookup = lookups[id], let slot = slot(for: lookup) else { return }
+        guard !chunks.isEmpty else { return finish(id, .late(Self.unreadableText)) }
+        if !deliverFirst(for: id, since: start, in: chunks, slot) { scan(id, since: start, slot) }
+    }
+
+    /// Delivers the first live message at or after `start`, and returns whether `chunks` contained
+    /// one.
+    private func deliverFirst(
+        for id: UInt64,
+        since start: Timestamp,
+        in chunks: [Chunk],
+        _ slot: Int
+    ) -> Bool {
+        for chunk in chunks where chunk.header.index <= groups[slot].applied {
+            var found: Sequence?
+            chunk.forEachMessage(since: start) { message in
+                guard !groups[slot].topic.isRemoved(message.sequence) else { return true }
+                found = message.sequence
+                return false
+            }
+            if let found {
+                deliver(id, found, [chunk], slot)
+                return true
+            }
+            lookups[id]?.next = chunk.header.nextSequence
+        }
+        return false
+    }
+
+    /// Finds the chunk at which the search for a time starts.
+    private func locate(at start: Timestamp, _ slot: Int) -> SequenceLocation {
+        if let next = groups[slot].topic.relocations.start(since: start) { return .gap(next: next) }
+        let id = groups[slot].id
+        switch log.store.index(id, at: start, byteBudget: 1) {
+        case .memory(let index):
+            guard index <= groups[slot].applied, let chunk = log.store.chunk(id, at: index) else {
+                return .end
+            }
+            return .chunk(chunk)
+        case .segment(let plan): return .plan(plan)
+        case .belowStart(let first): return .gap(next: first)
+        case .beyondEnd: return .end
+        }
+    }
+
+    // MARK: - Metrics
+
+    var queueLimits: [QueueLimit] {
+        [
+            QueueLimit("message lookups", lookups.count - findCount, limit: Self.lookupsMax),
+            QueueLimit("message lookups for streams", findCount, limit: Self.findsMax),
+        ]
+    }
+
+    var metrics: [Metric] {
+        [
+            .counter("wiber_message_reads_total", "Single-message lookups.", lookupCount),
+            .gauge(
+                "wiber_message_reads_open",
+                "Single-message lookups in progress.",
+                lookups.count
+            ),
+        ]
+    }
+}

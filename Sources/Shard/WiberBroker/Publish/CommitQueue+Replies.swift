@@ -1,0 +1,137 @@
+import WiberBase
+import WiberClientProtocols
+import WiberPeerProtocol
+import WiberReplica
+import WiberTopic
+import WiberTransport
+
+/// Translates publish outcomes into replies for clients.
+extension CommitQueue {
+    private static let dedupFullText =
+        "The deduplication table (dedup_memory) is full. The message was not stored."
+        + " Publish without a message ID, or wait for the deduplication window to pass."
+
+    private static let badSubjectText =
+        "Nats-Expected-Last-Subject-Sequence-Subject must be a valid subject, and requires"
+        + " Nats-Expected-Last-Subject-Sequence. At most \(TopicState.wildcardSubjectsMax)"
+        + " subjects may start with the tokens before a wildcard in that header, or in the subject"
+        + " of a rollup. The message was not stored."
+
+    private static let invalidTimeToLiveText =
+        "Invalid Nats-TTL: use whole seconds, a duration such as 1h30m, or `never`. The"
+        + " minimum is one second. The message was not stored."
+
+    private static let timeToLiveTableFullText =
+        "The TTL table (ttl_memory) is full. The message was not stored. Publish without"
+        + " Nats-TTL, or wait for messages to expire."
+
+    /// Returns the reply to `count` publishes that have the same outcome.
+    func reply(_ outcome: BatchState.Outcome, _ count: UInt32, _ slot: Int) -> PublishReply {
+        if let stamp = outcome.stamp, outcome.kind == .stored || outcome.kind == .duplicate {
+            return .stamped(outcome.first, isDuplicate: outcome.kind == .duplicate, stamp)
+        }
+        let name = groups[slot].configuration.name
+        switch outcome.kind {
+        case .stored: return .stored(first: outcome.first, count: count)
+        case .duplicate: return .duplicate(first: outcome.first, count: count)
+        case .sealed:
+            let text = "Topic \(name) is sealed, and accepts no messages."
+            return .failed(.sealed, text, count: count)
+        case .overSizeLimit: return .failed(.messageSize, sizeLimitText(slot), count: count)
+        case .rollupInvalid:
+            return .failed(.rollup, "rollup value invalid: \"\(outcome.detail)\"", count: count)
+        case .eventTimeInvalid: return .failed(.badTime, TimeHeaders.eventTimeText, count: count)
+        case .afterInvalid: return .failed(.badTime, TimeHeaders.afterText, count: count)
+        case .lamportInvalid: return .failed(.badTime, TimeHeaders.lamportText, count: count)
+        case .clockUntrusted: return .failed(.clock, TimeHeaders.untrustedClockText, count: count)
+        case .dedupFull: return .failed(.dedupFull, Self.dedupFullText, count: count)
+        case .tooLarge:
+            let text =
+                "The payload, subject or message ID is too long. The message was not stored."
+            return .failed(.tooLong, text, count: count)
+        case .conflict:
+            // NATS clients expect this exact text.
+            let text = "wrong last sequence: \(outcome.first)"
+            return .failed(.conflict, text, count: count)
+        case .idConflict:
+            return .failed(.idConflict, "wrong last msg ID: \(outcome.detail)", count: count)
+        case .subjectsFull:
+            let text =
+                "The subject index (subject_memory) is full. The message was not stored."
+                + " Publish to an existing subject, or purge some subjects."
+            return .failed(.limit, text, count: count)
+        case .subjectsUnknown:
+            let text =
+                "The subject index of topic \(name) is still loading. The message was not"
+                + " stored. Try again in a moment."
+            return .failed(.overloaded, text, count: count)
+        case .lastIDUnknown:
+            let text =
+                "The last message ID of topic \(name) is still loading. The message was not"
+                + " stored. Try again in a moment."
+            return .failed(.overloaded, text, count: count)
+        case .subjectInvalid: return .failed(.badArguments, Self.badSubjectText, count: count)
+        case .timeToLiveRefused:
+            return .failed(.timeToLive, timeToLiveRefusedText(name), count: count)
+        case .timeToLiveInvalid:
+            return .failed(.timeToLiveInvalid, Self.invalidTimeToLiveText, count: count)
+        case .timesToLiveFull: return .failed(.limit, Self.timeToLiveTableFullText, count: count)
+        case .kept:
+            return .failed(.kept, retentionHoldText(groups[slot].configuration), count: count)
+        case .rollupRefused: return .failed(.rollup, rollupRefusedText(name), count: count)
+        case .wrongTopic:
+            let text =
+                "The subject belongs to topic \(name), which does not match"
+                + " Nats-Expected-Stream. The message was not stored."
+            return .failed(.wrongTopic, text, count: count)
+        case .mirror:
+            return .failed(.copy, "Topic \(name) is a mirror. Publish to its origin.", count: count)
+        case .restoring:
+            let text =
+                "Topic \(name) is being restored from a backup. The message was not stored."
+                + " Wait for `wiber restore` to finish, or run it again if it was interrupted."
+            return .failed(.restoring, text, count: count)
+        case .quotaOfMessages, .quotaOfBytes, .quotaOfSubject:
+            return .failed(.quota, quotaText(outcome.kind, slot), count: count)
+        }
+    }
+
+    /// Returns the error for an exceeded quota, which starts with the text that NATS clients
+    /// expect.
+    private func quotaText(_ kind: PublishOutcome, _ slot: Int) -> String {
+        let (name, quota) = (groups[slot].configuration.name, groups[slot].configuration.quota)
+        guard kind != .quotaOfSubject else {
+            return "maximum messages per subject exceeded: topic \(name) has"
+                + " discard_new_per_subject set. The message was not stored. Purge the subject."
+        }
+        let (unit, maximum) =
+            kind == .quotaOfMessages ? ("messages", quota.messages) : ("bytes", quota.bytes)
+        let limit = maximum.map { "at most \($0) \(unit)" } ?? "no more \(unit)"
+        return
+            "maximum \(unit) exceeded: the quota of topic \(name) allows \(limit). The"
+            + " message was not stored. Purge messages, or raise the quota with `wiber topic"
+            + " edit \(name) --quota-\(unit)`."
+    }
+
+    private func sizeLimitText(_ slot: Int) -> String {
+        let topic = groups[slot].configuration
+        return "Topic \(topic.name) accepts messages of at most \(topic.stream.messageSizeMax)"
+            + " bytes (max_msg_size). The message was not stored."
+    }
+
+    private func rollupRefusedText(_ topic: ByteString) -> String {
+        "Topic \(topic) does not allow rollups. The message was not stored. To allow them, run"
+            + " `wiber topic edit \(topic) --rollup`."
+    }
+
+    private func timeToLiveRefusedText(_ topic: ByteString) -> String {
+        "Topic \(topic) does not allow Nats-TTL. The message was not stored. To allow it,"
+            + " run `wiber topic edit \(topic) --message-ttl`."
+    }
+
+    private func retentionHoldText(_ topic: TopicConfiguration) -> String {
+        "Cannot roll up: topic \(topic.name) has a retention hold from sequence"
+            + " \(topic.keepFrom ?? 0). The message was not stored. To release the hold, run"
+            + " `wiber topic edit \(topic.name) --keep-from none`."
+    }
+}

@@ -1,0 +1,100 @@
+package import WiberBase
+package import WiberClientProtocols
+import WiberReplica
+import WiberShardContext
+import WiberTransport
+
+/// Stores this node's own messages in any topic, and reports each outcome.
+///
+/// It acts as one more client connection. Its publishes to one topic are therefore stored in order,
+/// also if another node leads that topic.
+package final class InternalPublisher {
+    /// The result of a publish.
+    package enum Outcome: Equatable {
+        /// The message is committed, now or as an earlier one with the same ID.
+        case stored(Sequence)
+        /// The message was not stored or, with the code `unknown`, may have been.
+        case failed(LineErrorCode, String)
+    }
+
+    private static let connection = ConnectionID(rawValue: .max - 1)
+    private static let publishesMax = 16_384
+
+    private let groups: GroupTable
+    private let publisher: Publisher
+    private let channel: ReplyChannel
+
+    /// The completions, by the number of earlier publishes.
+    private var completions: [UInt64: (Outcome) -> Void] = [:]
+    private var publishCount: UInt64 = 0
+
+    init(_ lower: BrokerDependencies, _ publisher: Publisher) {
+        groups = lower.replicas.groups
+        self.publisher = publisher
+        channel = lower.transport.clients.open(Self.connection)
+        channel.replies.isUnordered = true
+    }
+
+    /// Publishes a message to the topic at `slot`, whatever subjects that topic captures.
+    ///
+    /// `completion` is called once. That happens before this function returns only if too many
+    /// publishes are in progress.
+    package func publish(_ body: MessageBody, _ slot: Int, completion: @escaping (Outcome) -> Void)
+    {
+        guard completions.count < Self.publishesMax else {
+            let text = "This node is copying too many messages. The message was not stored."
+            return completion(.failed(.overloaded, text))
+        }
+        completions[publishCount] = completion
+        publishCount += 1
+        publisher.counters.publishes += 1
+        // The direct path could seal a chunk, and thereby re-enter the caller.
+        publisher.queue(slot, body, from: Self.connection)
+    }
+
+    /// Publishes the payload of a stored message with other fields, and an internal `id`.
+    package func publish(
+        copyOf original: MessageBody,
+        subject: [UInt8],
+        headers: [UInt8],
+        id: [UInt8],
+        _ slot: Int,
+        completion: @escaping (Outcome) -> Void
+    ) {
+        (subject + headers + id).withUnsafeBytes { parts in
+            var body = MessageBody(payload: original.payload)
+            body.hops = original.hops
+            let own = UnsafeRawBufferPointer(rebasing: parts.prefix(subject.count))
+            if groups[slot].stores(own) { body.subject = own }
+            body.headers = .init(rebasing: parts.dropFirst(subject.count).prefix(headers.count))
+            body.internalID = .init(rebasing: parts.suffix(id.count))
+            publish(body, slot, completion: completion)
+        }
+    }
+
+    /// Calls the completions whose outcomes are known.
+    ///
+    /// Call this right before the frontend takes the touched connections.
+    package func flush() {
+        guard channel.isTouched else { return }
+        while let (before, replies) = channel.replies.nextPublishes() {
+            var number = before
+            for reply in replies {
+                for offset in 0..<UInt64(reply.count) {
+                    completions.removeValue(forKey: number)?(Self.outcome(reply, offset))
+                    number += 1
+                }
+            }
+        }
+        channel.isTouched = false
+    }
+
+    private static func outcome(_ reply: PublishReply, _ offset: UInt64) -> Outcome {
+        switch reply {
+        case .stored(let first, _), .duplicate(let first, _):
+            .stored(Sequence(first.rawValue &+ offset))
+        case .stamped(let sequence, _, _): .stored(sequence)
+        case .failed(let code, let text, _): .failed(code, text)
+        }
+    }
+}

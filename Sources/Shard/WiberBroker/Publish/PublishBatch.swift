@@ -1,0 +1,90 @@
+import WiberBase
+import WiberShardContext
+
+/// A sequence of publishes that are admitted or forwarded together.
+struct PublishBatch {
+    /// Consecutive publishes of one connection that share a reply ticket.
+    struct Run: Equatable {
+        var connection: ConnectionID
+        var ticket: UInt64
+        var count: UInt32
+    }
+
+    /// The recipient of the outcomes.
+    enum Target {
+        /// Clients of this node, in the order of the batch.
+        case clients([Run])
+        /// The node that forwarded the batch.
+        case peer(NodeID, request: UInt64)
+    }
+
+    /// The publishes, each as a 32-bit length followed by an encoded `MessageBody`.
+    var bodies: [UInt8] = []
+    var count = 0
+    var target: Target
+    /// A token that orders the batch among this node's batches.
+    let order: UInt64
+    /// The arrival time of the first publish.
+    let since: Instant
+    /// Whether the batch was forwarded and refused.
+    ///
+    /// Such a batch accepts no more publishes, because they would overtake later batches whose
+    /// refusals are still in flight.
+    var wasSent = false
+    /// Whether the bodies are JetStream requests instead of publishes.
+    var isRequests = false
+
+    /// Creates an empty batch for clients of this node.
+    init(order: UInt64, since: Instant) {
+        target = .clients([])
+        self.order = order
+        self.since = since
+    }
+
+    /// Whether the next publish must start a new batch.
+    var isFull: Bool {
+        if case .peer = target { return true }
+        return wasSent || bodies.count >= 512 << 10 || count >= ChunkHeader.countMax
+    }
+
+    /// The size of the bodies in bytes, without their length prefixes.
+    var byteCount: Int { max(0, bodies.count - 4 * count) }
+
+    /// The run that the next publish may extend.
+    var newestRun: Run? {
+        if case .clients(let runs) = target { return runs.last }
+        return nil
+    }
+
+    /// Adds a client's publish.
+    mutating func append(_ body: MessageBody, connection: ConnectionID, ticket: UInt64) {
+        bodies.appendInteger(UInt32(body.encodedLength))
+        body.encode(into: &bodies)
+        count += 1
+        guard case .clients(var runs) = target else { return }
+        target = .clients([])
+        if let last = runs.last, last.connection == connection, last.ticket == ticket {
+            runs[runs.count - 1].count += 1
+        } else {
+            runs.append(Run(connection: connection, ticket: ticket, count: 1))
+        }
+        target = .clients(runs)
+    }
+
+    /// Calls `visit` once for each publish, in order, with its body or with `nil` if it is
+    /// truncated.
+    func visitBodies(_ visit: (UnsafeRawBufferPointer?) -> Void) {
+        bodies.withUnsafeBytes { bytes in
+            var reader = ByteReader(bytes)
+            for _ in 0..<count {
+                if let length = try? reader.integer(UInt32.self),
+                    let body = try? reader.slice(Int(length))
+                {
+                    visit(body)
+                } else {
+                    visit(nil)
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,213 @@
+package import WiberBase
+import WiberClientProtocols
+package import WiberPeerProtocol
+import WiberRaft
+import WiberReplica
+import WiberShardContext
+import WiberTransport
+
+/// A forwarded batch that waits for the leader's reply.
+struct OutstandingForward {
+    var group: GroupID
+    var node: NodeID
+    var batch: PublishBatch
+    var sentAt: Instant
+}
+
+/// Forwards publishes between nodes.
+///
+/// A publish without a reply is never resent, because the leader may have stored it
+/// (docs/invariants.md, "Forwarding"). A consumer's acknowledgement is, and so is a batch that was
+/// refused with `notLeader`.
+extension Publisher {
+    // MARK: - On the leader
+
+    /// Queues a batch that another node has forwarded, or refuses it with `notLeader`.
+    package func receive(_ forward: ForwardPublish, from node: NodeID) {
+        var term = forward.term  // Zero if the sender has no replica.
+        if Mutant.staleForwardTaken.isOn { term = .zero }
+        guard let slot = groups.slotOfGroup[forward.group], let raft = groups[slot].raft,
+            raft.role == .leader || groups[slot].isFirstCandidate,
+            term == .zero || raft.currentTerm == term,
+            !shard.isStopping,
+            // This limit is higher than the one for clients, because later batches could overtake a
+            // refused one.
+            states[slot].outboxBytes + forward.bodies.count <= shard.limits.outboxBytesMax,
+            forward.count > 0, forward.count <= ChunkHeader.countMax
+        else {
+            return commits.sendForwardReply(to: node, forward.request, .notLeader, "", [])
+        }
+        var batch = PublishBatch(order: shard.token(), since: shard.now)
+        batch.bodies = forward.bodies
+        batch.count = Int(forward.count)
+        batch.target = .peer(node, request: forward.request)
+        batch.isRequests = forward.isRequests
+        if !batch.isRequests { counters.publishes += UInt64(forward.count) }
+        states[slot].outboxBytes += batch.byteCount
+        states[slot].outbox.append(batch)
+        groups.markDirty(slot)
+    }
+
+    // MARK: - On the forwarding node
+
+    /// Sends a batch to the group's leader.
+    func forward(_ slot: Int, _ batch: PublishBatch, to peerIndex: Int) {
+        let request = shard.token()
+        let term = forwardTerm(slot)
+        forwards[request] = OutstandingForward(
+            group: groups[slot].id,
+            node: peers[peerIndex].id,
+            batch: batch,
+            sentAt: shard.now
+        )
+        states[slot].outstandingForwards += 1
+        states[slot].forwardedBytes += batch.byteCount
+        states[slot].forwardTarget = (peers[peerIndex].id, term)
+        if batch.isRequests {
+            requestHandler?.willForwardRequests()
+        } else {
+            counters.forwarded += UInt64(batch.count)
+        }
+        var body = ForwardPublish(
+            request: request,
+            group: groups[slot].id,
+            term: term,
+            count: UInt32(batch.count),
+            bodies: batch.bodies
+        )
+        body.isRequests = batch.isRequests
+        links.send(.forwardPublish(body), to: peerIndex)
+    }
+
+    /// Handles the leader's reply to a forwarded batch, and ignores a reply that comes too late.
+    package func receive(_ reply: ForwardReply, from node: NodeID) {
+        guard let forward = forwards[reply.request], forward.node == node else { return }
+        removeForward(reply.request)
+        switch reply.status {
+        case .stored where forward.batch.isRequests: break
+        case .diskFull where forward.batch.isRequests: refuse(requests: forward.batch)
+        case .stored:
+            let outcomes = reply.runs.map {
+                BatchState.Outcome(
+                    first: $0.first,
+                    count: $0.count,
+                    kind: $0.outcome,
+                    stamp: $0.stamp,
+                    detail: $0.detail
+                )
+            }
+            let total = outcomes.reduce(0) { $0 + UInt64($1.count) }
+            guard total == UInt64(forward.batch.count),
+                case .clients(let runs) = forward.batch.target,
+                let slot = groups.slotOfGroup[forward.group]
+            else { return failUnknown(forward) }
+            commits.answer(runs, outcomes, of: slot)
+        case .notLeader: retry(forward)
+        case .diskFull:
+            guard case .clients(let runs) = forward.batch.target else { return }
+            commits.fail(runs, .diskFull, reply.text)
+        case .unknown: failUnknown(forward)
+        }
+    }
+
+    /// Reports an unknown outcome for all batches sent to `node`, after a peer link to or from it
+    /// closed.
+    package func failForwards(to node: NodeID) {
+        failForwards(repeatsRequests: true) { $0.node == node }
+    }
+
+    /// Reports an unknown outcome for the group's batches that were sent to any node but `leader`.
+    ///
+    /// A former leader is unlikely to reply in time. Pass `.zero` to fail all of the group's
+    /// batches.
+    package func failForwards(of group: GroupID, exceptTo leader: NodeID) {
+        guard let slot = groups.slotOfGroup[group], states[slot].outstandingForwards > 0 else {
+            return
+        }
+        failForwards(repeatsRequests: leader != .zero) { $0.group == group && $0.node != leader }
+    }
+
+    /// Reports an unknown outcome for the batches whose reply is overdue.
+    package func expireForwards() {
+        let wait = peers.adapted(shard.limits.answerWait)
+        failForwards(repeatsRequests: false) { shard.now.since($0.sentAt) > wait }
+    }
+
+    /// Tries the next replica if this node has none and cannot reach the presumed leader.
+    func tryAnotherReplica(_ slot: Int) {
+        guard groups[slot].raft == nil, states[slot].outstandingForwards == 0,
+            let hint = groups[slot].leaderHint
+        else { return }
+        if let peerIndex = peers.index(of: hint), peers[peerIndex].canReply { return }
+        groups[slot].leaderHint = nextReplica(slot, hint)
+        groups.retryLater(slot)
+    }
+
+    // MARK: - Helpers
+
+    private func failForwards(repeatsRequests: Bool, where isLost: (OutstandingForward) -> Bool) {
+        var repeated: [Int: [PublishBatch]] = [:]
+        for request in forwards.keys.sorted() {
+            guard let forward = forwards[request], isLost(forward) else { continue }
+            removeForward(request)
+            failUnknown(forward)
+            guard repeatsRequests, let slot = groups.slotOfGroup[forward.group],
+                let batch = repetition(of: forward.batch),
+                states[slot].outboxBytes + batch.byteCount <= shard.limits.outboxBytes
+            else { continue }
+            states[slot].outboxBytes += batch.byteCount
+            repeated[slot, default: []].append(batch)
+        }
+        for (slot, batches) in repeated.sorted(by: { $0.key < $1.key }) { restore(batches, slot) }
+    }
+
+    private func removeForward(_ request: UInt64) {
+        guard let forward = forwards.removeValue(forKey: request) else { return }
+        guard let slot = groups.slotOfGroup[forward.group] else { return }
+        states[slot].outstandingForwards -= 1
+        states[slot].forwardedBytes -= forward.batch.byteCount
+        if !states[slot].outbox.isEmpty { groups.markDirty(slot) }
+    }
+
+    private func failUnknown(_ forward: OutstandingForward) {
+        guard !forward.batch.isRequests else { return }  // The client's own timeout ends these.
+        if Mutant.forwardSentTwice.isOn { return retry(forward) }
+        counters.unknownOutcomes += UInt64(forward.batch.count)
+        guard case .clients(let runs) = forward.batch.target else { return }
+        commits.fail(runs, .unknown, CommitQueue.outcomeUnknown)
+    }
+
+    /// Returns a refused batch to its original position in the outbox, with its original deadline.
+    private func retry(_ forward: OutstandingForward) {
+        guard let slot = groups.slotOfGroup[forward.group] else { return failUnknown(forward) }
+        if groups[slot].raft == nil, let target = states[slot].forwardTarget {
+            groups[slot].leaderHint = nextReplica(slot, forward.node)
+            states[slot].refusedTerm = max(states[slot].refusedTerm, target.term)
+        }
+        var batch = forward.batch
+        batch.wasSent = true
+        states[slot].outboxBytes += batch.byteCount
+        restore([batch], slot)
+    }
+
+    /// Returns batches, whose bytes are already counted, to their original positions in the outbox.
+    private func restore(_ batches: [PublishBatch], _ slot: Int) {
+        var waiting = batches
+        while let batch = states[slot].outbox.popFirst() { waiting.append(batch) }
+        waiting.sort { $0.order < $1.order }
+        for batch in waiting { states[slot].outbox.append(batch) }
+        states[slot].forwardTarget = nil  // Wait for the outstanding replies first.
+        groups.retryLater(slot)
+    }
+
+    /// Returns the replica to try after `node`, in round-robin order.
+    private func nextReplica(_ slot: Int, _ node: NodeID) -> NodeID? {
+        let replicas = groups[slot].replicas
+        guard let index = replicas.firstIndex(where: { $0.node == node.node }) else {
+            return replicas.first?.node
+        }
+        let next = replicas[(index + 1) % replicas.count].node
+        guard next == shard.selfID, replicas.count > 2 else { return next }
+        return replicas[(index + 2) % replicas.count].node
+    }
+}

@@ -1,0 +1,140 @@
+package import WiberBase
+import WiberCluster
+import WiberPeerProtocol
+import WiberReplica
+import WiberShardContext
+
+/// Carries out the JetStream requests that reach a topic's leader through its outbox.
+package protocol RequestHandler: AnyObject {
+    /// Performs a request as the leader of the topic at `slot`.
+    func perform(_ request: NATSPublish, _ slot: Int)
+    /// Tells the client that no leader has received a request, or that the topic was deleted.
+    func refuse(_ request: NATSPublish, isTopicDeleted: Bool)
+    /// Returns what to send again for a request that a leader may or may not have performed.
+    func repetition(of request: NATSPublish) -> NATSPublish?
+    /// Called before requests leave for another node, which must know the client's subscriptions.
+    func willForwardRequests()
+}
+
+/// Requests share a topic's outbox with publishes, so that what one connection sends to one topic
+/// takes effect in that order.
+///
+/// A request is encoded as a message body, with its reply subject in place of the ID. The leader
+/// confirms only its receipt; the response travels as a core message.
+extension Publisher {
+    /// The connection of publishes that no client waits for.
+    private static let noConnection = ConnectionID(rawValue: .max)
+
+    /// Passes a request to the topic's leader.
+    ///
+    /// It arrives at most once, unless the ``RequestHandler`` has a repetition for it.
+    package func submit(request: NATSPublish, _ slot: Int) {
+        let state = states[slot]
+        if state.outbox.isEmpty, state.outstandingForwards == 0, mayPerformRequests(slot) {
+            requestHandler?.perform(request, slot)
+        } else {
+            enqueue(request: request, slot)
+        }
+    }
+
+    /// Adds a request to the topic's outbox, even if this node could perform it now.
+    package func enqueue(request: NATSPublish, _ slot: Int) {
+        guard !groups[slot].isLost, enqueueUntracked(request.body, isRequest: true, slot) else {
+            requestHandler?.refuse(request, isTopicDeleted: false)
+            return
+        }
+    }
+
+    /// Stores a message of this node at most once, without an acknowledgement.
+    package func publishUntracked(_ body: MessageBody, _ slot: Int) {
+        counters.publishes += 1
+        _ = enqueueUntracked(body, isRequest: false, slot)
+    }
+
+    /// Returns whether this node leads the topic, and will not hand over or stop.
+    package func mayPerformRequests(_ slot: Int) -> Bool {
+        groups[slot].acceptsProposals && !shard.isStopping && !topicSync.mayBeDeleted(slot)
+    }
+
+    /// Performs a batch of requests on the leader.
+    ///
+    /// The requests that do not fit into the turn return to the front of the outbox.
+    func perform(requests batch: PublishBatch, _ slot: Int) {
+        if case .peer(let node, let request) = batch.target {
+            commits.sendForwardReply(to: node, request, .stored, "", [])
+        }
+        var rest = PublishBatch(order: batch.order, since: shard.now)
+        (rest.isRequests, rest.wasSent) = (true, true)
+        var isFirst = true
+        batch.visitRequests { request in
+            guard isFirst || rest.count == 0 && !shard.work.isExhausted else {
+                return rest.append(request.body, connection: Self.noConnection, ticket: 0)
+            }
+            isFirst = false
+            shard.work.charge(bytes: request.payload.count + 4 * WorkMeter.step)
+            requestHandler?.perform(request, slot)
+        }
+        guard rest.count > 0 else { return }
+        let state = states[slot]
+        var batches = [rest]
+        while let later = state.outbox.popFirst() { batches.append(later) }
+        for waiting in batches { state.outbox.append(waiting) }
+        state.outboxBytes += rest.byteCount
+        shard.work.charge(bytes: rest.byteCount + (rest.count + batches.count) * WorkMeter.step)
+    }
+
+    /// Refuses a batch of requests that no leader has performed.
+    func refuse(requests batch: PublishBatch, isTopicDeleted: Bool = false) {
+        batch.visitRequests { requestHandler?.refuse($0, isTopicDeleted: isTopicDeleted) }
+    }
+
+    /// Returns the requests to send again from a forwarded batch that got no reply, if any.
+    func repetition(of batch: PublishBatch) -> PublishBatch? {
+        guard batch.isRequests else { return nil }
+        var again = PublishBatch(order: batch.order, since: shard.now)
+        (again.isRequests, again.wasSent) = (true, true)
+        batch.visitRequests { request in
+            guard let request = requestHandler?.repetition(of: request) else { return }
+            again.append(request.body, connection: Self.noConnection, ticket: 0)
+        }
+        return again.count > 0 ? again : nil
+    }
+
+    /// Adds a body to the outbox, or returns `false` if the outbox is full.
+    private func enqueueUntracked(_ body: MessageBody, isRequest: Bool, _ slot: Int) -> Bool {
+        let (state, length) = (states[slot], body.encodedLength)
+        guard state.outboxBytes + length <= shard.limits.outboxBytes else { return false }
+        let newest = openBatch(slot, forRequests: isRequest)
+        state.outbox[newest].append(body, connection: Self.noConnection, ticket: 0)
+        state.outboxBytes += length
+        groups.markDirty(slot)
+        return true
+    }
+}
+
+extension NATSPublish {
+    /// The request in the form in which it waits in an outbox.
+    fileprivate var body: MessageBody {
+        var body = MessageBody(payload: payload)
+        (body.subject, body.id, body.headers) = (subject, reply, headers)
+        return body
+    }
+}
+
+extension PublishBatch {
+    fileprivate func visitRequests(_ visit: (NATSPublish) -> Void) {
+        visitBodies { encoded in
+            guard let encoded, let body = try? MessageBody.decode(encoded),
+                let subject = body.subject
+            else { return }
+            visit(
+                NATSPublish(
+                    subject: subject,
+                    reply: body.id,
+                    headers: body.headers,
+                    payload: body.payload
+                )
+            )
+        }
+    }
+}

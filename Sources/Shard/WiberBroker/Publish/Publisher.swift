@@ -1,0 +1,444 @@
+package import WiberBase
+import WiberClientProtocols
+import WiberCluster
+import WiberLog
+import WiberPeerProtocol
+import WiberRaft
+import WiberReplica
+package import WiberShardContext
+import WiberStorage
+import WiberTopic
+import WiberTransport
+
+/// Routes publishes to the leader of their topic, on this node or on another.
+///
+/// A publish that the local leader can accept at once goes straight to ``PublishAdmission``. Every other
+/// publish waits in the topic's outbox until it is admitted, forwarded or refused. The outbox is
+/// drained in order, so the publishes of one connection are stored in the order in which they
+/// arrived.
+package final class Publisher {
+    let shard: ShardContext
+    private let log: LogScheduler
+    private let disk: DiskHealth
+    let peers: PeerTable
+    let links: PeerTransport
+    private let clients: ClientTable
+    let groups: GroupTable
+    let topicSync: TopicSync
+    let commits: CommitQueue
+    private let idle: IdleExpiry
+    private let admission: PublishAdmission
+    private let reports: TopicReports
+    package unowned var requestHandler: (any RequestHandler)?
+
+    /// The size below which a chunk stays open while the log thread is busy.
+    private static let smallChunkBytes = 64 << 10
+
+    private static let unconfirmedTopicText =
+        "This node has just started, and the meta leader has not confirmed the topic's"
+        + " state. The message was not stored. Try again when more nodes are up. "
+        + RecoveryAdvice.lostMajority
+
+    /// The state of each group, indexed by slot.
+    private(set) var states: ContiguousArray<State> = []
+    /// The forwarded batches that have no reply yet, by request token.
+    var forwards: [UInt64: OutstandingForward] = [:]
+    /// The groups whose open chunk is sealed once the log thread is free.
+    private var postponedSlots: [Int] = []
+    var counters = Counters()
+
+    final class State {
+        /// The batches that wait for the leader, oldest first.
+        var outbox = RingBuffer<PublishBatch>()
+        var outboxBytes = 0
+        /// The number of forwarded batches that have no reply yet.
+        ///
+        /// Until it is zero, no batch goes to another leader. This keeps each connection's
+        /// publishes in order.
+        var outstandingForwards = 0
+        /// The total size of those batches.
+        var forwardedBytes = 0
+        /// The leader that received those batches.
+        var forwardTarget: (node: NodeID, term: Term)?
+        /// The newest reported term in which a batch was refused, on a node without a replica.
+        var refusedTerm = Term.zero
+    }
+
+    struct Counters {
+        var publishes: UInt64 = 0
+        var refusedWithoutLeader: UInt64 = 0
+        var refusedDiskFull: UInt64 = 0
+        var forwarded: UInt64 = 0
+        var unknownOutcomes: UInt64 = 0
+    }
+
+    init(
+        _ lower: BrokerDependencies,
+        _ commits: CommitQueue,
+        _ idle: IdleExpiry,
+        _ admission: PublishAdmission
+    ) {
+        shard = lower.shard
+        log = lower.storage.log
+        disk = lower.storage.disk
+        peers = lower.transport.peers
+        links = lower.transport.links
+        clients = lower.transport.clients
+        groups = lower.replicas.groups
+        topicSync = lower.cluster.topicSync
+        reports = lower.cluster.reports
+        self.commits = commits
+        self.idle = idle
+        self.admission = admission
+    }
+
+    // MARK: - Accepting publishes
+
+    /// Accepts a client's publish to the topic at `slot`.
+    ///
+    /// The client receives exactly one reply, through the reply queue of its connection.
+    package func publish(_ slot: Int, _ body: MessageBody, from connection: ConnectionID) {
+        counters.publishes += 1
+        // A publish that wants logical clocks in its acknowledgement always goes into a batch,
+        // because the direct path records only sequences.
+        if states[slot].outbox.isEmpty, states[slot].outstandingForwards == 0,
+            admission.mayAdmit(slot),
+            !body.wantsStamp, !admission.awaitsIndex(slot, body)
+        {
+            return admission.admit(slot, body, from: connection)
+        }
+        queue(slot, body, from: connection)
+    }
+
+    /// Accepts a client's consecutive publishes without headers, as if one by one.
+    package func publish(_ slot: Int, _ run: [NATSPublish], from connection: ConnectionID) {
+        var rest = run[...]
+        if states[slot].outbox.isEmpty, states[slot].outstandingForwards == 0,
+            admission.mayAdmit(slot)
+        {
+            let count = admission.admit(slot, run, from: connection)
+            counters.publishes += UInt64(count)
+            rest.removeFirst(count)
+        }
+        for message in rest {
+            var body = MessageBody(payload: message.payload)
+            if groups[slot].stores(message.subject) { body.subject = message.subject }
+            publish(slot, body, from: connection)
+        }
+    }
+
+    /// Adds a publish to the topic's outbox, or refuses it.
+    func queue(_ slot: Int, _ body: MessageBody, from connection: ConnectionID) {
+        guard !groups[slot].isLost else {
+            return clients.refuse(connection, .lost, groups[slot].lostText)
+        }
+        let length = body.encodedLength
+        guard states[slot].outboxBytes + length <= shard.limits.outboxBytes else {
+            return clients.refuse(
+                connection,
+                .overloaded,
+                "Topic \(groups[slot].configuration.name) has \(states[slot].outboxBytes)"
+                    + " bytes waiting for its leader. The message was not stored. Try again at a"
+                    + " lower rate."
+            )
+        }
+        enqueue(slot, body, from: connection, length: length)
+    }
+
+    /// Appends a batch to the topic's outbox, unless the batch is empty.
+    func enqueue(_ batch: PublishBatch, _ slot: Int) {
+        guard batch.count > 0 else { return }
+        counters.publishes += UInt64(batch.count)
+        states[slot].outbox.append(batch)
+        states[slot].outboxBytes += batch.byteCount
+        groups.markDirty(slot)
+    }
+
+    /// Adds one publish of `length` encoded bytes to the newest batch in the outbox.
+    private func enqueue(
+        _ slot: Int,
+        _ body: MessageBody,
+        from connection: ConnectionID,
+        length: Int
+    ) {
+        let newest = openBatch(slot, forRequests: false)
+        let ticket: UInt64
+        if let run = states[slot].outbox[newest].newestRun, run.connection == connection,
+            clients[connection]?.replies.isNewest(run.ticket) == true
+        {
+            clients[connection]?.replies.extend(run.ticket, byteCount: length)
+            ticket = run.ticket
+        } else {
+            ticket = clients.reservePublishReply(to: connection, byteCount: length)
+        }
+        states[slot].outbox[newest].append(body, connection: connection, ticket: ticket)
+        states[slot].outboxBytes += length
+        groups.markDirty(slot)
+    }
+
+    /// Returns the position in the outbox of a batch that can take another body of this kind.
+    func openBatch(_ slot: Int, forRequests isRequests: Bool) -> Int {
+        let count = states[slot].outbox.count
+        if count > 0, !states[slot].outbox[count - 1].isFull,
+            states[slot].outbox[count - 1].isRequests == isRequests
+        {
+            return count - 1
+        }
+        var batch = PublishBatch(order: shard.token(), since: shard.now)
+        batch.isRequests = isRequests
+        states[slot].outbox.append(batch)
+        return count
+    }
+
+    // MARK: - Draining the outbox
+
+    /// Admits or forwards the queued publishes of a group, and seals its open chunk.
+    ///
+    /// A small chunk stays open while the log thread is busy (decision 3).
+    func flush(_ slot: Int) {
+        drainOutbox(slot)
+        if log.hasLogJob, !disk.isStalled, !groups[slot].topic.isBuilderEmpty,
+            groups[slot].topic.builderByteCount < Self.smallChunkBytes
+        {
+            postponedSlots.append(slot)
+        } else {
+            commits.seal(slot)
+        }
+    }
+
+    /// Returns whether the topic's outbox contains any publishes.
+    package func hasQueued(_ slot: Int) -> Bool { !states[slot].outbox.isEmpty }
+
+    /// Retries the queued publishes of all topics at the end of the turn.
+    package func retryQueued() {
+        for slot in groups.indices where hasQueued(slot) { groups.markDirty(slot) }
+    }
+
+    /// Retries queued publishes like ``retryQueued()``, but skips quiescent groups.
+    package func retryActive() {
+        for slot in groups.activeSlots where hasQueued(slot) {
+            groups.markDirty(slot)
+        }
+    }
+
+    /// Schedules the sealing of postponed chunks, once the log thread is free or the disk has
+    /// stalled.
+    ///
+    /// After a stall, the followers can commit the chunks without this node's disk.
+    package func resumePostponed() {
+        guard !log.hasLogJob || disk.isStalled else { return }
+        for slot in postponedSlots { groups.markDirty(slot) }
+        postponedSlots.removeAll(keepingCapacity: true)
+    }
+
+    /// Admits, refuses or forwards batches in order, until one has to wait.
+    private func drainOutbox(_ slot: Int) {
+        let before = shard.work.used
+        while let batch = states[slot].outbox.first {
+            // Each topic makes some progress in every turn.
+            if shard.work.isExhausted, shard.work.used > before { return groups.markDirty(slot) }
+            let outstanding = states[slot].outstandingForwards
+            if batch.isRequests, mayPerformRequests(slot), outstanding == 0 {
+                popOutbox(slot)
+                perform(requests: batch, slot)
+            } else if !batch.isRequests, admission.mayAdmit(slot), outstanding == 0 {
+                if admission.awaitsIndex(slot, batch) { return }
+                popOutbox(slot)
+                shard.work.charge(bytes: 2 * batch.byteCount + batch.count * WorkMeter.step)
+                admission.admit(slot, batch)
+            } else if !batch.isRequests, refusesForFullDisk(slot) {
+                popOutbox(slot)
+                refuseForFullDisk(batch, slot)
+            } else if case .peer(let node, let request) = batch.target, !groups[slot].isLeader {
+                if groups[slot].isFirstCandidate { return }
+                popOutbox(slot)
+                commits.sendForwardReply(to: node, request, .notLeader, "", [])
+            } else if !batch.isRequests, idle.needsClaim(slot) {
+                return idle.requestClaim(slot)
+            } else if let target = forwardTarget(slot) {
+                popOutbox(slot)
+                forward(slot, batch, to: target)
+            } else {
+                return tryAnotherReplica(slot)
+            }
+        }
+    }
+
+    /// Returns the peer index of the leader, or `nil` if the next batch may not be forwarded yet.
+    private func forwardTarget(_ slot: Int) -> Int? {
+        let (group, state) = (groups[slot], states[slot])
+        // A publish that is sent to a silent leader can only end with an unknown outcome.
+        guard let leader = group.leader, let peerIndex = peers.index(of: leader),
+            peers[peerIndex].canReply,
+            peers[peerIndex].isWritable
+        else { return nil }
+        guard state.outstandingForwards > 0 else { return peerIndex }
+        guard state.forwardedBytes < shard.limits.forwardedBytes else { return nil }
+        // Without a term, a refused batch could be overtaken, so only one is sent at a time.
+        guard let target = state.forwardTarget, target.term > .zero else { return nil }
+        return target.node == leader && target.term == forwardTerm(slot) ? peerIndex : nil
+    }
+
+    /// Returns the term in which a forwarded batch must be accepted, or zero for any term.
+    ///
+    /// A node without a replica takes it from the leader's report, until a refusal disproves that.
+    func forwardTerm(_ slot: Int) -> Term {
+        if let term = groups[slot].raft?.currentTerm { return term }
+        let reported = reports.received(slot)?.term ?? .zero
+        return reported > states[slot].refusedTerm ? reported : .zero
+    }
+
+    private func popOutbox(_ slot: Int) {
+        guard let batch = states[slot].outbox.popFirst() else { return }
+        states[slot].outboxBytes -= batch.byteCount
+    }
+
+    // MARK: - Refusing publishes
+
+    /// Refuses the publishes that have waited too long for a leader.
+    ///
+    /// A leader that admits publishes holds them only for the subject index, which has its own limit.
+    package func expireQueued(_ slot: Int) {
+        guard hasQueued(slot), states[slot].outstandingForwards > 0 || !admission.mayAdmit(slot)
+        else { return }
+        while let batch = states[slot].outbox.first,
+            shard.now.since(batch.since) > peers.leaderWait
+        {
+            popOutbox(slot)
+            if !batch.isRequests { counters.refusedWithoutLeader += UInt64(batch.count) }
+            switch batch.target {
+            case .clients where batch.isRequests: refuse(requests: batch)
+            case .clients(let runs):
+                if idle.needsClaim(slot) {
+                    commits.fail(runs, .noLeader, idle.unclaimedText(slot))
+                } else if groups[slot].isLeader, topicSync.mayBeDeleted(slot) {
+                    commits.fail(runs, .noLeader, Self.unconfirmedTopicText)
+                } else if groups[slot].isLeader {
+                    commits.fail(runs, .overloaded, overloadedText(slot))
+                } else {
+                    commits.fail(runs, .noLeader, groups.noLeaderText(slot))
+                }
+            case .peer(let node, let request) where groups[slot].isLeader:
+                // A retry would be stored after the sender's later batches, so the refusal is
+                // final.
+                commits.sendForwardReply(to: node, request, .diskFull, overloadedText(slot), [])
+            case .peer(let node, let request):
+                commits.sendForwardReply(to: node, request, .notLeader, "", [])
+                returnForwards(slot, of: node)
+            }
+        }
+    }
+
+    /// Refuses all queued publishes of a deleted topic, with `text` as the error message.
+    package func refuseQueued(_ slot: Int, _ text: String) {
+        while let batch = states[slot].outbox.first {
+            popOutbox(slot)
+            switch batch.target {
+            case .clients where batch.isRequests: refuse(requests: batch, isTopicDeleted: true)
+            case .clients(let runs): commits.fail(runs, .noTopic, text)
+            case .peer(let node, let request):
+                commits.sendForwardReply(to: node, request, .notLeader, "", [])
+            }
+        }
+    }
+
+    /// Refuses all queued batches that were forwarded by `node`, or by any node if it is `nil`.
+    ///
+    /// No batch of that sender may stay, or it could be stored before an earlier one that is
+    /// retried.
+    func returnForwards(_ slot: Int, of node: NodeID? = nil) {
+        var kept: [PublishBatch] = []
+        while let batch = states[slot].outbox.first {
+            popOutbox(slot)
+            if case .peer(let sender, let request) = batch.target, node ?? sender == sender {
+                commits.sendForwardReply(to: sender, request, .notLeader, "", [])
+            } else {
+                kept.append(batch)
+            }
+        }
+        for batch in kept {
+            states[slot].outbox.append(batch)
+            states[slot].outboxBytes += batch.byteCount
+        }
+    }
+
+    /// Returns whether this node leads the group, is not transferring leadership, and lacks disk
+    /// space or a majority that has some.
+    func refusesForFullDisk(_ slot: Int) -> Bool {
+        groups[slot].isLeader && (disk.fullDisk != nil || groups.needsExhaustedReplica(slot))
+            && groups[slot].raft?.refusal != .transferring
+    }
+
+    func fullDiskText(_ slot: Int) -> String {
+        disk.fullDisk != nil ? disk.refusalText : groups.exhaustedText(slot)
+    }
+
+    private func refuseForFullDisk(_ batch: PublishBatch, _ slot: Int) {
+        counters.refusedDiskFull += UInt64(batch.count)
+        switch batch.target {
+        case .clients(let runs): commits.fail(runs, .diskFull, fullDiskText(slot))
+        case .peer(let node, let request):
+            commits.sendForwardReply(to: node, request, .diskFull, fullDiskText(slot), [])
+        }
+    }
+
+    private func overloadedText(_ slot: Int) -> String {
+        "Topic \(groups[slot].configuration.name) is overloaded: its disks or followers"
+            + " cannot keep up. The message was not stored. Try again at a lower rate."
+    }
+
+    // MARK: - Lifecycle and metrics
+
+    /// Clears the state of a slot that now holds another group, or none.
+    func reset(_ slot: Int) { states.store(State(), at: slot) }
+
+    /// Counts a publish that a frontend has refused because no leader could confirm its topic.
+    package func countRefusalWithoutLeader() { counters.refusedWithoutLeader += 1 }
+
+    var queueLimits: [QueueLimit] {
+        let largest = states.lazy.map(\.outboxBytes).max() ?? 0
+        return [
+            QueueLimit("bytes waiting for one leader", largest, limit: shard.limits.outboxBytesMax)
+        ]
+    }
+
+    var metrics: [Metric] {
+        [
+            .counter(
+                "wiber_publishes_total",
+                "Publishes received by this node.",
+                counters.publishes
+            ),
+            .counter(
+                "wiber_forwarded_total",
+                "Publishes forwarded to the topic leader.",
+                counters.forwarded
+            ),
+            .counter(
+                "wiber_refused_without_leader_total",
+                "Publishes refused because their topic had no leader.",
+                counters.refusedWithoutLeader
+            ),
+            .counter(
+                "wiber_refused_disk_full_total",
+                "Publishes refused because this node's disk was full.",
+                counters.refusedDiskFull
+            ),
+            .counter(
+                "wiber_unknown_outcomes_total",
+                "Publishes whose outcome was reported to the client as unknown.",
+                counters.unknownOutcomes
+            ),
+            .gauge(
+                "wiber_outbox_bytes",
+                "Bytes of publishes waiting for a leader.",
+                states.reduce(0) { $0 + $1.outboxBytes }
+            ),
+            .gauge(
+                "wiber_forwards_outstanding",
+                "Forwarded batches waiting for the leader's reply.",
+                forwards.count
+            ),
+        ]
+    }
+}

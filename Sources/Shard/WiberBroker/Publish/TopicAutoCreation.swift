@@ -1,0 +1,177 @@
+package import WiberBase
+import WiberClientProtocols
+import WiberCluster
+import WiberReplica
+package import WiberShardContext
+import WiberTransport
+
+/// Publishes that wait until their topic has been created.
+private struct PendingTopic {
+    /// Each publish with its encoded body.
+    var publishes: [(connection: ConnectionID, ticket: UInt64, body: [UInt8])] = []
+    var byteCount = 0
+    /// The arrival time of the first publish.
+    let since: Instant
+    /// The time of the last request to the meta leader, or zero before the first.
+    var lastRequest: Instant
+}
+
+/// Holds publishes until their topic has been created.
+///
+/// With `auto_create_topics`, the first publish to an unknown topic asks the meta leader to create
+/// it.
+package final class TopicAutoCreation {
+    private let shard: ShardContext
+    private let peers: PeerTable
+    private let clients: ClientTable
+    private let groups: GroupTable
+    private let meta: MetaStore
+    private let readiness: Readiness
+    private let placement: TopicPlacement
+    private let controller: Controller
+    private let publisher: Publisher
+
+    /// The topics that are being created, by name.
+    private var pendingTopics: [[UInt8]: PendingTopic] = [:]
+
+    init(_ lower: BrokerDependencies, _ publisher: Publisher) {
+        shard = lower.shard
+        peers = lower.transport.peers
+        clients = lower.transport.clients
+        groups = lower.replicas.groups
+        meta = lower.cluster.meta
+        readiness = lower.cluster.readiness
+        placement = lower.cluster.placement
+        controller = lower.cluster.controller
+        self.publisher = publisher
+    }
+
+    /// Requests a topic, and holds a publish until the topic exists.
+    ///
+    /// Fails the reply `ticket` at once if automatic creation is off or a limit is reached.
+    package func waitForTopic(
+        _ name: [UInt8],
+        _ connection: ConnectionID,
+        _ body: MessageBody,
+        at ticket: UInt64
+    ) {
+        guard shard.configuration.autoCreateTopics else {
+            let topic = ByteString(bytes: name)
+            let text =
+                "Topic '\(topic)' does not exist, and auto_create_topics is off. "
+                + "Create it with `wiber topic add \(topic)`."
+            return clients.fail(connection, ticket, .noTopic, text)
+        }
+        if let text = placement.refusal(ofAnotherTopic: ByteString(bytes: name)) {
+            return clients.fail(connection, ticket, .limit, text)
+        }
+        guard pendingTopics[name] != nil || pendingTopics.count < shard.limits.pendingTopics else {
+            return clients.fail(
+                connection,
+                ticket,
+                .overloaded,
+                "Too many topics are being created. Try again in a moment."
+            )
+        }
+        // Mutate the entry in place, to avoid copying all waiting publishes.
+        if pendingTopics[name] == nil {
+            pendingTopics[name] = PendingTopic(since: shard.now, lastRequest: .zero)
+        }
+        var bytes: [UInt8] = []
+        body.encode(into: &bytes)
+        guard (pendingTopics[name]?.byteCount ?? 0) + bytes.count <= shard.limits.outboxBytes else {
+            return clients.fail(
+                connection,
+                ticket,
+                .overloaded,
+                "The topic is still being created. Try again in a moment."
+            )
+        }
+        pendingTopics[name]?.byteCount += bytes.count
+        pendingTopics[name]?.publishes.append((connection, ticket, bytes))
+        requestTopic(name)
+    }
+
+    /// Queues the publishes that waited for a topic, in order.
+    package func topicCreated(_ name: [UInt8], _ slot: Int) {
+        guard let pending = pendingTopics.removeValue(forKey: name) else { return }
+        var batch = PublishBatch(order: shard.token(), since: shard.now)
+        for (connection, ticket, bytes) in pending.publishes {
+            bytes.withUnsafeBytes { raw in
+                guard let body = try? MessageBody.decode(raw) else { return }
+                batch.append(body, connection: connection, ticket: ticket)
+            }
+            if batch.isFull {
+                publisher.enqueue(batch, slot)
+                batch = PublishBatch(order: shard.token(), since: shard.now)
+            }
+        }
+        publisher.enqueue(batch, slot)
+    }
+
+    /// Repeats the requests for pending topics, and fails the publishes whose topic cannot be
+    /// created.
+    package func sweep() {
+        for name in pendingTopics.keys.sorted(by: { $0.lexicographicallyPrecedes($1) }) {
+            guard let pending = pendingTopics[name] else { continue }
+            let failure: (code: LineErrorCode, text: String)
+            if publisher.refusesForFullDisk(GroupTable.metaSlot) {
+                failure = (.diskFull, publisher.fullDiskText(GroupTable.metaSlot))
+            } else if let text = placement.refusal(
+                ofAnotherTopic: ByteString(bytes: name)
+            ) {
+                failure = (.limit, text)
+            } else if shard.now.since(pending.since) > peers.leaderWait {
+                failure = (.noLeader, timeoutText)
+            } else {
+                requestTopic(name)
+                continue
+            }
+            pendingTopics[name] = nil
+            for (connection, ticket, _) in pending.publishes {
+                clients.fail(connection, ticket, failure.code, failure.text)
+            }
+        }
+    }
+
+    /// Whether any publish waits for its topic.
+    package var isWaiting: Bool { !pendingTopics.isEmpty }
+
+    /// Asks the meta leader to create a topic, at most every 100 ms.
+    ///
+    /// The request is idempotent.
+    private func requestTopic(_ name: [UInt8]) {
+        guard let pending = pendingTopics[name], !publisher.refusesForFullDisk(GroupTable.metaSlot),
+            pending.lastRequest == .zero
+                || shard.now.since(pending.lastRequest) > .milliseconds(100)
+        else { return }
+        let text = ByteString(bytes: name)
+        // Capturing `name.>` would turn requests to services below that name into stored messages.
+        var implicit = TopicConfiguration(name: text, replicas: meta.defaultReplicas)
+        implicit.subjects = [text]
+        implicit.replicaGoal = .clusterDefault
+        // A publish may arrive before the meta leader has created the configured topics.
+        let topic = shard.configuration.topics.first { $0.name == text } ?? implicit
+        if controller.requestTopic(topic) { pendingTopics[name]?.lastRequest = shard.now }
+    }
+
+    private var timeoutText: String {
+        let hasLeader = groups.meta.leader != nil
+        return "The topic could not be created in time, so the message was not stored. "
+            + (hasLeader
+                ? "Too few eligible nodes are up, or the cluster is overloaded. Check"
+                    + " `wiber cluster status`, then try again."
+                : "The meta group has no leader. Try again when more nodes are up. "
+                    + readiness.leaderlessAdvice)
+    }
+
+    var queueLimits: [QueueLimit] {
+        [QueueLimit("topics being created", pendingTopics.count, limit: shard.limits.pendingTopics)]
+    }
+
+    var metrics: [Metric] {
+        [
+            .gauge("wiber_topics_pending", "Topics being created.", pendingTopics.count)
+        ]
+    }
+}

@@ -1,0 +1,140 @@
+import WiberBase
+import WiberLog
+import WiberReplica
+import WiberShardContext
+import WiberStorage
+import WiberTopic
+
+/// Writes a delete marker when the last message of a subject expires (decision 35).
+///
+/// Only `max_age` and TTLs leave markers, as in nats-server. Purges, deletions and the other limits
+/// do not. Markers are written on a full disk too, because expiry must be able to free space.
+final class MarkerWriter {
+    private let shard: ShardContext
+    private let log: LogScheduler
+    private let diskReads: DiskReads
+    private let groups: GroupTable
+    private let clocks: TopicClocks
+    private let commits: CommitQueue
+    private let admission: PublishAdmission
+
+    /// The maximum number of messages that one step checks.
+    private static let stepMax = 16_384
+    /// The size of one disk read, in bytes.
+    private static let readBytes = 256 << 10
+
+    /// The groups for which a disk read is in progress.
+    private var reading: Set<GroupID> = []
+    private(set) var writtenCount: UInt64 = 0
+
+    init(_ lower: BrokerDependencies, _ commits: CommitQueue, _ admission: PublishAdmission) {
+        shard = lower.shard
+        log = lower.storage.log
+        diskReads = lower.storage.diskReads
+        groups = lower.replicas.groups
+        clocks = lower.replicas.clocks
+        self.commits = commits
+        self.admission = admission
+    }
+
+    /// Checks expired messages, until one has to be read from disk or the topic must wait.
+    ///
+    /// `read` are the chunks of the last disk read.
+    func advance(_ slot: Int, read: [Chunk] = []) {
+        guard !reading.contains(groups[slot].id) else { return }
+        var chunks = read
+        var left = Self.stepMax
+        while left > 0, let sequence = nextExpired(slot) {
+            if let chunk = chunks.first(where: { $0.has(sequence) }) {
+                left -= max(Int(chunk.header.count) / 64, expire(from: sequence, in: chunk, slot))
+                continue
+            }
+            left -= 1
+            switch groups.locate(of: sequence, slot, byteBudget: Self.readBytes) {
+            case .chunk(let chunk) where chunk.has(sequence): chunks = [chunk]
+            case .plan(let plan): return start(plan, for: sequence, slot)
+            case .chunk, .gap: groups[slot].topic.expire(sequence)
+            case .end: return
+            }
+        }
+    }
+
+    /// Returns the next expired message, if this node could append its marker now.
+    private func nextExpired(_ slot: Int) -> Sequence? {
+        let group = groups[slot]
+        guard group.acceptsProposals, !shard.isStopping, !group.configuration.isRestoring,
+            !log.withStore({ $0.mustWait(group.id) }),
+            shard.clock.isReady(electedAt: group.electedAt),
+            !shard.clock.refusesPublishes(as: shard.selfID),
+            // Without memory for the index, messages expire without markers.
+            groups.withTopic(slot, { $0.isIndexComplete || !$0.wantsIndex })
+        else { return nil }
+        let expiry = clocks.expiryTime(slot)
+        return group.topic.nextExpired(at: expiry)
+    }
+
+    private func start(_ plan: ReadPlan, for sequence: Sequence, _ slot: Int) {
+        let id = groups[slot].id
+        reading.insert(id)
+        diskReads.read(plan, .trimmable) { [unowned self] chunks in
+            reading.remove(id)
+            guard let slot = groups.slotOfGroup[id], let chunks,
+                chunks.contains(where: { $0.has(sequence) })
+            else { return }  // The next sweep reads again.
+            advance(slot, read: chunks)
+        }
+    }
+
+    /// Expires `first` and the messages after it that are next in turn, and returns their number.
+    private func expire(from first: Sequence, in chunk: Chunk, _ slot: Int) -> Int {
+        var (next, count) = (Optional(first), 0)
+        chunk.forEachMessage(from: first) { message in
+            guard let wanted = next, message.sequence == wanted else {
+                return next.map { message.sequence < $0 && chunk.has($0) } ?? false
+            }
+            if !DeleteMarker.isMarker(message.body),
+                groups.withTopic(slot, { $0.isLastOfSubject(message) })
+            {
+                write(for: message.body.subject, slot)
+            }
+            groups[slot].topic.expire(wanted)
+            count += 1
+            next = nextExpired(slot)
+            return true
+        }
+        // A body is missing only if its message has been deleted.
+        if count == 0 { groups[slot].topic.expire(first) }
+        return max(1, count)
+    }
+
+    /// Adds a marker to the open chunk.
+    ///
+    /// Its rollup header is for readers. The expired message leaves as it would without a marker,
+    /// so that an archive still receives it.
+    private func write(for subject: UnsafeRawBufferPointer?, _ slot: Int) {
+        let setting = groups[slot].configuration.stream.deleteMarkerTimeToLive
+        DeleteMarker.headers(setting).withUnsafeBytes { headers in
+            var body = MessageBody(payload: UnsafeRawBufferPointer(start: nil, count: 0))
+            (body.subject, body.headers) = (subject, headers)
+            body.timeToLive = DeleteMarker.timeToLive(setting)
+            var conditions = PublishConditions()
+            conditions.isDeleteMarker = true
+            let now = clocks.messageTime(slot)
+            if !groups.withTopic(slot, { $0.fits(length: body.encodedLength, wall: now) }) {
+                commits.seal(slot)
+            }
+            guard case .accepted = admission.append(body, conditions, at: now, slot) else { return }
+            groups.markDirty(slot)
+            writtenCount += 1
+        }
+    }
+
+    /// Abandons the read for a retired replica.
+    func didRetire(_ slot: Int) { reading.remove(groups[slot].id) }
+}
+
+extension Chunk {
+    fileprivate func has(_ sequence: Sequence) -> Bool {
+        header.baseSequence <= sequence && sequence < header.nextSequence
+    }
+}

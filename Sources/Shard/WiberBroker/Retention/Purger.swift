@@ -1,0 +1,370 @@
+import WiberBase
+import WiberCluster
+import WiberLog
+import WiberPeerProtocol
+import WiberRaft
+import WiberReplica
+import WiberShardContext
+import WiberStorage
+import WiberSubject
+import WiberTopic
+
+/// Deletes messages on request.
+///
+/// The leader records each deletion in the log, as it does for retention. It replies once the
+/// deletion is applied and a majority has confirmed its leadership.
+package final class Purger {
+    private let shard: ShardContext
+    private let disk: DiskHealth
+    private let diskReads: DiskReads
+    private let groups: GroupTable
+    private let readIndex: ReadIndex
+    private let topicSync: TopicSync
+    private let commands: CommandRouter
+    private let commits: CommitQueue
+    private let archive: ArchiveReader
+
+    /// The maximum number of commands in progress for one topic.
+    private static let purgesMax = 64
+
+    /// The state of each group, indexed by slot.
+    private var states: ContiguousArray<State> = []
+    private var purgeCount: UInt64 = 0
+    private var rounds = PurgeRounds()
+
+    private final class State {
+        /// The commands in progress, in order of arrival.
+        var purges: [PurgeTask] = []
+    }
+
+    init(_ lower: BrokerDependencies, _ commits: CommitQueue, _ archive: ArchiveReader) {
+        shard = lower.shard
+        disk = lower.storage.disk
+        diskReads = lower.storage.diskReads
+        groups = lower.replicas.groups
+        readIndex = lower.replicas.readIndex
+        topicSync = lower.cluster.topicSync
+        commands = lower.cluster.commands
+        self.commits = commits
+        self.archive = archive
+    }
+
+    // MARK: - Accepting commands
+
+    /// Accepts a command as the topic's leader, or refuses it.
+    func begin(_ command: TopicCommand, _ slot: Int, _ origin: CommandOrigin) {
+        guard !shard.isStopping, disk.fullDisk?.isLogOpen ?? true,
+            groups[slot].raft?.refusal == nil,
+            topicSync.areTopicsKnown,  // Otherwise this node may have missed a retention hold.
+            states[slot].purges.count < Self.purgesMax
+        else { return commands.answer(origin, .notNow) }
+        commits.seal(slot)
+        if let text = refusal(of: command, slot) { return refuseAsLeader(origin, text, slot) }
+        purgeCount += 1
+        enqueue(work(for: command, slot), slot, origin)
+        advance(slot, isSweep: false)
+        shard.requestTopicSweep()
+    }
+
+    /// Refuses a command because of the topic's state, once a majority has confirmed that this node
+    /// still leads.
+    func refuseAsLeader(_ origin: CommandOrigin, _ text: String, _ slot: Int) {
+        guard states[slot].purges.count < Self.purgesMax else {
+            return commands.answer(origin, .notNow)
+        }
+        enqueue(.refused(text), slot, origin)
+    }
+
+    /// Returns whether a purge of the topic is in progress.
+    func hasPurges(_ slot: Int) -> Bool { !states[slot].purges.isEmpty }
+
+    /// Returns why a command cannot be performed, or `nil` if it can.
+    private func refusal(of command: TopicCommand, _ slot: Int) -> String? {
+        guard !groups[slot].configuration.isRestoring else {
+            return
+                "Topic \(groups[slot].configuration.name) is being restored. Wait for `wiber"
+                + " restore` to finish, or delete the topic."
+        }
+        if let text = Self.protectionText(command, groups[slot].configuration) { return text }
+        let isHeld = groups[slot].topic.reachesFloor(command)
+        switch command {
+        case .purge, .keep: return isHeld ? retentionHoldText(slot) : nil
+        case .importBlock: return nil
+        case .remove(let sequence):
+            guard !groups[slot].topic.isLive(sequence) else {
+                return isHeld ? retentionHoldText(slot) : nil
+            }
+            if archive.mayBeArchived(sequence, slot) {
+                return
+                    "Message \(sequence) is not in topic \(groups[slot].configuration.name)."
+                    + " Expired messages are in the archive, which commands do not modify. To"
+                    + " remove one, delete its file from the archive."
+            }
+            return
+                "Message \(sequence) is not in topic \(groups[slot].configuration.name). It"
+                + " may already have been removed."
+        case .erase(let sequence):
+            guard sequence == .zero || sequence >= groups[slot].topic.tail.nextSequence else {
+                return isHeld ? retentionHoldText(slot) : nil
+            }
+            return
+                "Message \(sequence) never existed in topic \(groups[slot].configuration.name)."
+        case .purgeSubject(let purge):
+            let isValid = purge.pattern.withUnsafeBytes { Subject.isValid($0) }
+            guard isValid else {
+                return "Invalid subject: use tokens separated by dots, such as orders.*.paid."
+            }
+            return isHeld ? retentionHoldText(slot) : nil
+        }
+    }
+
+    /// Returns why `sealed`, `deny_purge` or `deny_delete` forbids a command, if one of them does.
+    private static func protectionText(
+        _ command: TopicCommand,
+        _ topic: TopicConfiguration
+    ) -> String? {
+        let (isDenied, setting) =
+            switch command {
+            case .purge, .keep, .purgeSubject: (topic.stream.deniesPurge, "deny_purge")
+            case .remove, .erase: (topic.stream.deniesDelete, "deny_delete")
+            case .importBlock: (false, "")
+            }
+        guard isDenied else { return nil }
+        // Sealing a stream sets both flags.
+        let reason = topic.stream.isSealed ? "is sealed" : "has \(setting) set"
+        return "Nothing was removed: topic \(topic.name) \(reason), which cannot be undone."
+    }
+
+    private func retentionHoldText(_ slot: Int) -> String {
+        let topic = groups[slot].configuration
+        let hold = topic.keepFrom ?? 0
+        return
+            "Nothing was removed: topic \(topic.name) has a retention hold from sequence"
+            + " \(hold). Purge with --before \(hold) or lower, or first run `wiber topic"
+            + " edit \(topic.name) --keep-from none`."
+    }
+
+    /// Starts a command in the topic's state, and returns the work that remains.
+    private func work(for command: TopicCommand, _ slot: Int) -> PurgeTask.Work {
+        switch command {
+        case .purge, .keep, .importBlock: return .head(groups[slot].topic.purge(command))
+        case .remove(let sequence): return .message(sequence, isReading: false)
+        case .erase(let sequence): return .erasure(sequence, .waiting)
+        case .purgeSubject(var purge):
+            // Exclude the messages that are published after this command.
+            purge.before = min(purge.before, groups[slot].topic.tail.nextSequence)
+            groups.askForIndex(slot)
+            return .subject(purge, SubjectPurge.Progress())
+        }
+    }
+
+    private func enqueue(_ work: PurgeTask.Work, _ slot: Int, _ origin: CommandOrigin) {
+        let id = shard.token()
+        states[slot].purges.append(PurgeTask(origin: origin, work: work, confirmation: id))
+        readIndex.request(slot) { [unowned self] result in
+            switch result {
+            case .applied: finishConfirmation(id, slot, isConfirmed: true)
+            case .timedOut: finishConfirmation(id, slot, isConfirmed: false)
+            }
+        }
+    }
+
+    // MARK: - Deleting messages
+
+    /// Continues the topic's purges, if this node is the leader.
+    package func advance(_ slot: Int) { advance(slot, isSweep: true) }
+
+    private func advance(_ slot: Int, isSweep: Bool) {
+        guard groups[slot].isLeader, !states[slot].purges.isEmpty else { return }
+        if groups[slot].topic.isIndexTooLarge { refuseSubjectPurges(slot) }
+        refuseHeldPurges(slot)
+        for index in states[slot].purges.indices {
+            switch states[slot].purges[index].work {
+            case .head, .refused: break
+            case .message(let sequence, let isReading):
+                guard !isReading, groups[slot].topic.isLive(sequence) else { continue }
+                switch groups.locate(of: sequence, slot) {
+                case .chunk(let chunk): remove(sequence, slot, from: [chunk])
+                case .plan(let plan):
+                    states[slot].purges[index].work = .message(sequence, isReading: true)
+                    readForRemoval(plan, sequence, slot)
+                case .gap, .end: break  // It is not committed yet.
+                }
+            case .erasure(let sequence, let stage):
+                guard stage == .waiting else { continue }
+                states[slot].purges[index].work = .erasure(sequence, advanceErasure(sequence, slot))
+            case .subject(let purge, var progress):
+                guard !progress.isDecided else { continue }
+                // A new command adds only its own first step to the turn.
+                let isNew = index == states[slot].purges.count - 1 && !shard.work.isExhausted
+                guard isSweep ? rounds.admit(&states[slot].purges[index], at: shard.now) : isNew
+                else { continue }
+                groups[slot].topic.purge(purge, &progress)
+                let steps = groups.subjectBudget.takeSteps()
+                shard.work.charge(steps: steps)
+                rounds.charge(steps: steps)
+                states[slot].purges[index].work = .subject(purge, progress)
+            }
+        }
+        // A purge that finds no more messages appends no entry, so no commit would answer it.
+        answerPurges(slot)
+    }
+
+    /// Continues the erasure of a message, which may already be deleted, and returns the new stage.
+    private func advanceErasure(_ sequence: Sequence, _ slot: Int) -> PurgeTask.ErasureStage {
+        var length: UInt32 = 0
+        if groups[slot].topic.isLive(sequence) {
+            switch groups.locate(of: sequence, slot) {
+            case .chunk(let chunk):
+                guard let found = TopicState.length(of: sequence, in: chunk) else {
+                    return .waiting
+                }
+                length = found
+            case .plan(let plan):
+                readForRemoval(plan, sequence, slot)
+                return .reading
+            case .gap, .end: return .waiting  // It is not committed yet.
+            }
+        }
+        groups[slot].topic.erase(sequence, length: length)
+        return .decided
+    }
+
+    private func remove(_ sequence: Sequence, _ slot: Int, from chunks: [Chunk]) {
+        for chunk in chunks {
+            guard let length = TopicState.length(of: sequence, in: chunk),
+                !groups[slot].topic.reachesFloor(.remove(sequence))
+            else { continue }
+            groups[slot].topic.remove(sequence, length: length)
+        }
+    }
+
+    private func readForRemoval(_ plan: ReadPlan, _ sequence: Sequence, _ slot: Int) {
+        let id = groups[slot].id
+        diskReads.read(plan) { [unowned self] chunks in
+            finishRemovalRead(id, sequence, chunks ?? [])
+        }
+    }
+
+    /// Handles the end of the read for a message's size, where `chunks` is empty if the read
+    /// failed.
+    private func finishRemovalRead(_ group: GroupID, _ sequence: Sequence, _ chunks: [Chunk]) {
+        guard let slot = groups.slotOfGroup[group] else { return }
+        for index in states[slot].purges.indices {
+            switch states[slot].purges[index].work {
+            case .message(sequence, true):
+                states[slot].purges[index].work = .message(sequence, isReading: false)
+                if groups[slot].isLeader { remove(sequence, slot, from: chunks) }
+            case .erasure(sequence, .reading):
+                states[slot].purges[index].work = .erasure(sequence, .waiting)
+                let lengths = chunks.compactMap { TopicState.length(of: sequence, in: $0) }
+                guard groups[slot].isLeader, let length = lengths.first,
+                    !groups[slot].topic.reachesFloor(.erase(sequence))
+                else { continue }
+                groups[slot].topic.erase(sequence, length: length)
+                states[slot].purges[index].work = .erasure(sequence, .decided)
+            case .head, .message, .erasure, .subject, .refused: continue
+            }
+        }
+    }
+
+    /// Refuses the purges by subject, because the subject index exceeds its memory limit.
+    private func refuseSubjectPurges(_ slot: Int) {
+        let tasks = states[slot].purges
+        states[slot].purges = tasks.filter { !$0.isBySubject }
+        let text =
+            "The topic's subject index exceeds the node's limit of \(groups.subjectBudget.limit)"
+            + " bytes (subject_memory). Purge by sequence instead, with --before or --keep."
+        for task in tasks where task.isBySubject {
+            commands.answer(task.origin, .refused, text: text)
+        }
+    }
+
+    /// Refuses the purges that conflict with a retention hold that was set after they started.
+    ///
+    /// The messages that they have already deleted stay deleted.
+    private func refuseHeldPurges(_ slot: Int) {
+        let tasks = states[slot].purges
+        func isHeld(_ task: PurgeTask) -> Bool {
+            let topic = groups[slot].topic
+            switch task.work {
+            case .head(let target): return topic.reachesFloor(.purge(before: target))
+            case .message(let sequence, _):
+                return topic.isLive(sequence) && topic.reachesFloor(.remove(sequence))
+            case .erasure(let sequence, let stage):
+                return stage != .decided && topic.reachesFloor(.erase(sequence))
+            case .subject: return false  // A subject purge stops at the retention hold.
+            case .refused: return false
+            }
+        }
+        let held = tasks.filter(isHeld)
+        guard !held.isEmpty else { return }
+        states[slot].purges = tasks.filter { !isHeld($0) }
+        groups[slot].topic.endPurge()
+        for task in states[slot].purges {
+            guard case .head(let target) = task.work else { continue }
+            _ = groups[slot].topic.purge(.purge(before: target))
+        }
+        for task in held { commands.answer(task.origin, .refused, text: retentionHoldText(slot)) }
+    }
+
+    // MARK: - Replying
+
+    /// Replies to the commands that are finished or refused.
+    func answerPurges(_ slot: Int) {
+        guard !states[slot].purges.isEmpty, groups[slot].isLeader else { return }
+        let tasks = states[slot].purges
+        let done = tasks.filter { isDone($0, slot) }
+        guard !done.isEmpty else { return }
+        states[slot].purges = tasks.filter { !isDone($0, slot) }
+        for purge in done {
+            if case .refused(let text) = purge.work {
+                commands.answer(purge.origin, .refused, text: text)
+            } else {
+                commands.answer(purge.origin, .done, at: groups[slot].applied)
+            }
+        }
+    }
+
+    /// Reports an unknown outcome for all purges, because this node may no longer be the leader.
+    func failPurges(_ slot: Int) {
+        groups[slot].topic.endPurge()
+        let waiting = states[slot].purges
+        states[slot].purges = []
+        for purge in waiting { commands.answer(purge.origin, .unknown) }
+    }
+
+    /// Handles the confirmation of this node's leadership, or its timeout.
+    private func finishConfirmation(_ id: UInt64, _ slot: Int, isConfirmed: Bool) {
+        guard let index = states[slot].purges.firstIndex(where: { $0.confirmation == id })
+        else { return }
+        guard isConfirmed else { return failPurges(slot) }
+        states[slot].purges[index].confirmation = nil
+        answerPurges(slot)
+    }
+
+    private func isDone(_ purge: PurgeTask, _ slot: Int) -> Bool {
+        guard purge.confirmation == nil else { return false }
+        let topic = groups[slot].topic
+        switch purge.work {
+        case .head(let target): return target <= topic.firstSequence
+        case .message(let sequence, _):
+            return topic.isRemoved(sequence)
+        case .erasure(let sequence, let stage):
+            return stage == .decided && !topic.isErasureOpen(sequence)
+        case .subject(_, let progress): return topic.hasEnded(progress)
+        case .refused: return true
+        }
+    }
+
+    // MARK: - Lifecycle and metrics
+
+    /// Clears the state of a slot that now holds another group, or none.
+    func reset(_ slot: Int) { states.store(State(), at: slot) }
+
+    var metrics: [Metric] {
+        [
+            .counter("wiber_purges_total", "Purges of topics led by this node.", purgeCount)
+        ]
+    }
+}

@@ -1,0 +1,233 @@
+import WiberBase
+import WiberConsumer
+import WiberLog
+import WiberRaft
+import WiberReplica
+import WiberShardContext
+import WiberStorage
+import WiberTopic
+
+/// Repeats the oldest messages of a topic at the end of its log, if its segments are mostly dead.
+///
+/// ``Retention`` can then delete those segments, although the topic's first message stays
+/// (decision 38). Only the leader relocates, in the background and at the pace of compaction.
+package final class Relocator {
+    private let shard: ShardContext
+    private let log: LogScheduler
+    private let disk: DiskHealth
+    private let diskReads: DiskReads
+    private let groups: GroupTable
+    private let clocks: TopicClocks
+    private let consensus: RaftDriver
+    private let commits: CommitQueue
+    private let consumerLog: ConsumerLog
+
+    /// The size of one read, and of one entry, which every lookup of its messages must read.
+    private static let stepBytes = 64 << 10
+    /// The time between two examinations of a topic's segments.
+    private static let checkPause = Instant.Span.milliseconds(250)
+    /// The time after which a message that could not be read is tried again.
+    private static let failurePause = Instant.Span.seconds(10)
+
+    /// The state of each topic that this node leads and that may have dead entries, by slot.
+    private var states: [Int: State] = [:]
+    /// The bytes that all passes may still read before the allowance is renewed.
+    private var allowance = 0
+    private var renewedAt = Instant.zero
+    private var relocatedBytes: UInt64 = 0
+
+    private final class State {
+        let term: Term
+        var pass: RelocationPass?
+        var isReading = false
+        /// The last entry that this leader has appended for a pass.
+        var lastEntry = LogIndex.zero
+        /// The earliest time for the next examination or attempt.
+        var due = Instant.zero
+
+        init(term: Term) { self.term = term }
+    }
+
+    init(_ lower: BrokerDependencies, _ commits: CommitQueue, _ consumerLog: ConsumerLog) {
+        shard = lower.shard
+        log = lower.storage.log
+        disk = lower.storage.disk
+        diskReads = lower.storage.diskReads
+        groups = lower.replicas.groups
+        clocks = lower.replicas.clocks
+        consensus = lower.replicas.consensus
+        self.commits = commits
+        self.consumerLog = consumerLog
+    }
+
+    /// Starts or continues a pass, if this node leads the topic.
+    package func sweep(_ slot: Int) {
+        guard groups[slot].isLeader, let term = groups[slot].raft?.currentTerm else {
+            return reset(slot)
+        }
+        if states[slot]?.term != term {
+            let mayHaveDead = groups.withTopic(slot) {
+                $0.removedCount > 0 || $0.committed.hasState
+            }
+            states[slot] = mayHaveDead && groups[slot].id != .meta ? State(term: term) : nil
+        }
+        // Waiting for the earlier entries lets other background entries in between.
+        guard let state = states[slot], state.due <= shard.now,
+            state.lastEntry <= groups[slot].applied
+        else { return }
+        if state.pass == nil {
+            state.due = shard.now + Self.checkPause
+            state.pass = plan(slot)
+            guard state.pass != nil else { return }
+            state.due = shard.now
+        }
+        groups.markActive(slot)
+        renewAllowance()
+        advance(state, slot)
+    }
+
+    /// Forgets the pass of a replica that is retired, or of a slot that holds another group.
+    func reset(_ slot: Int) {
+        if !states.isEmpty { states[slot] = nil }
+    }
+
+    // MARK: - Planning
+
+    private func plan(_ slot: Int) -> RelocationPass? {
+        let group = groups[slot]
+        let id = group.id
+        let options = log.withStore { $0.options }
+        let closedBytes = log.withStore { $0.closedSpan(id, from: .zero) }?.bytes ?? 0
+        guard closedBytes >= UInt64(options.relocationGainMin),
+            closedBytes >= RelocationPass.gainNeeded(group.topic), mayAppend(slot),
+            !group.configuration.isRestoring, !group.topic.limitsWait,
+            let stateFrom = consumerLog.lastEntry(slot)?.stateFrom
+        else { return nil }
+        // Consumer state and message IDs keep their segments in any case.
+        var limit = group.topic.oldestIDIndex?.previous ?? group.applied
+        if stateFrom > .zero { limit = min(limit, stateFrom) }
+        let segments = log.store.closedSegments(id, from: .zero, to: Sequence(.max))
+            .prefix { $0.indices.upperBound < limit }
+            .map {
+                RelocationPass.Segment(
+                    lastIndex: $0.indices.upperBound,
+                    baseSequence: $0.baseSequence,
+                    nextSequence: $0.nextSequence,
+                    size: $0.size
+                )
+            }
+        let pass = RelocationPass(
+            group.topic,
+            segments: segments,
+            gainMin: options.relocationGainMin,
+            entryBytes: min(Self.stepBytes, options.segmentSize / 8)
+        )
+        guard let pass else { return nil }
+        commits.seal(slot)  // This logs the removals that wait for a chunk.
+        return RelocationPass.hasFinishedRollups(group.topic) ? pass : nil
+    }
+
+    /// Whether the log takes an entry now.
+    ///
+    /// A small pass also runs at the quota or the reserve, because it frees more than it needs.
+    private func mayAppend(_ slot: Int) -> Bool {
+        guard consumerLog.mayAppend(slot) else { return false }
+        guard disk.fullDisk != nil else { return true }
+        let cost = RelocationPass.cost(groups[slot].topic)
+        return cost <= UInt64(log.store.segmentSize) && disk.hasSpace(toFreeWith: cost)
+    }
+
+    // MARK: - Relocating
+
+    /// Grants the bytes of the time since the last renewal, up to a tenth of a second.
+    private func renewAllowance() {
+        let elapsed = min(shard.now.since(renewedAt).nanoseconds, 100_000_000)
+        let perTenth = shard.limits.compactionBytesPerSecond / 10
+        allowance = min(perTenth, allowance + perTenth / 100 * Int(elapsed / 1_000_000))
+        renewedAt = shard.now
+    }
+
+    /// Reads messages and appends entries, until the pass must wait or is done.
+    private func advance(_ state: State, _ slot: Int) {
+        let group = groups[slot]
+        while allowance > 0, !state.isReading, state.due <= shard.now, isCurrent(state, slot),
+            mayAppend(slot)
+        {
+            guard state.pass?.isDone(group.topic) == false else {
+                state.pass = nil
+                return
+            }
+            guard let sequence = state.pass?.needs(group.topic) else {
+                appendEntry(state, slot)
+                continue
+            }
+            switch groups.locate(of: sequence, slot, byteBudget: Self.stepBytes) {
+            case .chunk(let chunk): add([chunk], for: sequence, state, slot)
+            case .plan(let plan):
+                state.isReading = true
+                allowance -= Self.stepBytes
+                diskReads.read(plan, .trimmable) { [unowned self] chunks in
+                    state.isReading = false
+                    guard isCurrent(state, slot) else { return }
+                    allowance += Self.stepBytes
+                    add(chunks ?? [], for: sequence, state, slot)
+                    advance(state, slot)
+                }
+            case .gap, .end: pause(state, slot)
+            }
+        }
+    }
+
+    private func isCurrent(_ state: State, _ slot: Int) -> Bool {
+        states[slot] === state && groups[slot].isLeader
+            && groups[slot].raft?.currentTerm == state.term
+    }
+
+    private func add(_ chunks: [Chunk], for sequence: Sequence, _ state: State, _ slot: Int) {
+        guard chunks.last?.header.nextSequence ?? .zero > sequence else {
+            return pause(state, slot)
+        }
+        for chunk in chunks {
+            allowance -= chunk.bytes.count
+            state.pass?.add(chunk, groups[slot].topic)
+        }
+    }
+
+    private func appendEntry(_ state: State, _ slot: Int) {
+        let group = groups[slot]
+        let entry = EntryID(index: group.lastEntry.index.next, term: state.term)
+        let wall = clocks.logTime(slot)
+        let header = group.topic.control(.noOp, [], group: group.id, entry: entry, wall: wall)
+            .header
+        guard let chunk = state.pass?.takeEntry(group.topic, header: header) else {
+            return pause(state, slot)
+        }
+        state.lastEntry = entry.index
+        relocatedBytes += UInt64(chunk.bytes.count)
+        consensus.propose(slot, chunk)
+    }
+
+    /// Delays a pass that cannot read a message.
+    ///
+    /// A new pass would append the messages before that one again.
+    private func pause(_ state: State, _ slot: Int) {
+        state.due = shard.now + Self.failurePause
+        shard.trace(
+            .warning,
+            "old segments kept, because a message in them cannot be read",
+            [("topic", groups[slot].configuration.name)]
+        )
+    }
+
+    // MARK: - Metrics
+
+    var metrics: [Metric] {
+        [
+            .counter(
+                "wiber_relocated_bytes_total",
+                "Bytes of old messages that this node appended again as leader, to free segments.",
+                relocatedBytes
+            )
+        ]
+    }
+}

@@ -1,0 +1,355 @@
+package import WiberBase
+import WiberCluster
+import WiberConsumer
+import WiberLog
+import WiberPeerProtocol
+import WiberRaft
+import WiberRepair
+import WiberReplica
+import WiberShardContext
+import WiberStorage
+import WiberTopic
+import WiberTransport
+
+/// Applies the limits of topics, and deletes the segments that have expired.
+///
+/// The leader expires individual messages and records each decision in the log. It also announces
+/// how far the reachable replicas have the log. Each replica deletes segments only up to that index
+/// (docs/invariants.md, "Log trimming").
+package final class Retention {
+    private let shard: ShardContext
+    private let log: LogScheduler
+    private let disk: DiskHealth
+    private let diskReads: DiskReads
+    private let peers: PeerTable
+    private let groups: GroupTable
+    private let clocks: TopicClocks
+    private let consensus: RaftDriver
+    private let lifecycle: ReplicaLifecycle
+    private let eraser: Eraser
+    private let reports: TopicReports
+    private let commits: CommitQueue
+    private let consumerLog: ConsumerLog
+    private let backups: Backups
+    private let archiver: Archiver
+    private let markers: MarkerWriter
+    private let closer: SegmentCloser
+
+    /// The state of each group, indexed by slot.
+    private var states: ContiguousArray<State> = []
+    private var counters = Counters()
+
+    private final class State {
+        /// Whether the oldest chunks are being read.
+        var isReadingHead = false
+        /// The index up to which the replicas have the log, according to the leader's last
+        /// announcement.
+        var replicatedTo = LogIndex.zero
+        /// The topic's first sequence at the last announcement that covered all applied entries.
+        var announcedFirst = Sequence(1)
+        /// The start of the consumer state at that announcement.
+        var announcedStateFrom = LogIndex.zero
+        /// The last relocation at that announcement.
+        var announcedRelocation = LogIndex.zero
+        var lastAnnouncement = Instant.zero
+    }
+
+    private struct Counters {
+        var messagesExpired: UInt64 = 0
+        var trims: UInt64 = 0
+    }
+
+    init(
+        _ lower: BrokerDependencies,
+        _ commits: CommitQueue,
+        _ consumerLog: ConsumerLog,
+        _ backups: Backups,
+        _ archiver: Archiver,
+        _ markers: MarkerWriter
+    ) {
+        shard = lower.shard
+        log = lower.storage.log
+        disk = lower.storage.disk
+        diskReads = lower.storage.diskReads
+        peers = lower.transport.peers
+        groups = lower.replicas.groups
+        clocks = lower.replicas.clocks
+        consensus = lower.replicas.consensus
+        lifecycle = lower.replicas.lifecycle
+        eraser = lower.repair.eraser
+        reports = lower.cluster.reports
+        self.commits = commits
+        self.consumerLog = consumerLog
+        self.backups = backups
+        self.archiver = archiver
+        self.markers = markers
+        closer = SegmentCloser(lower, consumerLog)
+    }
+
+    // MARK: - Expiring messages
+
+    /// Applies TTLs and limits on the leader, and proposes a trim if no publish has recorded the
+    /// result.
+    package func sweep(_ slot: Int) {
+        guard groups[slot].isLeader, groups[slot].id != .meta, !shard.isStopping,
+            !groups[slot].configuration.isRestoring
+        else { return }
+        let expired = clocks.expireMessages(slot)
+        counters.messagesExpired += UInt64(expired)
+        if groups[slot].configuration.writesDeleteMarkers { markers.advance(slot) }
+        guard
+            groups[slot].topic.mayTrim || groups[slot].topic.idCount > 0
+                || groups[slot].topic.removalQueueCount > 0
+                || isAnnouncementDue(slot)
+        else { return }
+        loadHead(slot)
+        archiver.exportIfDue(slot)
+        guard groups[slot].raft?.refusal == nil else { return }
+        if isAnnouncementDue(slot),
+            shard.now.since(states[slot].lastAnnouncement) > .seconds(2)
+        {
+            return announceReplicated(slot)
+        }
+        guard groups[slot].topic.isBuilderEmpty, let raft = groups[slot].raft,
+            // Acknowledgements can keep state entries in flight all the time.
+            groups[slot].applied.rawValue + consumerLog.unappliedCount(slot)
+                == raft.lastIndex.rawValue
+        else { return }
+        proposeTrim(slot)
+    }
+
+    /// Appends all queued removals to the log, without waiting for a sweep.
+    ///
+    /// - Precondition: ``ConsumerLog/mayAppend(_:)``.
+    package func logRemovals(_ slot: Int) {
+        guard groups.withTopic(slot, { $0.removalQueueCount }) > 0 else { return }
+        commits.seal(slot)
+        // Each attempt shortens the queue, even if it needs no entry.
+        while groups.withTopic(slot, { $0.removalQueueCount }) > 0, groups[slot].acceptsProposals {
+            proposeTrim(slot)
+        }
+    }
+
+    private func proposeTrim(_ slot: Int) {
+        guard let raft = groups[slot].raft else { return }
+        let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)
+        let chunk = groups[slot].topic.trimChunk(
+            group: groups[slot].id,
+            entry: entry,
+            wall: clocks.logTime(slot),
+            expiry: clocks.expiryTime(slot)
+        )
+        if let chunk {
+            counters.trims += 1
+            consensus.propose(slot, chunk)
+        }
+    }
+
+    /// Returns whether messages or state entries have become unnecessary since the last
+    /// announcement.
+    private func isAnnouncementDue(_ slot: Int) -> Bool {
+        guard let stateFrom = consumerLog.lastEntry(slot)?.stateFrom else { return false }
+        if closer.lastStart(slot) > states[slot].replicatedTo
+            || closer.isDue(slot, stateFrom: stateFrom) || hasDeadSegment(slot, stateFrom)
+        {
+            return true
+        }
+        let first = groups[slot].topic.firstSequence
+        let relocation = groups.withTopic(slot) { $0.relocations.lastIndex }
+        guard first > Sequence(1) || relocation > .zero else { return false }
+        return first > states[slot].announcedFirst || stateFrom != states[slot].announcedStateFrom
+            || relocation > states[slot].announcedRelocation
+    }
+
+    /// Returns whether the oldest segment is kept only because no announcement covers it.
+    ///
+    /// Consumers that come and go fill segments without any message being deleted.
+    private func hasDeadSegment(_ slot: Int, _ stateFrom: LogIndex) -> Bool {
+        let id = groups[slot].id
+        guard let oldest = log.withStore({ $0.closedSegment(id, after: .zero) }) else {
+            return false
+        }
+        let last = oldest.indices.upperBound
+        return oldest.nextSequence <= groups[slot].topic.firstSequence
+            && last >= states[slot].replicatedTo && (stateFrom == .zero || last < stateFrom)
+    }
+
+    /// Proposes an entry with the index that all replicas have, below which segments may be
+    /// deleted.
+    ///
+    /// A replica that is out of disk space, or has long been unreachable or stalled, is ignored. It
+    /// later receives a snapshot. The index never passes the start of the consumer state.
+    private func announceReplicated(_ slot: Int) {
+        states[slot].lastAnnouncement = shard.now
+        // Seal first, because a busy topic always has an open chunk.
+        commits.seal(slot)
+        guard let raft = groups[slot].raft, let stateFrom = consumerLog.lastEntry(slot)?.stateFrom
+        else { return }
+        var lowest = groups[slot].applied
+        for node in groups[slot].members
+        where node.node != shard.selfID && !isAbsent(node, slot) && !peers.isStuck(node)
+            && !peers.isExhausted(node)
+        {
+            lowest = min(lowest, raft.progress(of: node)?.match ?? .zero)
+        }
+        // If a follower lags, announce again later. Its missing entries may prevent a deletion.
+        if lowest == groups[slot].applied {
+            states[slot].announcedFirst = groups[slot].topic.firstSequence
+            states[slot].announcedStateFrom = stateFrom
+            states[slot].announcedRelocation = groups[slot].topic.relocations.lastIndex
+        }
+        var kept = stateFrom
+        if Mutant.stateTrimmed.isOn { kept = .zero }
+        if kept > .zero { lowest = min(lowest, kept) }
+        let startsSegment = closer.isDue(slot, stateFrom: stateFrom)
+        guard lowest > states[slot].replicatedTo || startsSegment else { return }
+        let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)
+        if startsSegment { closer.didPropose(entry, slot) }
+        consensus.propose(
+            slot,
+            groups[slot].topic.control(
+                .trim,
+                TrimAnnouncement(replicated: lowest, startsSegment: startsSegment).encoded,
+                group: groups[slot].id,
+                entry: entry,
+                wall: clocks.logTime(slot)
+            )
+        )
+    }
+
+    /// Returns whether a node has been silent for too long, counted from this node's election at
+    /// the earliest.
+    private func isAbsent(_ node: NodeID, _ slot: Int) -> Bool {
+        let elected = groups[slot].electedAt ?? shard.now
+        let lastContact = max(peers.liveness[node] ?? elected, elected)
+        return shard.now.since(lastContact) > shard.limits.replicaAbsence
+    }
+
+    // MARK: - Loading the head
+
+    /// Loads the sizes and timestamps of the oldest messages on the leader.
+    ///
+    /// Every commit and every finished read continues the loading, so that expiry keeps up with
+    /// publishing.
+    func loadHead(_ slot: Int) {
+        // Bound the work in bytes. Each chunk also has a fixed cost, which limits small chunks.
+        var budget = 16 << 20
+        while budget > 0, !states[slot].isReadingHead,
+            let sequence = groups.withTopic(slot, { $0.headNeeds })
+        {
+            budget -= 4 << 10
+            switch groups.locate(of: sequence, slot) {
+            case .chunk(let chunk):
+                budget -= chunk.bytes.count
+                groups[slot].topic.feedHead(chunk)
+            case .plan(var plan):
+                plan.bodiesFrom = LogIndex(.max)
+                readHead(plan, slot)
+            case .gap, .end: return
+            }
+        }
+    }
+
+    private func readHead(_ plan: ReadPlan, _ slot: Int) {
+        let id = groups[slot].id
+        states[slot].isReadingHead = true
+        diskReads.start(plan) { [unowned self] event in
+            guard let slot = groups.slotOfGroup[id] else { return }
+            switch event {
+            case .done(let chunks, _): feedHead(chunks, slot)
+            case .failed, .trimmed: states[slot].isReadingHead = false
+            case .reissued: states[slot].isReadingHead = true
+            case .waitingForRepair: break
+            }
+        }
+    }
+
+    private func feedHead(_ chunks: [Chunk], _ slot: Int) {
+        states[slot].isReadingHead = false
+        for chunk in chunks where chunk.header.count > 0 { groups[slot].topic.feedHead(chunk) }
+        if groups[slot].isLeader, !chunks.isEmpty { loadHead(slot) }
+    }
+
+    // MARK: - Deleting segments
+
+    /// Applies a committed trim entry, and deletes the segments that its announcement releases.
+    package func applyTrim(_ slot: Int, _ chunk: Chunk) {
+        guard let announcement = TrimAnnouncement(chunk) else { return }
+        if announcement.startsSegment { closer.didApply(chunk.header, slot) }
+        let through = min(announcement.replicated, groups[slot].applied)
+        guard through > states[slot].replicatedTo else { return }
+        states[slot].replicatedTo = through
+        trimFiles(slot)
+    }
+
+    /// Deletes the segments that were kept only for message IDs that have since expired.
+    ///
+    /// Also compacts the Raft log.
+    package func deleteExpiredFiles(_ slot: Int) {
+        if groups[slot].raft != nil, states[slot].replicatedTo > .zero {
+            closer.syncSuccessor(slot)
+            trimFiles(slot)
+        }
+        if disk.isExhausted, !groups[slot].isLeader, let trimmed = reports.received(slot)?.trimmed,
+            trimmed > .zero, !backups.isBackedUp(groups[slot].id)
+        {
+            eraser.willTrim(slot)
+            lifecycle.followTrim(through: trimmed, slot)
+        }
+        consensus.compact(slot)
+    }
+
+    /// Deletes the segments up to the announced index that no message, message ID or backup needs.
+    func trimFiles(_ slot: Int) {
+        eraser.willTrim(slot)
+        let through = states[slot].replicatedTo
+        // Keep the entries whose message IDs are in the deduplication table. A restart reloads
+        // them.
+        var oldest = groups[slot].topic.oldestIDIndex
+        if Mutant.idsTrimmed.isOn { oldest = nil }
+        let limit = min(through, oldest?.previous ?? through)
+        let (id, first) = (groups[slot].id, groups[slot].topic.firstSequence)
+        log.store.trim(id, below: min(first, backups.firstPinnedSequence(id)), index: limit)
+        let relocations = groups.withTopic(slot) { $0.relocations }
+        guard relocations.lastIndex > .zero, let raft = groups[slot].raft else { return }
+        // A backup reads its messages where they were when it started.
+        if !backups.isBackedUp(id) {
+            for release in relocations.releases(from: first, through: raft.durableIndex) {
+                log.store.trim(id, below: release.sequence, index: min(limit, release.index))
+            }
+        }
+        groups[slot].topic.trimmed(before: log.store.firstIndex(id) ?? .zero)
+    }
+
+    // MARK: - Lifecycle and metrics
+
+    /// Clears the state of a slot that now holds another group, or none.
+    func reset(_ slot: Int) {
+        states.store(State(), at: slot)
+        closer.reset(slot)
+    }
+
+    /// Forgets the progress of a retired replica.
+    func didRetire(_ slot: Int) {
+        markers.didRetire(slot)
+        closer.reset(slot)
+        states[slot].replicatedTo = .zero
+        states[slot].isReadingHead = false
+    }
+
+    var metrics: [Metric] {
+        [
+            .counter("wiber_trims_total", "Retention trims proposed by this node.", counters.trims),
+            .counter(
+                "wiber_messages_expired_total",
+                "Messages whose TTL this node expired as leader.",
+                counters.messagesExpired
+            ),
+            .counter(
+                "wiber_delete_markers_total",
+                "Delete markers that this node wrote as leader.",
+                markers.writtenCount
+            ),
+        ]
+    }
+}

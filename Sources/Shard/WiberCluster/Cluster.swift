@@ -1,0 +1,105 @@
+package import WiberReplica
+package import WiberShardContext
+package import WiberStorage
+package import WiberTransport
+
+/// The control plane of a node: metadata, membership and placement.
+///
+/// This class builds the components and holds them. Each component calls only the lower layers and
+/// the components that are built before it.
+package final class Cluster {
+    package let meta: MetaStore
+    package let topicSync: TopicSync
+    package let membership: Membership
+    package let formation: Formation
+    package let levels: FeatureLevels
+    package let handshake: Handshake
+    package let readiness: Readiness
+    package let lookups: TopicLookups
+    package let leadership: Leadership
+    package let firstElection: FirstElection
+    package let placement: TopicPlacement
+    package let reports: TopicReports
+    package let barrier: ApplyBarrier
+    package let commands: CommandRouter
+    package let reassigner: Reassigner
+    package let controller: Controller
+    package let checkpoints: MetaCheckpoints
+
+    /// Builds the components on top of the lower layers.
+    ///
+    /// Call ``connect(to:)`` next.
+    package init(
+        _ shard: ShardContext,
+        _ storage: Storage,
+        _ transport: Transport,
+        _ replicas: Replicas
+    ) {
+        let lower = ClusterDependencies(
+            shard: shard,
+            storage: storage,
+            transport: transport,
+            replicas: replicas
+        )
+        meta = MetaStore(lower)
+        topicSync = TopicSync(lower, meta)
+        membership = Membership(lower, meta)
+        formation = Formation(lower, meta, membership)
+        levels = FeatureLevels(lower, meta)
+        handshake = Handshake(lower, meta, membership, formation, levels)
+        readiness = Readiness(lower, meta, topicSync, membership, formation, handshake)
+        lookups = TopicLookups(lower, readiness)
+        leadership = Leadership(lower, meta)
+        firstElection = FirstElection(lower, topicSync)
+        placement = TopicPlacement(lower, meta)
+        reports = TopicReports(lower, leadership)
+        barrier = ApplyBarrier(lower, meta)
+        commands = CommandRouter(lower, meta, readiness, leadership, placement, reports, barrier)
+        reassigner = Reassigner(lower, meta, topicSync, levels, leadership, placement, commands)
+        controller = Controller(lower, meta, topicSync, formation, levels, placement, commands)
+        checkpoints = MetaCheckpoints(lower, meta, topicSync)
+    }
+
+    /// Sets the receiver of events.
+    ///
+    /// Call this once, before any other method.
+    package func connect(to delegate: any ClusterDelegate) {
+        topicSync.delegate = delegate
+        membership.delegate = delegate
+        handshake.delegate = delegate
+        commands.delegate = delegate
+    }
+
+    /// Clears the per-group state of a slot that is being freed or reused.
+    package func reset(_ slot: Int) {
+        leadership.reset(slot)
+        reports.reset(slot)
+        reassigner.reset(slot)
+    }
+
+    /// Runs the control plane's deferred work, at the end of a group's turn.
+    package func endTurn(of slot: Int) {
+        commands.endTurn(of: slot)
+        guard slot == GroupTable.metaSlot else { return reports.sendFirst(slot) }
+        barrier.answerRequests()
+        topicSync.requestConfirmation()
+        // The leader's own decisions go first, so that a stream of commands cannot starve them.
+        checkpoints.write()
+        controller.decide()
+        if commands.hasQueued { reassigner.sweepMembers() }
+        commands.proposeQueued()
+    }
+
+    /// The sizes and limits of the bounded queues of all components.
+    package var queueLimits: [QueueLimit] {
+        controller.queueLimits + lookups.queueLimits + commands.queueLimits + barrier.queueLimits
+    }
+
+    /// The metrics of all components.
+    package var metrics: [Metric] {
+        [
+            levels.metrics, lookups.metrics, placement.metrics, commands.metrics,
+            controller.metrics, checkpoints.metrics,
+        ].flatMap { $0 }
+    }
+}

@@ -1,0 +1,38 @@
+import WiberBase
+import WiberShardContext
+
+/// An admin command in progress on the node that received it.
+struct AdminTask {
+    enum Work {
+        /// Makes a node the leader of a group.
+        case transfer(GroupID, NodeID)
+        /// Transfers each group to its target, a few at a time, and then reports the outcome.
+        case balance([(group: GroupID, target: NodeID)], then: AdminOutcome)
+        /// Adds missing replicas and spreads the replicas evenly, a few moves at a time.
+        case balancingMoves
+        /// Commits an encoded command to a group's log.
+        case command(GroupID, [UInt8])
+    }
+
+    /// The progress of ``Work/command(_:_:)``.
+    enum Stage {
+        /// No leader has accepted the command, so it is safe to send it again.
+        case waiting
+        /// The command was sent to a leader.
+        ///
+        /// `request` is `nil` if this node is that leader.
+        case sent(request: UInt64?)
+        /// The command is committed, and other nodes may not have applied it yet.
+        case spreading
+        /// The outcome holds as of this index, which this node may not have applied yet.
+        case decided(AdminOutcome, at: LogIndex)
+    }
+
+    let work: Work
+    let deadline: Instant
+    /// Whether the command ends only after all live nodes have applied it.
+    var awaitsAllNodes = false
+    var stage = Stage.waiting
+    /// The earliest time of the next attempt.
+    var nextAttempt: Instant
+}

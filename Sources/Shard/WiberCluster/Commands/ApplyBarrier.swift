@@ -1,0 +1,118 @@
+package import WiberBase
+import WiberMeta
+package import WiberPeerProtocol
+import WiberReplica
+import WiberShardContext
+import WiberTransport
+
+/// Waits until every live node has applied an entry of the meta log.
+///
+/// A client that has created a topic may publish to it through any node at once. Without the wait,
+/// that node might not capture the topic's subjects yet.
+package final class ApplyBarrier {
+    private let shard: ShardContext
+    private let peers: PeerTable
+    private let links: PeerTransport
+    private let groups: GroupTable
+    private let meta: MetaStore
+
+    /// The time after which a wait ends at the next sweep, so that it takes at most a second.
+    private static let patience = Instant.Span.milliseconds(850)
+    /// The maximum number of requests from other nodes that wait on this node.
+    private static let requestsMax = 4_096
+
+    private struct Wait {
+        /// The nodes that have not replied yet.
+        var nodes: [NodeID]
+        let deadline: Instant
+        let completion: () -> Void
+    }
+
+    private struct Request {
+        let node: NodeID
+        let id: UInt64
+        let index: LogIndex
+        let deadline: Instant
+    }
+
+    /// This node's waits, by request ID; each belongs to an admin command.
+    private var waits: [UInt64: Wait] = [:]
+    /// The requests of other nodes for entries that this node has not applied yet.
+    private var requests: [Request] = []
+
+    init(_ lower: ClusterDependencies, _ meta: MetaStore) {
+        shard = lower.shard
+        peers = lower.transport.peers
+        links = lower.transport.links
+        groups = lower.replicas.groups
+        self.meta = meta
+    }
+
+    // MARK: Asking
+
+    /// Calls `completion` once all other live nodes have applied `index`, or after a second.
+    func wait(for index: LogIndex, completion: @escaping () -> Void) {
+        let id = shard.token()
+        var asked: [NodeID] = []
+        for node in meta.state.nodes where node.storeID != .zero {
+            guard let peerIndex = livePeer(node.id) else { continue }
+            links.send(.appliedRequest(request: id, index: index), to: peerIndex)
+            asked.append(node.id)
+        }
+        guard !asked.isEmpty else { return completion() }
+        waits[id] = Wait(nodes: asked, deadline: shard.now + Self.patience, completion: completion)
+    }
+
+    /// Handles a node's reply, and returns `false` if it does not belong to a wait.
+    package func receive(_ reply: CommandReply, from node: NodeID) -> Bool {
+        guard waits[reply.request] != nil else { return false }
+        waits[reply.request]?.nodes.removeAll { $0 == node }
+        if waits[reply.request]?.nodes.isEmpty == true { finish(reply.request) }
+        return true
+    }
+
+    /// Ends the waits that are overdue or await only failed nodes, and forgets overdue requests.
+    package func sweep() {
+        requests.removeAll { $0.deadline <= shard.now }
+        for id in waits.keys.sorted() {
+            guard let wait = waits[id] else { continue }
+            let isAwaited = wait.nodes.contains { livePeer($0) != nil }
+            if wait.deadline <= shard.now || !isAwaited { finish(id) }
+        }
+    }
+
+    private func finish(_ id: UInt64) { waits.removeValue(forKey: id)?.completion() }
+
+    private func livePeer(_ node: NodeID) -> Int? {
+        guard let peerIndex = peers.index(of: node), peers.isConnected(node),
+            peers[peerIndex].incoming != nil  // The reply arrives on the incoming link.
+        else { return nil }
+        return peerIndex
+    }
+
+    // MARK: Answering
+
+    /// Replies to another node as soon as this node has applied `index`.
+    package func receive(request id: UInt64, for index: LogIndex, from node: NodeID) {
+        let request = Request(node: node, id: id, index: index, deadline: shard.now + Self.patience)
+        guard index > groups.meta.visible else { return reply(to: request) }
+        if requests.count < Self.requestsMax { requests.append(request) }
+    }
+
+    /// Replies to the requests whose entries have been applied.
+    func answerRequests() {
+        let applied = groups.meta.visible
+        for request in requests where request.index <= applied { reply(to: request) }
+        requests.removeAll { $0.index <= applied }
+    }
+
+    private func reply(to request: Request) {
+        guard let peerIndex = peers.index(of: request.node) else { return }
+        let reply = CommandReply(request: request.id, status: .done, index: request.index)
+        links.send(.commandReply(reply), to: peerIndex)
+    }
+
+    var queueLimits: [QueueLimit] {
+        [QueueLimit("nodes waiting for metadata", requests.count, limit: Self.requestsMax)]
+    }
+}

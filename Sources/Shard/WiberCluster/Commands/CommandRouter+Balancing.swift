@@ -1,0 +1,135 @@
+package import WiberBase
+import WiberMeta
+import WiberRaft
+import WiberReplica
+package import WiberShardContext
+import WiberStorage
+import WiberTransport
+
+/// Carries out leadership transfers and `wiber cluster balance`.
+///
+/// Balancing first makes the moves that `Balancer` plans, and then its leader changes. The cluster
+/// never balances on its own.
+extension CommandRouter {
+    /// The time limit of a single leadership transfer.
+    private static let transferTimeout = Instant.Span.seconds(3)
+    /// The interval between requests for the same transfer.
+    ///
+    /// A leader aborts a transfer after 800 ms.
+    private static let transferRetryInterval = Instant.Span.seconds(1)
+    /// The maximum number of leadership transfers that one attempt requests.
+    private static let transfersMax = 8
+
+    // MARK: Leadership transfers
+
+    /// Makes `target` the leader of a group, and completes the admin command once it leads.
+    package func transfer(_ token: UInt64, _ group: GroupID, to target: NodeID) {
+        start(token, .transfer(group, target), within: Self.transferTimeout)
+    }
+
+    func advanceTransfer(_ token: UInt64, _ group: GroupID, to target: NodeID) {
+        guard let task = adminTasks[token] else { return }
+        guard let slot = groups.slotOfGroup[group] else {
+            return finish(token, .refused("The topic was deleted while the command was running."))
+        }
+        let leader = groups[slot].leader
+        // On a node without a replica, the leader is only a guess until a report confirms it.
+        if leader == target, groups[slot].raft != nil || reports.received(slot) != nil {
+            return finish(token, .done)
+        }
+        guard !shard.diskPace.isOverdue(task.deadline, at: shard.now) else {
+            let leaderText =
+                leader.map { "the leader is \(peers.name(of: $0))" } ?? "no leader is known"
+            let text =
+                "Node \(peers.name(of: target)) did not become leader in time (\(leaderText))."
+                + " It may be down or far behind. Check `wiber cluster status` and"
+                + " `wiber topic info`, then try again."
+            return finish(token, .late(text))
+        }
+        guard task.nextAttempt <= shard.now else { return }
+        adminTasks[token]?.nextAttempt = shard.now + Self.transferRetryInterval
+        leadership.requestTransfer(slot, to: target)
+    }
+
+    // MARK: Balancing
+
+    /// Adds missing replicas, and then spreads replicas and leaders evenly over the nodes.
+    package func balanceReplicas(_ token: UInt64) {
+        start(token, .balancingMoves, within: .seconds(5))
+    }
+
+    /// Spreads the leaders evenly over the nodes, and then reports `outcome`.
+    package func balanceLeaders(_ token: UInt64, outcome: AdminOutcome) {
+        let changes = balancer.leaderChanges { group in
+            guard let slot = groups.slotOfGroup[group], let leader = groups[slot].leader else {
+                return nil
+            }
+            let voters = groups[slot].raft?.configuration.voters ?? groups[slot].members
+            return (leader, voters.map(\.node).filter(isAbleToLead))
+        }
+        start(token, .balance(changes, then: outcome), within: .seconds(9))
+    }
+
+    /// Starts the next move, or balances the leaders once no move is left.
+    ///
+    /// Moves can outlast any request, so the client repeats the command.
+    func advanceBalancingMoves(_ token: UInt64, _ task: AdminTask) {
+        func hasLiveLeader(_ group: GroupID) -> Bool {
+            groups.slotOfGroup[group].flatMap { groups[$0].leader }.map(peers.isUp) ?? false
+        }
+        let moving = meta.state.movingTopics.count { topic in
+            hasLiveLeader(topic.group)
+                && topic.move.map { placement.canFinish($0, of: topic) } ?? false
+        }
+        let move =
+            moving < TopicPlacement.movesMax ? balancer.nextMove(isMovable: hasLiveLeader) : nil
+        if moving == 0, move == nil, meta.isCurrent {
+            return balanceLeaders(token, outcome: .balanced(shortTopics: balancer.shortTopicCount))
+        }
+        if let move { send(move.encoded, .meta) }
+        guard shard.now >= task.deadline else { return }
+        let isStalled = !meta.isCurrent || moving == 0 && disk.fullDisk != nil
+        finish(token, isStalled ? .late(metaTimeoutText) : .balancing(movingTopics: moving))
+    }
+
+    func advanceLeaderChanges(
+        _ token: UInt64,
+        _ targets: [(group: GroupID, target: NodeID)],
+        _ outcome: AdminOutcome
+    ) {
+        guard let task = adminTasks[token] else { return }
+        let remaining = targets.filter { group, target in
+            groups.slotOfGroup[group].map { groups[$0].leader != target } ?? false
+        }
+        guard !remaining.isEmpty else { return finish(token, outcome) }
+        guard !shard.diskPace.isOverdue(task.deadline, at: shard.now) else {
+            let text =
+                "\(remaining.count) of \(targets.count) topics have not changed their leader yet."
+                + " Check `wiber cluster status`, then run the command again."
+            return finish(token, .late(text))
+        }
+        guard task.nextAttempt <= shard.now else { return }
+        adminTasks[token]?.nextAttempt = shard.now + .milliseconds(100)
+        // Pick at random, so that topics that cannot be transferred now do not block the others.
+        for (group, target) in remaining.shuffled(using: &shard.random).prefix(Self.transfersMax) {
+            guard let slot = groups.slotOfGroup[group] else { continue }
+            leadership.requestTransfer(slot, to: target)
+        }
+    }
+
+    private var balancer: Balancer {
+        Balancer(meta.state, defaultReplicas: meta.defaultReplicas) {
+            peers.isUp($0) && !peers.isStuck($0)
+        }
+    }
+
+    private func isAbleToLead(_ node: NodeID) -> Bool {
+        guard meta.state.node(node)?.isDrained == false, !shard.clock.isUnfitToLead(node) else {
+            return false
+        }
+        guard let peerIndex = peers.index(of: node) else {
+            return !shard.isLameDuck && disk.fullDisk == nil
+        }
+        return peers[peerIndex].health == .alive && !peers.liveness.isDiskStalled(node)
+    }
+}

@@ -1,0 +1,182 @@
+package import WiberBase
+package import WiberPeerProtocol
+import WiberRaft
+import WiberReplica
+import WiberShardContext
+import WiberTopic
+import WiberTransport
+
+/// Broadcasts each leader's view of its topics, so that every node can answer `STATS`.
+package final class TopicReports {
+    private let shard: ShardContext
+    private let peers: PeerTable
+    private let links: PeerTransport
+    private let groups: GroupTable
+    private let leadership: Leadership
+
+    /// Returns the progress of the mirror or the sources of the topic in a slot that this node leads.
+    package var describeOrigins: (Int) -> [OriginStatus] = { _ in [] }
+    /// The state of each group, by slot.
+    private var states: ContiguousArray<State> = []
+
+    private final class State {
+        /// The leader's last report, on a node that does not lead the topic.
+        var received: TopicReport?
+        /// The last report that this node sent as the leader, and its time.
+        var sent: (report: TopicReport, at: Instant)?
+        /// The number of consumers, while this node leads the topic.
+        var consumerCount: UInt32 = 0
+        /// The time of a message that is or was the oldest one.
+        var first: (sequence: Sequence, time: Timestamp)?
+        /// Whether this node has been elected, and has not told the other nodes yet.
+        var isNewLeader = false
+    }
+
+    init(_ lower: ClusterDependencies, _ leadership: Leadership) {
+        shard = lower.shard
+        peers = lower.transport.peers
+        links = lower.transport.links
+        groups = lower.replicas.groups
+        self.leadership = leadership
+    }
+
+    // MARK: Sending
+
+    /// Broadcasts the report of a topic that this node leads, if one is due.
+    ///
+    /// An active topic reports changes at most twice a second. Every topic reports every 10
+    /// seconds.
+    package func sendIfDue(_ slot: Int) {
+        guard groups[slot].isLeader, groups[slot].id != .meta, peers.count > 1 else { return }
+        let interval = groups.isActive(slot) ? Instant.Span.milliseconds(500) : .seconds(10)
+        if let last = states[slot].sent?.at, shard.now.since(last) < interval { return }
+        let report = report(slot)
+        if let last = states[slot].sent, last.report == report,
+            shard.now.since(last.at) < .seconds(10)
+        {
+            return
+        }
+        states[slot].sent = (report, shard.now)
+        links.broadcast(.topicReport(report))
+    }
+
+    /// Schedules the report that announces a new leader.
+    package func didBecomeLeader(_ slot: Int) { states[slot].isNewLeader = true }
+
+    /// Broadcasts a new leader's first report, as soon as an entry of its term is committed.
+    ///
+    /// Nodes without a replica learn of the leader only from its reports.
+    func sendFirst(_ slot: Int) {
+        guard states[slot].isNewLeader, groups[slot].isTermCommitted else { return }
+        states[slot].isNewLeader = false
+        // The slower replicas have not replied yet, so the next sweep reports again.
+        states[slot].sent = nil
+        if peers.count > 1 { links.broadcast(.topicReport(report(slot))) }
+    }
+
+    /// Sends all reports again soon, for a peer that has just connected.
+    package func resendAll() { for state in states { state.sent = nil } }
+
+    /// The last report that this node has sent as the leader.
+    package func lastSent(_ slot: Int) -> TopicReport? { states[slot].sent?.report }
+
+    /// Sets the number of consumers that this node reports as the topic's leader.
+    package func setConsumerCount(_ count: Int, _ slot: Int) {
+        states[slot].consumerCount = UInt32(clamping: count)
+        // Report the change without delay, also if the topic is quiescent.
+        if let sent = states[slot].sent, sent.report.consumers != states[slot].consumerCount {
+            states[slot].sent?.at = .zero
+        }
+    }
+
+    /// Remembers the time of the oldest message, which `chunk` contains.
+    package func noteFirstTime(in chunk: Chunk, _ slot: Int) {
+        let first = groups[slot].topic.firstSequence
+        chunk.forEachMessage(from: first) { message in
+            if message.sequence == first { states[slot].first = (first, message.time) }
+            return false
+        }
+    }
+
+    /// Returns the time of the local replica's oldest message, if it is known without a disk read.
+    package func firstTime(_ slot: Int) -> Timestamp? {
+        guard groups[slot].topic.liveMessages > 0 else { return nil }
+        if let time = groups[slot].topic.firstTime { return time }
+        let first = groups[slot].topic.firstSequence
+        if states[slot].first?.sequence != first,
+            case .chunk(let chunk) = groups.locate(of: first, slot)
+        {
+            noteFirstTime(in: chunk, slot)
+        }
+        return states[slot].first.flatMap { $0.sequence == first ? $0.time : nil }
+    }
+
+    // MARK: Receiving
+
+    /// Stores a leader's report, unless one from a later term is known.
+    package func receive(_ report: TopicReport, from node: NodeID) {
+        guard let slot = groups.slotOfGroup[report.group], !groups[slot].isLeader,
+            report.term >= states[slot].received?.term ?? .zero
+        else { return }
+        states[slot].received = report
+        guard groups[slot].raft == nil, groups[slot].leaderHint != node else { return }
+        groups[slot].leaderHint = node
+        groups.markDirty(slot)  // Requests may be waiting for the leader.
+    }
+
+    /// The last report from the leader, on a node that does not lead the topic.
+    package func received(_ slot: Int) -> TopicReport? { states[slot].received }
+
+    /// A fresh report if this node leads the topic, or else the last one received, if any.
+    package func current(_ slot: Int) -> TopicReport? {
+        groups[slot].isLeader ? report(slot) : states[slot].received
+    }
+
+    /// Whether a mirror or a source has an error in ``current(_:)``.
+    package func isCopyingStopped(_ slot: Int) -> Bool {
+        guard groups[slot].configuration.stream.copying.hasOrigins else { return false }
+        return current(slot)?.origins.contains { $0.problem != nil } ?? false
+    }
+
+    /// The number of consumers in ``current(_:)``, without the cost of a whole report.
+    package func consumerCount(_ slot: Int) -> Int {
+        let state = states[slot]
+        return Int(groups[slot].isLeader ? state.consumerCount : state.received?.consumers ?? 0)
+    }
+
+    // MARK: Helpers
+
+    /// Clears the state of a slot that is being freed or reused.
+    func reset(_ slot: Int) { states.store(State(), at: slot) }
+
+    private func report(_ slot: Int) -> TopicReport {
+        let group = groups[slot]
+        // Entries committed in the last second or two may still be in flight to a healthy replica.
+        let needed = min(leadership.recentCommit(slot) ?? group.applied, group.applied)
+        let replicas = group.members.map { node in
+            let match =
+                node.node == shard.selfID
+                ? group.raft?.durableIndex : group.raft?.progress(of: node)?.match
+            let isAlive =
+                peers.index(of: node).map { peers[$0].health == .alive }
+                ?? (node.node == shard.selfID)
+            let isCurrent = isAlive && (match ?? .zero) >= needed
+            return TopicReport.Replica(node: node.node, match: match ?? .zero, isCurrent: isCurrent)
+        }
+        var report = TopicReport(
+            group: group.id,
+            term: group.raft?.currentTerm ?? .zero,
+            first: group.topic.firstSequence,
+            next: group.topic.appliedNextSequence,
+            messages: group.topic.liveMessages,
+            bytes: group.topic.countedBytes,
+            lastTime: group.lastMessageTime ?? .zero,
+            replicas: Array(replicas.prefix(TopicReport.replicasMax))
+        )
+        report.firstTime = firstTime(slot) ?? .zero
+        report.trimmed = group.raft?.log.base.index ?? .zero
+        report.consumers = states[slot].consumerCount
+        report.origins = describeOrigins(slot)
+        return report
+    }
+}

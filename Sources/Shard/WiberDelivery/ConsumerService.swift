@@ -1,0 +1,333 @@
+package import WiberBase
+package import WiberBroker
+package import WiberCluster
+import WiberConsumer
+package import WiberPeerProtocol
+import WiberRaft
+package import WiberReplica
+package import WiberShardContext
+package import WiberStorage
+import WiberTopic
+package import WiberTransport
+
+/// Runs the consumers of the topics that this node leads (decision 33).
+///
+/// A leader takes over a topic's consumers once it has applied an entry of its own term, and drops
+/// them when it stops leading. On the other replicas, the service keeps the copies of volatile
+/// consumers.
+package final class ConsumerService: InterestOracle {
+    let context: DeliveryContext
+    private let groups: GroupTable
+    private let consumerLog: ConsumerLog
+    private let scheduler: Scheduler
+    /// The direct gets, which share the consumers' cache and their budget for each turn.
+    package let directGets: DirectGets
+
+    /// The maximum number of consumers that get metrics of their own.
+    private static let labelledConsumersMax = 1_000
+    /// The maximum number of volatile consumers that a replica keeps for one topic.
+    private static let copiesMax = 1 << 17
+    /// The maximum number of topics in ``earlyCopies``.
+    private static let earlyTopicsMax = 1 << 16
+
+    /// The change of cluster time that counts as a step, in nanoseconds.
+    private static let clockStepMin: UInt64 = 250_000_000
+
+    private typealias Copy = (term: Term, consumers: ConsumerState)
+
+    /// The consumers of each topic that this node leads and has taken over, indexed by slot.
+    private var topics: ContiguousArray<TopicConsumers?> = []
+    /// The volatile consumers that each topic's leader last reported, by slot.
+    private var copies: [Int: Copy] = [:]
+    /// The copies for topics that this node does not know yet.
+    ///
+    /// A leader sends them once, as soon as a restarted node connects. That node may not have
+    /// replayed the meta log by then.
+    private var earlyCopies: [GroupID: Copy] = [:]
+    /// Cluster time minus monotonic time after the last step, in nanoseconds modulo 2^64.
+    private var clockOffset: UInt64 = 0
+
+    /// Creates the service on top of the lower layers.
+    package init(
+        _ shard: ShardContext,
+        _ storage: Storage,
+        _ transport: Transport,
+        _ replicas: Replicas,
+        _ cluster: Cluster,
+        _ broker: Broker
+    ) {
+        context = DeliveryContext(
+            DeliveryDependencies(
+                shard: shard,
+                storage: storage,
+                transport: transport,
+                replicas: replicas,
+                cluster: cluster,
+                broker: broker
+            )
+        )
+        groups = replicas.groups
+        consumerLog = broker.consumerLog
+        scheduler = context.scheduler
+        directGets = DirectGets(context)
+        broker.connect(to: self)
+    }
+
+    /// The way to NATS clients, which the frontend connects to.
+    package var output: ClientOutput { context.output }
+
+    /// The consumers of a topic, or `nil` unless this node leads it and has taken them over.
+    package subscript(slot: Int) -> TopicConsumers? { topics[slot] }
+
+    // MARK: - Group events
+
+    /// Takes over the consumers of a topic, if this node has become ready to.
+    package func endTurn(of slot: Int) {
+        if let topic = topics[slot] { return topic.followPolicy() }
+        let group = groups[slot]
+        guard group.electedAt != nil, group.id != .meta, group.isTermCommitted,
+            !group.configuration.isRestoring, let logged = consumerLog.consumers(slot),
+            // The logged deadlines are in cluster time.
+            logged.count == 0 || context.shard.clock.isReady(electedAt: group.electedAt)
+        else { return }
+        let copied = copies.removeValue(forKey: slot)?.consumers ?? ConsumerState()
+        topics[slot] = TopicConsumers(context, slot, logged: logged, copied: copied)
+    }
+
+    /// Follows a change of a topic's settings.
+    package func didUpdate(_ slot: Int) { topics[slot]?.followPolicy() }
+
+    package func isWanted(
+        _ sequence: Sequence,
+        subject: UnsafeRawBufferPointer?,
+        _ slot: Int
+    ) -> Bool {
+        topics[slot]?.reaper?.isWanted(sequence, subject: subject) ?? true
+    }
+
+    package func didApply(_ chunk: Chunk, in slot: Int) {
+        if chunk.header.isErasing { context.cache.drop(groups[slot].id) }
+        topics[slot]?.didApply(chunk)
+    }
+
+    package func didCommit(in slot: Int) { topics[slot]?.didCommit() }
+
+    /// Logs all changes of a topic's consumers, because its leadership is about to move.
+    package func willHandOver(_ slot: Int) { topics[slot]?.handOver() }
+
+    /// Drops a topic's consumers, because this node no longer leads it.
+    package func stopLeading(_ slot: Int) {
+        guard let topic = topics[slot] else { return }
+        topics[slot] = nil
+        context.cache.drop(groups[slot].id)
+        // This node may be elected again before another leader sends its copies.
+        for records in topic.close() { Self.apply(records, term: .zero, to: &copies[slot]) }
+    }
+
+    /// Continues the background work of a topic.
+    package func sweep(_ slot: Int) {
+        guard let topic = topics[slot] else { return endTurn(of: slot) }
+        topic.sweep()
+    }
+
+    /// Clears the state of a slot that now holds another group, or none.
+    package func reset(_ slot: Int) {
+        topics.store(nil, at: slot)
+        copies[slot] = earlyCopies.removeValue(forKey: groups[slot].id)
+    }
+
+    /// Applies a leader's changes to the copies of its volatile consumers.
+    package func receive(_ frame: ConsumerCopies) {
+        if earlyCopies.count >= Self.earlyTopicsMax {
+            // A checkpoint of the metadata can skip a topic's whole life.
+            earlyCopies = earlyCopies.filter { $0.key.rawValue > groups.meta.visible.rawValue }
+        }
+        if let slot = groups.slotOfGroup[frame.group] {
+            if topics[slot] == nil { Self.apply(frame, to: &copies[slot]) }
+        } else if frame.group.rawValue > groups.meta.applied.rawValue,
+            earlyCopies.count < Self.earlyTopicsMax || earlyCopies[frame.group] != nil
+        {
+            // A group's ID is the index of the meta entry that creates it, which is still to come.
+            Self.apply(frame, to: &earlyCopies[frame.group])
+        }
+    }
+
+    private static func apply(_ frame: ConsumerCopies, to copy: inout Copy?) {
+        guard frame.term >= copy?.term ?? .zero else { return }
+        if frame.replacesAll { copy = nil }
+        apply(frame.records, term: frame.term, to: &copy)
+    }
+
+    private static func apply(_ records: [UInt8], term: Term, to copy: inout Copy?) {
+        var consumers = copy.take()?.consumers ?? ConsumerState()
+        // Without a copy, an ordered client misses heartbeats and then creates a new consumer.
+        guard (try? records.withUnsafeBytes({ try consumers.apply($0) })) != nil,
+            consumers.count <= copiesMax
+        else { return }
+        copy = (term, consumers)
+    }
+
+    // MARK: - Turns
+
+    /// Wakes the consumers whose timers are due, or whose subscribers have changed.
+    package func beginTurn() {
+        if let outlet = context.output.outlet {
+            let changes = outlet.takeInterestChanges()
+            if changes?.isEmpty != true, !context.pushTargets.isEmpty {
+                context.pushTargets.interestChanged(in: changes)
+            }
+        }
+        followClock()
+        scheduler.beginTurn()
+    }
+
+    private func followClock() {
+        let offset = context.shard.clock.estimate.rawValue &- context.shard.now.nanoseconds
+        guard Int64(bitPattern: offset &- clockOffset).magnitude > Self.clockStepMin else { return }
+        clockOffset = offset
+        for topic in topics { topic?.clockDidStep() }
+    }
+
+    /// Whether ``run()`` has work in this turn.
+    package var hasWork: Bool { scheduler.hasWork }
+
+    /// Delivers messages, and writes the state entries that are due.
+    package func run() { scheduler.runJobs() }
+
+    /// Renews the budget for the next turn.
+    package func endTurn() { scheduler.endTurn() }
+
+    /// The time at which a consumer next has work.
+    package var nextDeadline: Instant { scheduler.nextDeadline }
+
+    /// Continues the deliveries that waited for a full connection.
+    package func connectionBecameWritable() { scheduler.wakeCongested() }
+
+    // MARK: - Metrics
+
+    /// An estimate of the memory that all consumers use, in bytes.
+    package var memoryBytes: Int { context.memoryBytes }
+
+    package var metrics: [Metric] {
+        let counters = context.counters
+        return [
+            .gauge(
+                "wiber_consumers",
+                "Consumers of the topics that this node leads.",
+                topics.reduce(0) { $0 + ($1?.count ?? 0) }
+            ),
+            .counter(
+                "wiber_consumer_deliveries_total",
+                "Messages delivered by consumers, including redeliveries.",
+                counters.deliveries
+            ),
+            .counter(
+                "wiber_consumer_redeliveries_total",
+                "Messages that consumers delivered again.",
+                counters.redeliveries
+            ),
+            .counter(
+                "wiber_consumer_acks_total",
+                "Acknowledgements of any kind received by consumers.",
+                counters.acknowledgements
+            ),
+            .counter(
+                "wiber_consumer_exhausted_total",
+                "Messages that reached max_deliver without an acknowledgement.",
+                counters.exhausted
+            ),
+            .counter(
+                "wiber_consumer_checkpoints_total",
+                "Checkpoints of consumer state written by this node.",
+                counters.checkpoints
+            ),
+            .gauge(
+                "wiber_consumer_bytes",
+                "Memory used by consumers, in bytes.",
+                context.memoryBytes
+            ),
+            .gauge(
+                "wiber_consumer_bytes_limit",
+                "Maximum memory for consumers, in bytes.",
+                context.shard.configuration.memory.consumers
+            ),
+            .gauge(
+                "wiber_consumer_cache_bytes",
+                "Memory for messages that consumers and direct gets have read from disk, in bytes.",
+                context.cache.byteCount
+            ),
+        ] + filterMetrics + deadLetterMetrics + directGets.metrics + labelledMetrics
+    }
+
+    private var filterMetrics: [Metric] {
+        [
+            .gauge(
+                "wiber_consumer_index_bytes",
+                "Memory for the indexes in which filtered consumers find their messages, in bytes.",
+                context.rangeIndexes.byteCount
+            ),
+            .counter(
+                "wiber_consumer_scanned_bytes_total",
+                "Bytes of the log that were read to build the indexes for filtered consumers.",
+                context.counters.scannedBytes
+            ),
+        ]
+    }
+
+    private var deadLetterMetrics: [Metric] {
+        [
+            .counter(
+                "wiber_dead_letters_total",
+                "Dead messages that were copied to their dead-letter topic.",
+                context.counters.deadLetters
+            ),
+            .counter(
+                "wiber_dead_letter_failures_total",
+                "Attempts to copy a dead message that failed, and will be repeated.",
+                context.counters.deadLetterFailures
+            ),
+            .counter(
+                "wiber_dead_letters_lost_total",
+                "Dead messages that their topic deleted before a copy was confirmed.",
+                context.counters.deadLettersLost
+            ),
+            .gauge(
+                "wiber_dead_letters_waiting",
+                "Dead messages that wait for their dead-letter topic.",
+                topics.reduce(0) { $0 + ($1?.deadCount ?? 0) }
+            ),
+        ]
+    }
+
+    /// The backlog of each logged consumer, up to a limit on the number of series.
+    private var labelledMetrics: [Metric] {
+        var (pending, ackPending) = ([Metric](), [Metric]())
+        for case let topic? in topics where topic.count > 0 {
+            guard pending.count < Self.labelledConsumersMax else { break }
+            let logged = topic.sorted.lazy.filter { !$0.isVolatile }
+            for consumer in logged.prefix(Self.labelledConsumersMax - pending.count) {
+                pending.append(
+                    .gauge(
+                        "wiber_consumer_pending",
+                        "Matching messages that the consumer has not delivered yet.",
+                        consumer.pendingCount
+                    )
+                )
+                ackPending.append(
+                    .gauge(
+                        "wiber_consumer_ack_pending",
+                        "Messages that the consumer has delivered and that are not acknowledged.",
+                        consumer.progress.ackPendingCount
+                    )
+                )
+                let labels = [
+                    ("topic", groups[topic.slot].configuration.name.text),
+                    ("consumer", consumer.definition.configuration.name.text),
+                ]
+                pending[pending.count - 1].labels = labels
+                ackPending[ackPending.count - 1].labels = labels
+            }
+        }
+        return pending + ackPending
+    }
+}

@@ -1,0 +1,103 @@
+import WiberBase
+import WiberCluster
+import WiberConsumer
+import WiberJetStream
+import WiberPeerProtocol
+import WiberReplica
+import WiberShardContext
+
+/// Keeps a logged consumer for each copy of a work queue or an interest topic, as its leader.
+///
+/// The consumer delivers nothing. It makes the topic keep messages until the copy has committed
+/// them, and is deleted together with the copy.
+final class CopyConsumers {
+    private let groups: GroupTable
+    private let lookups: TopicLookups
+    private let consumers: ConsumerService
+
+    private static let prefix = ConsumerConfiguration.copyPrefix
+    /// The metadata key with the name of the copy.
+    private static let copyKey: ByteString = "copied_to"
+
+    /// The index of the meta log at which each topic's consumers were last checked, by slot.
+    private var checkedAt: [Int: LogIndex] = [:]
+
+    init(_ consumers: ConsumerService) {
+        groups = consumers.context.lower.replicas.groups
+        lookups = consumers.context.lower.cluster.lookups
+        self.consumers = consumers
+    }
+
+    /// Acknowledges what the copy has committed, and returns why the request must fail, if it must.
+    func follow(_ request: OriginRequest, _ topic: TopicConsumers) -> OriginStatus.Problem? {
+        let stream = groups[topic.slot].configuration.stream
+        guard request.from > .zero, stream.retentionPolicy != .limits || topic.count > 0 else {
+            return nil
+        }
+        guard let copy = groups.slotOfGroup[request.copy].map({ groups[$0].configuration.name })
+        else { return .unavailable }
+        var settings = ConsumerConfiguration()
+        settings.name = Self.name(copy: copy, key: request.key)
+        if let consumer = topic[settings.name] {
+            // A client can choose the name of a copy so that its hash equals that of another.
+            guard consumer.definition.configuration.metadata[Self.copyKey] == copy else {
+                return .consumerRefused
+            }
+            consumer.acknowledgeUnread(before: request.committed)
+            return nil
+        }
+        guard stream.retentionPolicy != .limits else { return nil }
+        (settings.isDurable, settings.ackPolicy) = (true, .explicit)
+        (settings.ackWait, settings.ackPendingMax) = (30_000_000_000, 1_000)
+        (settings.filterSubjects, settings.pull.waitingMax) = (request.filters, 512)
+        settings.description = "Acknowledges the messages that topic \(copy) has copied."
+        settings.metadata[Self.copyKey] = copy
+        let others = topic.all.map(\.definition.configuration.filters)
+        var work = 0
+        defer { topic.context.shard.work.charge(bytes: work) }
+        guard topic.hasMemory, stream.consumersMax == 0 || topic.count < stream.consumersMax,
+            stream.retentionPolicy != .workQueue
+                || (try? WorkQueueRules.check(settings, besides: others, work: &work)) != nil
+        else { return .consumerRefused }
+        let start = request.committed > .zero ? request.committed : request.from
+        topic.create(settings, start: start, latestBefore: .zero).start()
+        checkedAt[topic.slot] = nil
+        return nil
+    }
+
+    /// Deletes the consumers of copies that no longer exist, after any change of the metadata.
+    func sweep(_ slot: Int) {
+        guard let topic = consumers[slot], topic.count > 0, checkedAt[slot] != groups.meta.applied,
+            groups[slot].configuration.stream.retentionPolicy != .limits
+        else { return }
+        checkedAt[slot] = groups.meta.applied
+        guard !orphans(in: topic).isEmpty else { return }
+        // This node may not know a new copy yet.
+        lookups.lookUp { [unowned self] result in
+            guard case .current = result, consumers[slot] === topic else { return reset(slot) }
+            for consumer in orphans(in: topic) { topic.remove(consumer) }
+        }
+    }
+
+    /// Forgets a topic that this node no longer leads.
+    func reset(_ slot: Int) { if !checkedAt.isEmpty { checkedAt[slot] = nil } }
+
+    private func orphans(in topic: TopicConsumers) -> [ConsumerRunner] {
+        topic.all.filter { consumer in
+            let settings = consumer.definition.configuration
+            guard settings.name.starts(with: Self.prefix),
+                let copy = settings.metadata[Self.copyKey]
+            else { return false }
+            let origins = groups.slotOfName[Array(copy.utf8)].map {
+                groups[$0].configuration.stream.copying.origins
+            }
+            return origins?.contains { Self.name(copy: copy, key: $0.key) == settings.name } != true
+        }
+    }
+
+    /// The name does not depend on the copy's group, so that it survives a restore.
+    private static func name(copy: ByteString, key: UInt64) -> ByteString {
+        let hash = TopicConfiguration.Origin(name: "\(copy) \(key)").key
+        return "\(prefix)\(String(hash, radix: 36))"
+    }
+}

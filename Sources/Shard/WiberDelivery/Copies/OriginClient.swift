@@ -1,0 +1,85 @@
+import WiberBase
+import WiberPeerProtocol
+import WiberReplica
+import WiberShardContext
+import WiberTransport
+
+/// Sends the requests of this node's mirrors and sources, and passes each reply to its copier.
+final class OriginClient {
+    private let shard: ShardContext
+    private let peers: PeerTable
+    private let links: PeerTransport
+    private let server: OriginServer
+
+    /// The maximum size of the replies that wait until a log takes their messages, in bytes.
+    private static let heldBytesMax = 32 << 20
+    private static let timeout = OriginRequest.waitMax.scaled(by: 2)
+
+    private struct Outstanding {
+        let copier: Copier
+        let node: NodeID
+        let deadline: Instant
+    }
+
+    private var requests: [UInt64: Outstanding] = [:]
+    private var heldBytes = 0
+    /// The number of messages that this node's copiers have processed.
+    var copyCount: UInt64 = 0
+
+    init(_ context: DeliveryContext, _ server: OriginServer) {
+        shard = context.shard
+        peers = context.lower.transport.peers
+        links = context.lower.transport.links
+        self.server = server
+        server.receiveLocally = { [unowned self] in receive($0) }
+    }
+
+    /// Sends a request to the origin's leader.
+    ///
+    /// The copier gets one reply unless it cancels the request, possibly before this call returns.
+    func send(_ request: OriginRequest, to node: NodeID?, for copier: Copier) {
+        guard let node, node == shard.selfID || peers.isConnected(node) else {
+            return copier.receive(OriginReply(request: request.request, problem: .unavailable))
+        }
+        let deadline = shard.now + peers.adapted(Self.timeout)
+        requests[request.request] = Outstanding(copier: copier, node: node, deadline: deadline)
+        if node == shard.selfID {
+            server.receive(request, from: node)
+        } else if let index = peers.index(of: node) {
+            links.send(.originRequest(request), to: index)
+        }
+    }
+
+    func cancel(_ request: UInt64) { requests[request] = nil }
+
+    func receive(_ reply: OriginReply) {
+        requests.removeValue(forKey: reply.request)?.copier.receive(reply)
+    }
+
+    /// Accounts for a reply that a copier keeps, or returns `false` if there is no memory for it.
+    func hold(_ reply: OriginReply) -> Bool {
+        guard heldBytes + reply.messages.count <= Self.heldBytesMax else { return false }
+        heldBytes += reply.messages.count
+        return true
+    }
+
+    func release(_ reply: OriginReply) { heldBytes -= reply.messages.count }
+
+    /// Fails the requests that are overdue, or whose node is down.
+    func sweep() {
+        fail { $0.deadline <= shard.now || $0.node != shard.selfID && !peers.isUp($0.node) }
+    }
+
+    /// Fails the requests whose frame or reply may have been lost with a peer link.
+    func linkEnded(_ node: NodeID) { fail { $0.node == node } }
+
+    private func fail(where isLost: (Outstanding) -> Bool) {
+        for request in requests.filter({ isLost($0.value) }).keys.sorted() {
+            receive(OriginReply(request: request, problem: .unavailable))
+        }
+    }
+
+    var queueLimits: [QueueLimit] {
+        [QueueLimit("bytes of copies waiting for a log", heldBytes, limit: Self.heldBytesMax)]
+    }
+}

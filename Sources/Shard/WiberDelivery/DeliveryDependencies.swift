@@ -1,0 +1,54 @@
+import WiberBroker
+import WiberCluster
+import WiberReplica
+import WiberShardContext
+import WiberStorage
+import WiberTransport
+
+/// The lower layers, from which each component takes the parts that it uses.
+struct DeliveryDependencies {
+    let shard: ShardContext
+    let storage: Storage
+    let transport: Transport
+    let replicas: Replicas
+    let cluster: Cluster
+    let broker: Broker
+}
+
+/// The parts of a node that the consumers of all topics share.
+final class DeliveryContext {
+    let lower: DeliveryDependencies
+    let shard: ShardContext
+    let output = ClientOutput()
+    let scheduler: Scheduler
+    let cache: ChunkCache
+    let rangeIndexes: RangeIndexCache
+    let pushTargets: PushTargets
+    /// An estimate of the memory that all consumers use, in bytes.
+    var memoryBytes = 0
+    var counters = Counters()
+
+    struct Counters {
+        var deliveries: UInt64 = 0
+        var redeliveries: UInt64 = 0
+        var acknowledgements: UInt64 = 0
+        var exhausted: UInt64 = 0
+        var deadLetters: UInt64 = 0
+        var deadLetterFailures: UInt64 = 0
+        var deadLettersLost: UInt64 = 0
+        var checkpoints: UInt64 = 0
+        var scannedBytes: UInt64 = 0
+    }
+
+    init(_ lower: DeliveryDependencies) {
+        self.lower = lower
+        shard = lower.shard
+        scheduler = Scheduler(lower.shard)
+        cache = ChunkCache(lower, scheduler)
+        rangeIndexes = RangeIndexCache(limit: lower.shard.configuration.memory.consumers / 2)
+        pushTargets = PushTargets(lower.shard, scheduler)
+    }
+
+    /// Whether consumers are below `consumer_memory`.
+    var hasMemory: Bool { memoryBytes < shard.configuration.memory.consumers }
+}

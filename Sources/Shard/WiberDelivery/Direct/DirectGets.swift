@@ -1,0 +1,96 @@
+package import WiberBase
+import WiberBroker
+import WiberCluster
+import WiberJetStream
+import WiberReplica
+package import WiberShardContext
+
+/// Answers `DIRECT.GET` requests from this node's replicas (decision 34).
+///
+/// A request is answered only after a read index, so it sees every write that was acknowledged
+/// before it was sent (docs/invariants.md, "Linearizable reads").
+package final class DirectGets {
+    let context: DeliveryContext
+    private let groups: GroupTable
+    private let publisher: Publisher
+    private let topicSync: TopicSync
+
+    /// The maximum memory for all requests in progress, in bytes.
+    private static let bytesMax = 64 << 20
+
+    /// The requests that wait for a read index, by topic.
+    private var queues: [GroupID: DirectGetQueue] = [:]
+    private var byteCount = 0
+    /// The buffer in which the headers of each reply are built.
+    var headers: [UInt8] = []
+    /// The number of requests that this node has answered from its own replicas.
+    var answeredCount: UInt64 = 0
+
+    init(_ context: DeliveryContext) {
+        self.context = context
+        groups = context.lower.replicas.groups
+        publisher = context.lower.broker.publisher
+        topicSync = context.lower.cluster.topicSync
+    }
+
+    /// Takes a request from a client of this node, and passes it on if it has no replica.
+    package func submit(_ message: NATSPublish, _ slot: Int) {
+        guard groups[slot].raft != nil, !topicSync.mayBeDeleted(slot) else {
+            return publisher.submit(request: message, slot)
+        }
+        perform(message, slot)
+    }
+
+    /// Answers a request from this node's replica.
+    package func perform(_ message: NATSPublish, _ slot: Int) {
+        guard let reply = message.reply else { return }
+        guard groups[slot].configuration.stream.allowsDirectGet else {
+            return context.output.sendNoResponders(for: message)
+        }
+        guard let subject = JetStreamSubject(message.subject) else { return }
+        do {
+            let request = try DirectGetRequest(
+                subject: subject.afterStream,
+                payload: message.payload
+            )
+            let id = groups[slot].id
+            let get = DirectGet(request, message, reply: Array(reply), group: id, in: self)
+            guard get.charge() else { return get.finish(.tooManyRequests) }
+            let queue = queues[id] ?? DirectGetQueue(id, in: self)
+            queues[id] = queue
+            queue.add(get)
+        } catch {
+            context.output.send(headers: error.headers, to: Array(reply))
+        }
+    }
+
+    /// Forgets the queue of a topic, which is empty.
+    func removeQueue(of group: GroupID) { queues[group] = nil }
+
+    /// Changes the memory in use, unless that would exceed the limit.
+    func reserve(_ bytes: Int) -> Bool {
+        guard byteCount + bytes <= Self.bytesMax else { return false }
+        byteCount += bytes
+        return true
+    }
+
+    /// The current size and the limit of the requests in progress.
+    package var queueLimits: [QueueLimit] {
+        [QueueLimit("bytes of direct gets", byteCount, limit: Self.bytesMax)]
+    }
+
+    var metrics: [Metric] {
+        [
+            .counter(
+                "wiber_direct_gets_total",
+                "Direct get requests answered from this node's replicas.",
+                answeredCount
+            ),
+            .gauge(
+                "wiber_direct_get_bytes",
+                "Memory used by direct gets in progress, in bytes.",
+                byteCount
+            ),
+        ]
+    }
+}

@@ -1,0 +1,203 @@
+import WiberBase
+import WiberConsumer
+import WiberReplica
+import WiberShardContext
+import WiberSubject
+import WiberTopic
+
+/// Finds the messages that match the filters of a topic's consumers.
+///
+/// Each new message is matched once against a table of all filters. A new or inherited consumer
+/// first needs a ``BacklogSearch`` for the stored messages. So do all consumers if matching the new
+/// messages would take too much of one turn (decision 49).
+final class FilterIndex: Job {
+    let context: DeliveryContext
+    let slot: Int
+    let indexer: RangeIndexer
+    private let groups: GroupTable
+    private unowned let topic: TopicConsumers
+
+    private static let waitersMax = 4_096
+    /// The number of matching consumers that the admission of one message may ask.
+    private static let admissionQuestions = 16
+
+    /// A request that waits for the searches of one or more consumers.
+    private final class Waiter {
+        var remaining = 0
+        /// `nil` once the request is answered.
+        var completion: ((Bool) -> Void)?
+    }
+
+    private var table: SubjectTable
+    /// The consumers with filters, by their number.
+    private var consumers: [UInt64: ConsumerRunner] = [:]
+    /// The unfinished searches, by the number of their consumer.
+    private var searches: [UInt64: BacklogSearch] = [:]
+    /// The requests that wait for each consumer, by its number.
+    private var waiters: [UInt64: [Waiter]] = [:]
+    private var waiterCount = 0
+    /// The numbers of the consumers whose search has ended since the last run.
+    private var ended = RingBuffer<UInt64>()
+
+    init(_ topic: TopicConsumers) {
+        self.topic = topic
+        context = topic.context
+        slot = topic.slot
+        groups = context.lower.replicas.groups
+        indexer = RangeIndexer(context, slot)
+        table = SubjectTable(seed: groups.subjectBudget.seed)
+    }
+
+    /// Adds a consumer with the filters that its definition has now.
+    func add(_ consumer: ConsumerRunner) {
+        let id = SubscriptionID(rawValue: consumer.number)
+        for filter in consumer.definition.configuration.filters {
+            _ = Array(filter.utf8).withUnsafeBytes { table.insert(id, $0, queue: nil) }
+            context.shard.work.charge(steps: filter.utf8.count + table.takeSteps())
+        }
+        consumers[consumer.number] = consumer
+        startSearch(for: consumer, isRecent: false)
+    }
+
+    /// Removes a consumer, before its filters change or when it ends.
+    func remove(_ consumer: ConsumerRunner) {
+        guard consumers.removeValue(forKey: consumer.number) != nil else { return }
+        let id = SubscriptionID(rawValue: consumer.number)
+        for filter in consumer.definition.configuration.filters {
+            _ = Array(filter.utf8).withUnsafeBytes { table.remove(id, $0, queue: nil) }
+            context.shard.work.charge(steps: filter.utf8.count + table.takeSteps())
+        }
+        if let search = searches[consumer.number] { finish(search) }
+    }
+
+    /// Calls `completion` once the consumers know their backlogs, or with `false` if they will not.
+    func whenScanned(_ consumers: [ConsumerRunner], completion: @escaping (Bool) -> Void) {
+        let numbers = consumers.map(\.number).filter { searches[$0] != nil }
+        guard !numbers.isEmpty else { return completion(true) }
+        guard waiterCount < Self.waitersMax else { return completion(false) }
+        let waiter = Waiter()
+        (waiter.remaining, waiter.completion) = (numbers.count, completion)
+        waiterCount += 1
+        for number in numbers { waiters[number, default: []].append(waiter) }
+    }
+
+    /// Fails the waiting requests, because this node no longer leads the topic.
+    func close() {
+        context.scheduler.cancel(self)
+        for number in searches.keys.sorted() { searches[number]?.close() }
+        (searches, consumers) = ([:], [:])
+        indexer.releaseUncached()
+        context.rangeIndexes.drop(before: Sequence(.max), slot)
+        for number in waiters.keys.sorted() { failWaiters(of: number) }
+    }
+
+    // MARK: New messages
+
+    /// Gives the messages of an applied chunk to the consumers that have no search.
+    func didApply(_ chunk: Chunk) {
+        guard chunk.header.count > 0, consumers.count > searches.count else { return }
+        let scheduler = context.scheduler
+        var unmatched: Sequence?
+        groups[slot].ownSubject.withUnsafeBytes { ownSubject in
+            chunk.forEachMessage { message in
+                guard scheduler.hasInlineBudget else {
+                    unmatched = message.sequence
+                    return false
+                }
+                let subject = message.body.subject ?? ownSubject
+                let matches = match(subject)
+                scheduler.chargeInline(steps: matches.count)
+                for id in matches {
+                    guard let consumer = consumers[id.rawValue], consumer.scanPosition == nil else {
+                        continue
+                    }
+                    consumer.addMatch(message.sequence, subject: subject)
+                }
+                return true
+            }
+        }
+        if let unmatched { resumeSearches(from: unmatched) }
+    }
+
+    /// Returns whether a consumer with filters will consider a message that is not applied yet.
+    ///
+    /// The result is `nil` if finding that out would take too long.
+    func hasConsumer(for sequence: Sequence, subject: UnsafeRawBufferPointer) -> Bool? {
+        guard context.scheduler.hasInlineBudget else { return nil }
+        let matches = match(subject)
+        for id in matches.prefix(Self.admissionQuestions)
+        where consumers[id.rawValue]?.cursor ?? sequence.next <= sequence {
+            return true
+        }
+        return matches.count > Self.admissionQuestions ? nil : false
+    }
+
+    private func match(_ subject: UnsafeRawBufferPointer) -> [SubscriptionID] {
+        let matches = table.match(subject).plain
+        context.scheduler.chargeInline(steps: table.takeSteps())
+        return matches
+    }
+
+    // MARK: Searches
+
+    /// Ends a search that is complete, or whose consumer has been removed.
+    func finish(_ search: BacklogSearch) {
+        searches[search.consumer.number] = nil
+        search.close()
+        indexer.remove(search)
+        if searches.isEmpty { indexer.releaseUncached() }
+        guard waiters[search.consumer.number] != nil else { return }
+        ended.append(search.consumer.number)
+        context.scheduler.wake(self)
+    }
+
+    /// Deletes a consumer that is being created, because its backlog does not fit into memory.
+    func refuse(_ consumer: ConsumerRunner) {
+        failWaiters(of: consumer.number)
+        topic.remove(consumer)
+    }
+
+    /// Answers the requests whose searches have ended.
+    override func run() {
+        while let number = ended.first {
+            guard context.scheduler.hasBudget else { return context.scheduler.yield(self) }
+            // An update of the filters replaces the search.
+            guard searches[number] == nil, var list = waiters.removeValue(forKey: number) else {
+                ended.popFirst()
+                continue
+            }
+            let waiter = list.removeFirst()
+            if !list.isEmpty { waiters[number] = list }
+            waiter.remaining -= 1
+            if waiter.remaining == 0 { answer(waiter, isScanned: true) }
+        }
+    }
+
+    private func startSearch(for consumer: ConsumerRunner, isRecent: Bool) {
+        guard consumer.scanPosition != nil else { return }
+        let search = BacklogSearch(consumer, isRecent: isRecent, in: self)
+        searches[consumer.number] = search
+        context.scheduler.wake(search)
+    }
+
+    /// Leaves the messages from `start` on to a search of each consumer.
+    private func resumeSearches(from start: Sequence) {
+        let idle = consumers.keys.filter { searches[$0] == nil }
+        context.shard.work.charge(steps: consumers.count + 8 * idle.count)
+        for number in idle.sorted() {
+            guard let consumer = consumers[number] else { continue }
+            consumer.resumeScan(from: start)
+            startSearch(for: consumer, isRecent: true)
+        }
+    }
+
+    private func failWaiters(of number: UInt64) {
+        for waiter in waiters.removeValue(forKey: number) ?? [] { answer(waiter, isScanned: false) }
+    }
+
+    private func answer(_ waiter: Waiter, isScanned: Bool) {
+        guard let completion = waiter.completion.take() else { return }
+        waiterCount -= 1
+        completion(isScanned)
+    }
+}

@@ -1,0 +1,29 @@
+package import WiberBase
+package import WiberConsumer
+
+/// The way from a topic's leader to NATS clients, which the frontend provides.
+///
+/// Replies, messages and statuses all take this one path, so they arrive in the order in which they
+/// were sent.
+package protocol MessageOutlet: AnyObject {
+    /// Returns how well a subject's subscribers can be reached, on any node.
+    func reach(of subject: [UInt8], _ audience: Audience) -> Reach
+    /// Sends a message to the subscribers of `target`. They see the message's own subject.
+    func send(_ message: NATSPublish, to target: UnsafeRawBufferPointer)
+    /// Sends a consumer's message, and may reuse the lookup of `target` until ``endDeliveries()``.
+    func deliver(_ message: NATSPublish, to target: [UInt8])
+
+    /// Ends a run of deliveries. Call it before any more input from clients is handled.
+    func endDeliveries()
+
+    /// Publishes a message of this node, which a topic may capture.
+    ///
+    /// `hops` is the number of times that topics have republished it.
+    func publish(_ message: NATSPublish, hops: UInt8)
+    /// Returns the subjects that gained or lost a subscriber since the last call.
+    ///
+    /// The result is `nil` if any subject may be affected.
+    func takeInterestChanges() -> [[UInt8]]?
+    /// Tells the other nodes about new subscriptions now, instead of at the end of the turn.
+    func flushInterest()
+}

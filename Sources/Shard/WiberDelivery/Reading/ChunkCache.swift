@@ -1,0 +1,183 @@
+import WiberBase
+import WiberLog
+import WiberReplica
+import WiberShardContext
+import WiberStorage
+import WiberTopic
+
+/// Provides committed messages to consumers and direct gets, and keeps those from recent disk reads.
+///
+/// Consumers at nearby positions share one read, and a consumer that reads in order finds its next
+/// chunks already loaded. A reader of scattered messages loads only the page around each.
+final class ChunkCache: Job {
+    private let shard: ShardContext
+    private let diskReads: DiskReads
+    private let groups: GroupTable
+    private let scheduler: Scheduler
+
+    private static let readsMax = 8
+    private static let readAheadBytes = 1 << 20
+    /// The time between two checks for unused extents, and before a failed read is repeated.
+    private static let patience = Instant.Span.seconds(1)
+
+    private final class Read {
+        let group: GroupID
+        let start: Sequence
+        let isPage: Bool
+        var waiters: [Job] = []
+
+        init(_ group: GroupID, start: Sequence, isPage: Bool) {
+            self.group = group
+            self.start = start
+            self.isPage = isPage
+        }
+
+        /// Whether the read is likely to return a message.
+        func mayCover(_ sequence: Sequence, of group: GroupID) -> Bool {
+            self.group == group && start <= sequence
+                && sequence.rawValue - start.rawValue < (isPage ? 64 : UInt64(ChunkHeader.countMax))
+        }
+    }
+
+    private var extents = ExtentTable()
+    private var nextExpiry = Instant.zero
+    private var reads: [Read] = []
+    /// The jobs that wait until fewer reads are in progress.
+    private var blocked = RingBuffer<Job>()
+    /// The jobs that are in `blocked` or wait for a read.
+    private var waiting: Set<ObjectIdentifier> = []
+
+    var byteCount: Int { extents.byteCount }
+
+    init(_ lower: DeliveryDependencies, _ scheduler: Scheduler) {
+        shard = lower.shard
+        diskReads = lower.storage.diskReads
+        groups = lower.replicas.groups
+        self.scheduler = scheduler
+    }
+
+    /// Returns the chunk with a message that exists, or `nil` if it must be read first.
+    ///
+    /// In that case `job` is woken later, and must ask again.
+    func chunk(containing sequence: Sequence, _ slot: Int, readsAhead: Bool, for job: Job) -> Chunk?
+    {
+        cached(sequence, slot, readsAhead: readsAhead)?.chunk(containing: sequence)
+            ?? load(sequence, slot, byteBudget: readsAhead ? Self.readAheadBytes : 1, for: job)
+    }
+
+    /// Returns a cursor that can reach a message that exists, or `nil` if it must be read first.
+    ///
+    /// In that case `job` is woken later, and must ask again.
+    func cursor(
+        at sequence: Sequence,
+        _ slot: Int,
+        readsAhead: Bool,
+        for job: Job
+    ) -> MessageCursor? {
+        cached(sequence, slot, readsAhead: readsAhead)?.cursor(containing: sequence)
+            ?? load(sequence, slot, byteBudget: readsAhead ? Self.readAheadBytes : nil, for: job)
+            .map { MessageCursor($0) }
+    }
+
+    /// Wakes a job after a pause, because its message cannot be read now.
+    func retryLater(_ job: Job) { scheduler.wake(job, by: shard.now + Self.patience) }
+
+    /// Drops the chunks of a group, which may contain erased messages or belong to an old replica.
+    func drop(_ group: GroupID) { extents.removeAll(of: group) }
+
+    /// Drops unused extents, and lets blocked jobs try again.
+    override func run() {
+        if nextExpiry <= shard.now {
+            extents.removeUnused(now: shard.now)
+            nextExpiry = shard.now + Self.patience
+        }
+        if !extents.isEmpty { scheduler.wake(self, by: nextExpiry) }
+        guard reads.count < Self.readsMax else { return }
+        for _ in 0..<16 { if let job = blocked.popFirst() { resume(job) } }
+        if !blocked.isEmpty { scheduler.yield(self) }
+    }
+
+    // MARK: Reading
+
+    private func cached(_ sequence: Sequence, _ slot: Int, readsAhead: Bool) -> Extent? {
+        guard let extent = extents.use(groups[slot].id, sequence, now: shard.now) else {
+            return nil
+        }
+        if readsAhead, !extent.hasReadAhead { readAhead(after: extent, slot) }
+        return extent
+    }
+
+    /// Returns a chunk that the log has in memory, or reads `byteBudget` bytes or else a page.
+    private func load(_ sequence: Sequence, _ slot: Int, byteBudget: Int?, for job: Job) -> Chunk? {
+        switch groups.locate(of: sequence, slot, byteBudget: byteBudget ?? 1) {
+        case .chunk(let chunk) where chunk.header.baseSequence <= sequence: return chunk
+        case .plan(var plan):
+            plan.readsPage = byteBudget == nil
+            wait(job, for: plan, sequence, of: groups[slot].id)
+        case .chunk, .gap, .end: retryLater(job)
+        }
+        return nil
+    }
+
+    private func wait(_ job: Job, for plan: ReadPlan, _ sequence: Sequence, of group: GroupID) {
+        guard waiting.insert(ObjectIdentifier(job)).inserted else { return }
+        let nearby = reads.first { $0.mayCover(sequence, of: group) }
+        guard let read = nearby ?? start(plan, sequence, of: group) else {
+            return blocked.append(job)
+        }
+        read.waiters.append(job)
+    }
+
+    private func readAhead(after extent: Extent, _ slot: Int) {
+        extent.hasReadAhead = true
+        let next = groups.withTopic(slot) { $0.firstKept(from: extent.sequences.upperBound) }
+        guard extents.use(extent.group, next, now: shard.now) == nil,
+            !reads.contains(where: { $0.group == extent.group && $0.start == next }),
+            case .plan(let plan) = groups.locate(of: next, slot, byteBudget: Self.readAheadBytes)
+        else { return }
+        start(plan, next, of: extent.group)
+    }
+
+    /// Starts a read, unless too many are in progress.
+    @discardableResult
+    private func start(_ plan: ReadPlan, _ sequence: Sequence, of group: GroupID) -> Read? {
+        guard reads.count < Self.readsMax else { return nil }
+        let read = Read(group, start: sequence, isPage: plan.readsPage)
+        reads.append(read)
+        diskReads.start(plan, .trimmable) { [unowned self] event in
+            switch event {
+            case .done(let chunks, _): finish(read, chunks)
+            case .trimmed: finish(read, nil)
+            case .failed: finish(read, [])
+            case .reissued: break
+            case .waitingForRepair:
+                // A repair can take long, and must not hold up the reads of other topics.
+                reads.removeAll { $0 === read }
+                scheduler.wake(self)
+            }
+        }
+        return read
+    }
+
+    /// Ends a read; `chunks` is `nil` if retention has deleted the file.
+    private func finish(_ read: Read, _ chunks: [Chunk]?) {
+        reads.removeAll { $0 === read }
+        let extent = chunks.flatMap { Extent(read.group, $0, isPage: read.isPage, now: shard.now) }
+        if let extent { extents.insert(extent) }
+        let hasFailed = chunks != nil && extent?.cursor(containing: read.start) == nil
+        for job in read.waiters {
+            guard hasFailed else {
+                resume(job)
+                continue
+            }
+            waiting.remove(ObjectIdentifier(job))
+            retryLater(job)
+        }
+        scheduler.wake(self)
+    }
+
+    private func resume(_ job: Job) {
+        waiting.remove(ObjectIdentifier(job))
+        scheduler.wake(job)
+    }
+}

@@ -1,0 +1,336 @@
+import WiberBase
+package import WiberConsumer
+import WiberJetStream
+import WiberReplica
+import WiberShardContext
+import WiberTopic
+
+/// One consumer on its topic's leader: runs its dispatcher against the log and the clients.
+package final class ConsumerRunner: Job {
+    private let context: DeliveryContext
+    private let host: RunnerHost
+    private unowned let topic: TopicConsumers
+    /// A number that is unique on this node, and orders the consumers by their arrival here.
+    let number: UInt64
+    /// The name in UTF-8.
+    let nameBytes: [UInt8]
+    /// Whether the consumer is copied to the replicas' memory instead of being logged.
+    package private(set) var isVolatile: Bool
+
+    private var dispatcher: Dispatcher
+    /// Exists from the time at which the consumer first has a dead-letter topic.
+    private var courier: DeadLetterCourier?
+    /// The memory for the settings, which changes only with an update.
+    private var fixedBytes = 0
+    /// The bytes that are charged to the node's budget.
+    private var chargedBytes = 0
+    /// The pause before a full connection is tried again, which doubles while it stays full.
+    private var congestionPause = Instant.Span.milliseconds(1)
+    /// Whether the consumer waits for a commit that grants reservations.
+    private var isCommitting = false
+    /// The range with the deletions that the dispatcher does not know yet.
+    private var missedDeletions: Range<Sequence>?
+    /// Whether the request that has created the consumer is still unanswered.
+    var isNew = false
+    /// Whether the consumer is in its topic's list of those that wait for messages.
+    var isWaitingForMessages = false
+    /// Whether the consumer is in the list of those with changes to log or to copy.
+    var isListedAsChanged = false
+
+    init(_ stored: StoredConsumer, origin: Dispatcher.Origin, in topic: TopicConsumers) {
+        let configuration = stored.definition.configuration
+        context = topic.context
+        self.topic = topic
+        number = context.shard.token()
+        nameBytes = Array(configuration.name.utf8)
+        // A consumer that interest retention has made a logged one stays so.
+        isVolatile = configuration.isVolatile && (origin == .created || origin == .copy)
+        host = RunnerHost(context, topic.slot, configuration)
+        dispatcher = Dispatcher(stored, origin: origin, host)
+        super.init()
+        host.job = self
+        startCourier(lostCount: stored.progress.deadLetterCounts.lost)
+        measure(configuration)
+    }
+
+    /// The consumer's settings and start.
+    package var definition: ConsumerDefinition { dispatcher.definition }
+    /// The progress, including changes that are not in the log yet.
+    package var progress: ConsumerProgress { dispatcher.progress }
+    /// The number of matching messages that have not been delivered yet.
+    package var pendingCount: UInt64 { dispatcher.pendingCount(host) }
+    var cursor: Sequence { dispatcher.progress.cursor }
+    var scanPosition: Sequence? { dispatcher.scanPosition }
+    var urgency: LogUrgency { dispatcher.urgency }
+    var hasNewDefinition: Bool { dispatcher.hasNewDefinition }
+    var memoryBytes: Int { fixedBytes + dispatcher.memoryBytes }
+
+    /// Returns the consumer's settings and state, which may not be committed yet.
+    package func info() -> ConsumerInfo {
+        forgetMissedDeletions()
+        var info = dispatcher.info(host)
+        chargePulls()
+        context.shard.work.charge(bytes: 8 * progress.ackPendingCount)
+        if info.configuration.deadLetterTopic != nil, let problem = courier?.problem {
+            info.setDeadLetterProblem(problem)
+        }
+        return info
+    }
+
+    // MARK: Clients
+
+    /// Allows deliveries, once the response to the create request has been sent.
+    package func start() {
+        isNew = false
+        dispatcher.start(at: context.shard.now)
+        context.scheduler.wake(self)
+    }
+
+    /// Serves a pull request, which waits if it cannot be filled at once.
+    package func pull(_ request: PullRequest, inbox: [UInt8]) {
+        dispatcher.pull(request, inbox: inbox, horizon: topic.horizon, host)
+        chargePulls()
+        // Requests that arrive in the same turn must compete by priority, not by arrival.
+        let isRanked = dispatcher.configuration.priority.policy == .prioritized
+        if context.scheduler.hasBudget, !isRanked { run() } else { context.scheduler.wake(self) }
+    }
+
+    /// Applies an acknowledgement, and confirms it to `reply` once it is committed.
+    package func acknowledge(_ verdict: Acknowledgement, of delivery: Delivery, reply: [UInt8]?) {
+        context.counters.acknowledgements += 1
+        let isKnown = dispatcher.acknowledge(verdict, of: delivery, host)
+        topic.reaper?.collect(from: self)
+        context.scheduler.wake(self)
+        guard let reply else { return }
+        if case .next(let request) = verdict { return pull(request, inbox: reply) }
+        guard isKnown else { return }
+        if Mutant.ackConfirmedAtOnce.isOn { return context.output.send(to: reply) }
+        topic.whenCommitted([self]) { [output = context.output] isCommitted in
+            if isCommitted { output.send(to: reply) }
+        }
+    }
+
+    /// Acknowledges the messages that a mirror or a source has committed.
+    func acknowledgeUnread(before end: Sequence) {
+        guard topic.mayDeliver else { return }
+        forgetMissedDeletions()
+        dispatcher.acknowledgeUnread(before: end, most: 1 << 15)
+        topic.reaper?.collect(from: self)
+        context.scheduler.wake(self)
+    }
+
+    /// Handles the reply to a flow control request.
+    package func confirmFlow(_ number: UInt64) {
+        dispatcher.confirmFlow(number)
+        context.scheduler.wake(self)
+    }
+
+    /// Ends the pin of the pinned client, if there is one.
+    package func unpin() {
+        dispatcher.unpin(host)
+        context.scheduler.wake(self)
+    }
+
+    /// Publishes an advisory about this consumer.
+    package func report(_ event: ConsumerEvent) { host.report(event) }
+
+    override func run() {
+        let scheduler = context.scheduler
+        forgetMissedDeletions()
+        guard topic.mayDeliver else {
+            return scheduler.wake(self, by: context.shard.now + .milliseconds(50))
+        }
+        dispatcher.run(host)
+        host.endRun()
+        chargePulls()
+        topic.reaper?.collect(from: self)
+        courier?.add(dispatcher.takeNewDeaths())
+        switch dispatcher.stop {
+        case .inactive: return topic.remove(self)
+        case .yielded: scheduler.yield(self)
+        case .caughtUp, .standingBy, .committing, .paused: topic.waitForMessages(self)
+        case .memoryFull: scheduler.wake(self, by: context.shard.now + .seconds(1))
+        case .congested:
+            scheduler.waitUntilWritable(self)
+            scheduler.wake(self, by: context.shard.now + congestionPause)
+        case .notStarted, .noClient, .scanning, .reading, .ackPendingFull, .stalled, .throttled:
+            break
+        }
+        congestionPause =
+            dispatcher.stop == .congested
+            ? min(congestionPause.scaled(by: 2), .seconds(1)) : .milliseconds(1)
+        scheduler.wake(self, by: dispatcher.deadline)
+        if dispatcher.urgency > .whenever { topic.noteChanges(of: self) }
+        if !isCommitting, let end = dispatcher.uncommittedReservations { commit(before: end) }
+        charge()
+    }
+
+    /// Commits the reservations so far, and then lets their messages go out.
+    private func commit(before end: UInt64) {
+        isCommitting = true
+        topic.whenCommitted([self]) { [self] isCommitted in
+            isCommitting = false
+            guard !isCancelled else { return }
+            guard isCommitted else {
+                return context.scheduler.wake(self, by: context.shard.now + .milliseconds(50))
+            }
+            dispatcher.grantReservations(before: end)
+            context.scheduler.wake(self)
+        }
+    }
+
+    // MARK: The topic
+
+    func addMatch(_ sequence: Sequence, subject: UnsafeRawBufferPointer) {
+        dispatcher.addMatch(sequence, subject: subject)
+        topic.reaper?.interest?.didGain(self, from: sequence)
+        context.scheduler.wake(self)
+    }
+
+    /// Adds matches that a search has found, which then calls ``advanceScan(to:)``.
+    func addMatches(_ bits: UInt64, inWord word: UInt64) {
+        dispatcher.addMatches(bits, inWord: word)
+    }
+
+    func advanceScan(to position: Sequence) {
+        dispatcher.advanceScan(to: position, host)
+        if scanPosition == nil { topic.reaper?.didEndScan() }
+        charge()
+        context.scheduler.wake(self)
+    }
+
+    func resumeScan(from start: Sequence) {
+        dispatcher.resumeScan(from: start, host)
+        topic.reaper?.interest?.didGain(self, from: start)
+    }
+
+    func didDelete(from start: Sequence, to end: Sequence) {
+        if dispatcher.didDelete(from: start, to: end) { context.scheduler.wake(self) }
+    }
+
+    /// Notes that some messages in `range` are deleted, which the next run finds out.
+    func didDeleteSome(in range: Range<Sequence>) {
+        let old = missedDeletions ?? range
+        missedDeletions =
+            min(old.lowerBound, range.lowerBound)..<max(old.upperBound, range.upperBound)
+        context.scheduler.wake(self)
+    }
+
+    private func forgetMissedDeletions() {
+        guard let range = missedDeletions.take() else { return }
+        let (groups, slot) = (context.lower.replicas.groups, topic.slot)
+        let steps = dispatcher.didDelete(in: range) { word in
+            groups.withTopic(slot) { $0.removedBits(inWord: word) }
+        }
+        context.scheduler.charge(steps: steps)
+    }
+
+    func update(_ configuration: ConsumerConfiguration) {
+        dispatcher.update(configuration, host)
+        topic.reaper?.collect(from: self)
+        startCourier(lostCount: progress.deadLetterCounts.lost)
+        host.sendsHeadersOnly = configuration.sendsHeadersOnly
+        measure(configuration)
+        context.scheduler.wake(self)
+    }
+
+    func takePulls(from old: ConsumerRunner) { dispatcher.takePulls(from: old.dispatcher) }
+
+    func listFinished(_ isListing: Bool) { dispatcher.listFinished(isListing) }
+
+    func takeFinished(into messages: inout [FinishedMessage]) {
+        dispatcher.takeFinished(into: &messages)
+    }
+
+    var holdsMessages: Bool { dispatcher.holdsMessages }
+    var needsAllFrom: Sequence? { dispatcher.needsAllFrom }
+
+    func neededEnd(from sequence: Sequence) -> Sequence { dispatcher.neededEnd(from: sequence) }
+
+    func firstHeld(from start: Sequence) -> Sequence? { dispatcher.firstHeld(from: start) }
+
+    func heldBits(inWord word: UInt64) -> UInt64 { dispatcher.heldBits(inWord: word) }
+
+    /// Makes a volatile consumer a logged one with this ID.
+    func beginLogging(id: UInt64) {
+        var discarded = RecordWriter()
+        writeChanges(to: &discarded)
+        dispatcher.beginLogging(id: id)
+        isVolatile = false
+    }
+
+    /// Logs the deadlines again, and recomputes the end of a pause.
+    func clockDidStep() {
+        dispatcher.restateDeadlines(host)
+        context.scheduler.wake(self)
+    }
+
+    func prepareHandover() {
+        dispatcher.prepareHandover()
+        context.scheduler.wake(self)  // The handover may fail.
+    }
+
+    func writeChanges(to writer: inout RecordWriter, isFinal: Bool = true) {
+        dispatcher.writeChanges(to: &writer, isFinal: isFinal, host)
+        if dispatcher.urgency > .whenever { context.scheduler.wake(self) }
+    }
+
+    func writeCheckpoint(to writer: inout RecordWriter) {
+        dispatcher.writeCheckpoint(to: &writer, host)
+    }
+
+    /// An upper estimate of the size of ``writeCheckpoint(to:)``, in bytes.
+    var checkpointBytes: Int {
+        fixedBytes / 8 + 32 * progress.ackPendingCount + progress.deathBytes
+    }
+
+    /// Ends the consumer on this node.
+    ///
+    /// If it `isDeleted`, its waiting pull requests are told.
+    func close(isDeleted: Bool) {
+        if isDeleted { dispatcher.close(host) }
+        context.scheduler.cancel(self)
+        if let courier { context.scheduler.cancel(courier) }
+        context.memoryBytes -= chargedBytes
+        chargedBytes = 0
+    }
+
+    // MARK: Dead letters
+
+    func didCopyDeadLetter(_ sequence: Sequence) {
+        dispatcher.didCopyDeadLetter(sequence)
+        topic.reaper?.collect(from: self)
+        context.scheduler.wake(self)
+    }
+
+    private func startCourier(lostCount: UInt64) {
+        guard courier == nil, definition.configuration.deadLetterTopic != nil else { return }
+        courier = DeadLetterCourier(self, in: topic, lostCount: lostCount)
+    }
+
+    // MARK: Memory
+
+    private func measure(_ configuration: ConsumerConfiguration) {
+        let texts = [configuration.description] + configuration.filters
+        fixedBytes =
+            2_048 + texts.reduce(0) { $0 + 256 + 3 * $1.utf8.count }
+            + configuration.metadata.reduce(0) {
+                $0 + 96 + 2 * ($1.key.utf8.count + $1.value.utf8.count)
+            }
+        // Each token of a wildcard filter is a node in the table of filters.
+        for filter in configuration.filters
+        where filter.utf8.contains(where: { $0 == UInt8(ascii: "*") || $0 == UInt8(ascii: ">") }) {
+            fixedBytes += 128 * filter.utf8.count { $0 == UInt8(ascii: ".") }
+        }
+        charge()
+    }
+
+    private func chargePulls() { context.scheduler.charge(steps: 2 * dispatcher.takeSteps()) }
+
+    /// Updates the memory that is charged to the node's budget.
+    func charge() {
+        let bytes = memoryBytes
+        context.memoryBytes += bytes - chargedBytes
+        chargedBytes = bytes
+    }
+}

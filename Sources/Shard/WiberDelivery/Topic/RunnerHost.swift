@@ -1,0 +1,242 @@
+import WiberBase
+import WiberClientProtocols
+import WiberConsumer
+import WiberJetStream
+import WiberReplica
+import WiberShardContext
+import WiberTopic
+
+/// Shows a dispatcher its topic, and turns its output into NATS messages.
+final class RunnerHost: DispatchHost {
+    private let context: DeliveryContext
+    private let shard: ShardContext
+    private let groups: GroupTable
+    private let slot: Int
+    private let name: ByteString
+    private let isVolatile: Bool
+    private let ownSubject: [UInt8]
+    private let ackPrefixLength: Int
+    private let keySource: KeySource?
+
+    /// The job to wake when a disk read has finished.
+    unowned var job: Job?
+    var sendsHeadersOnly: Bool
+    /// The ack subject of the last delivery, whose prefix the next one reuses.
+    private var ackSubject: [UInt8]
+    /// The chunk of the last message, which is kept until the run ends.
+    private var cursor: MessageCursor?
+    private var sent = (messages: UInt64(0), again: UInt64(0), bytes: 0)
+
+    init(_ context: DeliveryContext, _ slot: Int, _ configuration: ConsumerConfiguration) {
+        self.context = context
+        self.slot = slot
+        shard = context.shard
+        groups = context.lower.replicas.groups
+        name = configuration.name
+        isVolatile = configuration.isVolatile
+        ownSubject = groups[slot].ownSubject
+        sendsHeadersOnly = configuration.sendsHeadersOnly
+        ackSubject = AckSubject.prefix(stream: groups[slot].configuration.name, consumer: name)
+        ackPrefixLength = ackSubject.count
+        keySource = configuration.keySource
+    }
+
+    /// Releases the last chunk, and accounts for what the run has sent.
+    func endRun() {
+        cursor = nil
+        context.scheduler.charge(bytes: sent.bytes)
+        sent.bytes = 0
+        guard sent.messages > 0 else { return }
+        context.output.outlet?.endDeliveries()
+        context.counters.deliveries += sent.messages
+        context.counters.redeliveries += sent.again
+        sent = (0, 0, 0)
+    }
+
+    // MARK: The topic
+
+    var now: Instant { shard.now }
+    var time: Timestamp { shard.clock.estimate }
+    var hasMemory: Bool { context.hasMemory }
+    var logTime: Timestamp { groups.withTopic(slot) { $0.lastTime } }
+
+    var nextSequence: Sequence {
+        if Mutant.deliveredBeforeCommit.isOn {
+            return groups.withTopic(slot) { $0.admittedNextSequence }
+        }
+        return groups.withTopic(slot) { $0.appliedNextSequence }
+    }
+
+    func firstKept(from start: Sequence) -> Sequence {
+        groups.withTopic(slot) { $0.firstKept(from: start) }
+    }
+
+    func liveCount(from start: Sequence) -> UInt64 {
+        if Mutant.deliveredBeforeCommit.isOn, start < nextSequence,
+            groups.withTopic(slot, { $0.appliedNextSequence }) <= start
+        {
+            return nextSequence.rawValue - start.rawValue
+        }
+        return groups.withTopic(slot) { topic in
+            guard start > topic.firstSequence else { return topic.liveMessages }
+            let end = max(start, topic.appliedNextSequence)
+            // The count visits each block of 4,096 sequences in which some are deleted.
+            let blocks = Int(min((end.rawValue - start.rawValue) >> 12, topic.removedCount))
+            if blocks > 0 { shard.work.charge(steps: min(blocks, topic.removalByteCount / 512)) }
+            return topic.liveCount(from: start, to: end)
+        }
+    }
+
+    func withMessage(at sequence: Sequence, readsAhead: Bool, _ body: (Message) -> Void) -> Bool {
+        if cursor?.contains(sequence) != true {
+            guard let job else { return false }
+            cursor = context.cache.cursor(at: sequence, slot, readsAhead: readsAhead, for: job)
+            guard cursor != nil else { return false }
+        }
+        cursor?.move(to: sequence)
+        sent.bytes += 32
+        if cursor?.withMessage(body) == true { return true }
+        if let job { context.cache.retryLater(job) }
+        return false
+    }
+
+    func key(of message: Message) -> UInt64? {
+        sent.bytes += (message.body.subject?.count ?? 0) + (message.body.headers?.count ?? 0)
+        return ownSubject.withUnsafeBytes {
+            keySource?.hash(subject: message.body.subject ?? $0, headers: message.body.headers)
+        }
+    }
+
+    /// A volatile consumer shows the log as it is, and a work queue has one consumer per subject.
+    func isForAnotherConsumer(_ message: Message) -> Bool {
+        guard message.body.internalID != nil, !isVolatile else { return false }
+        let topic = groups[slot].configuration
+        return topic.stream.retentionPolicy != .workQueue
+            && DeadLetterID.isRedrive(message.body, in: topic.name, forOtherThan: name)
+    }
+
+    // MARK: The clients
+
+    func reach(of subject: [UInt8], _ audience: Audience) -> Reach {
+        context.output.reach(of: subject, audience)
+    }
+
+    func size(of message: Message, _ delivery: Delivery, notes: DeliveryNotes) -> Int {
+        sent.bytes += message.body.headers?.count ?? 0
+        return withOutgoing(message, delivery, notes: notes) { _ in }
+    }
+
+    func send(
+        _ message: Message,
+        _ delivery: Delivery,
+        notes: DeliveryNotes,
+        to subject: [UInt8]
+    ) -> Int {
+        let size = withOutgoing(message, delivery, notes: notes) { outgoing in
+            context.output.outlet?.deliver(outgoing, to: subject)
+        }
+        sent = (sent.messages + 1, sent.again + (delivery.count > 1 ? 1 : 0), sent.bytes + size)
+        return size
+    }
+
+    func send(_ status: ConsumerStatus, to subject: [UInt8]) {
+        let stream = groups[slot].configuration.name
+        var reply: [UInt8]?
+        if case .flowControl(let number) = status {
+            reply = FlowControlSubject.make(stream: stream, consumer: name, number: number)
+        }
+        let headers = status.headers(stream: stream, consumer: name)
+        context.output.send(headers: headers, reply: reply, to: subject)
+        context.scheduler.charge(bytes: 512 + headers.count + subject.count)
+    }
+
+    func report(_ event: ConsumerEvent) {
+        if case .exhausted = event { context.counters.exhausted += 1 }
+        let advisory = event.advisory(
+            stream: groups[slot].configuration.name,
+            consumer: name,
+            domain: shard.configuration.jetStream.domain,
+            id: "\(shard.selfID)-\(String(shard.token(), radix: 36))",
+            time: time
+        )
+        context.output.publish(advisory.json, to: Array(advisory.subject.utf8))
+    }
+
+    /// Lends the NATS message for a delivery to `body`, and returns its size in bytes.
+    private func withOutgoing(
+        _ message: Message,
+        _ delivery: Delivery,
+        notes: DeliveryNotes,
+        _ body: (NATSPublish) -> Void
+    ) -> Int {
+        ackSubject.removeLast(ackSubject.count - ackPrefixLength)
+        AckSubject.append(delivery, to: &ackSubject)
+        return ackSubject.withUnsafeBytes { reply in
+            ownSubject.withUnsafeBytes { ownSubject in
+                var outgoing = NATSPublish(
+                    subject: message.body.subject ?? ownSubject,
+                    reply: reply,
+                    headers: message.body.headers,
+                    payload: message.body.payload
+                )
+                guard !notes.isEmpty || sendsHeadersOnly || message.body.hasFieldsWithoutHeaders
+                else {
+                    body(outgoing)
+                    return outgoing.size
+                }
+                return extendedHeaders(of: message.body, notes: notes).withUnsafeBytes {
+                    headers in
+                    outgoing.headers = headers
+                    if sendsHeadersOnly { outgoing.payload = .init(start: nil, count: 0) }
+                    body(outgoing)
+                    return outgoing.size
+                }
+            }
+        }
+    }
+
+    private func extendedHeaders(of body: MessageBody, notes: DeliveryNotes) -> [UInt8] {
+        var headers = NATSHeaders.rewritten(
+            body.headers,
+            dropping: { notes.pin != nil && $0.starts(with: "Nats-Pin-Id:".utf8) },
+            adding: []
+        )
+        while headers.last == UInt8(ascii: "\n") || headers.last == UInt8(ascii: "\r") {
+            headers.removeLast()
+        }
+        if body.headers == nil, let id = body.id {
+            headers.appendLiteral("\r\nNats-Msg-Id: ")
+            // A carriage return would end the header for some clients.
+            headers += id.filter { $0 != UInt8(ascii: "\r") }
+        }
+        if body.headers == nil, let time = body.eventTime {
+            headers.appendLiteral("\r\nWiber-Event-Time: ")
+            time.appendRFC3339(to: &headers)
+        }
+        if notes.isLate { headers.appendLiteral("\r\nWiber-Late: true") }
+        if let pin = notes.pin {
+            headers.appendLiteral("\r\nNats-Pin-Id: ")
+            headers.appendDecimal(pin)
+        }
+        if sendsHeadersOnly {
+            headers.appendLiteral("\r\nNats-Msg-Size: ")
+            headers.appendDecimal(UInt64(body.payload.count))
+        }
+        headers.appendLiteral("\r\n\r\n")
+        return headers
+    }
+}
+
+extension MessageBody {
+    /// Whether the text protocol has set a field that NATS clients expect in a header.
+    fileprivate var hasFieldsWithoutHeaders: Bool {
+        headers == nil && (id != nil || eventTime != nil)
+    }
+}
+
+extension NATSPublish {
+    /// The bytes that count against the `max_bytes` of a pull request.
+    fileprivate var size: Int {
+        subject.count + (reply?.count ?? 0) + (headers?.count ?? 0) + payload.count
+    }
+}

@@ -1,0 +1,113 @@
+import WiberAuth
+import WiberBase
+import WiberClientProtocols
+import WiberReplica
+import WiberShardContext
+import WiberJetStreamService
+
+/// Applies changed users and changed topics to the connections that are open.
+final class AccessReview {
+    /// Releases the state of a connection that is being closed.
+    var expel: (ConnectionID, CloseReason) -> Void = { _, _ in }
+
+    private let shard: ShardContext
+    private let groups: GroupTable
+    private let sessions: SessionTable
+    private let router: NATSRouter
+    private let gate: Gatekeeper
+
+    init(_ lower: FrontendDependencies, _ router: NATSRouter, _ gate: Gatekeeper) {
+        shard = lower.shard
+        groups = lower.replicas.groups
+        sessions = router.sessions
+        self.router = router
+        self.gate = gate
+    }
+
+    /// Disconnects the clients whose credentials no longer hold, and restricts the others.
+    func reload(_ policy: AccessPolicy) {
+        let old = sessions.policy
+        sessions.policy = policy
+        for connection in sessions.connections where !gate.holds(connection) {
+            guard let session = sessions[connection], let identity = session.identity else {
+                continue
+            }
+            let user: User? =
+                switch identity.origin {
+                case .anonymous: policy.anonymousUser
+                case .login: identity.user.flatMap(policy.current)
+                case .inProcess:
+                    identity.user.flatMap { old[$0.name] == policy[$0.name] ? $0 : nil }
+                }
+            guard user != nil || !policy.isEnabled else {
+                revoke(session)
+                continue
+            }
+            guard user != identity.user else { continue }
+            session.assign(user)
+            if let client = router.hub.clients[connection] {
+                router.removeForbiddenSubscriptions(of: client)
+            } else {
+                review(session.subscribedTopics, of: session)
+            }
+        }
+    }
+
+    /// Disconnects the text subscribers of topics that can now store subjects they are denied.
+    func topicsChanged() {
+        guard sessions.policy.isEnabled else { return }
+        let readers = sessions.values.filter { $0.permit != nil && !$0.subscribedTopics.isEmpty }
+        // Connections with the same permissions share their verdicts, so that each topic is checked
+        // once for each user.
+        var allowed: [(permissions: Permissions, topics: Set<GroupID>)] = []
+        for session in readers.sorted(by: { $0.connection.rawValue < $1.connection.rawValue }) {
+            guard let permissions = session.permit?.permissions else { continue }
+            let index = allowed.firstIndex { $0.permissions == permissions } ?? allowed.count
+            if index == allowed.count { allowed.append((permissions, [])) }
+            let topics = session.subscribedTopics.subtracting(allowed[index].topics)
+            if review(topics, of: session) { allowed[index].topics.formUnion(topics) }
+        }
+    }
+
+    /// Disconnects a client unless it may read these topics, and returns whether it may.
+    @discardableResult
+    private func review(_ topics: Set<GroupID>, of session: Session) -> Bool {
+        guard let permissions = session.permit?.permissions else { return true }
+        do {
+            for group in topics.sorted() {
+                guard let slot = groups.slotOfGroup[group] else { continue }
+                try TopicAccess(permissions, groups)
+                    .checkSubscription(to: groups[slot].configuration.name)
+            }
+        } catch {
+            sessions.accessLog.denied(session, error.text)
+            close(session, .forbidden, error.text)
+            return false
+        }
+        return true
+    }
+
+    private func revoke(_ session: Session) {
+        let reason = "the credentials are no longer valid"
+        sessions.accessLog.authenticationFailed(
+            session,
+            user: session.identity?.user?.name,
+            reason: reason
+        )
+        guard let client = router.hub.clients[session.connection] else {
+            return close(
+                session,
+                .unauthorized,
+                "Authorization Violation: \(reason). Log in again."
+            )
+        }
+        NATSWriter.error("Authorization Violation", into: &client.output.tail)
+        router.close(client, .authentication)
+    }
+
+    private func close(_ session: Session, _ code: LineErrorCode, _ text: String) {
+        shard.emit(.write(session.connection, session.lastOutput(code, text)))
+        shard.emit(.close(session.connection, reason: CloseReason.authentication.rawValue))
+        expel(session.connection, .authentication)
+    }
+}

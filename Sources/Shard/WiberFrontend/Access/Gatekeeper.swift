@@ -1,0 +1,197 @@
+import WiberAuth
+import WiberBase
+import WiberClientProtocols
+import WiberShardContext
+
+/// Holds back the input of new connections until they have authenticated.
+///
+/// The protocol frontends see no byte of a connection before that, so a new command cannot forget
+/// the check.
+final class Gatekeeper {
+    /// Passes on the input of a connection that has authenticated, and whether it has ended.
+    var admit: (ConnectionID, [UInt8], _ hasEnded: Bool) -> Void = { _, _, _ in }
+    /// Releases the state of a connection that is being closed.
+    var expel: (ConnectionID, CloseReason) -> Void = { _, _ in }
+
+    private let shard: ShardContext
+    private let sessions: SessionTable
+
+    /// The total input that all connections may have pipelined behind their credentials, in bytes.
+    private static let pipelinedBytesMax = 8 << 20
+
+    private final class Candidate {
+        let session: Session
+        let nonce: String?
+        var deadline: Instant
+        var certificateNames: [CertificateName] = []
+        var input: [UInt8] = []
+        /// Set while the host checks the credentials.
+        var greeting: Greeting?
+        var hasInputEnded = false
+
+        var pipelinedBytes: Int { max(0, input.count - AccessPolicy.unauthenticatedBytesMax) }
+
+        init(_ session: Session, nonce: String?, deadline: Instant) {
+            self.session = session
+            self.nonce = nonce
+            self.deadline = deadline
+        }
+    }
+
+    private enum Failure: String {
+        case missing = "the node requires credentials. Send AUTH <user> <password> first"
+        case unknownCertificate = "no user has a name of the client certificate. Add such a user"
+        case wrong = "the credentials are wrong. Check them, and connect again"
+        case tooLong = "too much input before authentication. Wait for the reply to the credentials"
+        case late = "no credentials arrived within auth_timeout. Send them sooner, or raise it"
+        case busy = "too many logins are waiting. Try again in a moment"
+    }
+
+    private var candidates: [ConnectionID: Candidate] = [:]
+    private var pipelinedBytes = 0
+    private var nextSweep = Instant.zero
+
+    init(_ lower: FrontendDependencies, _ sessions: SessionTable) {
+        shard = lower.shard
+        self.sessions = sessions
+    }
+
+    /// Whether a connection has yet to authenticate.
+    func holds(_ connection: ConnectionID) -> Bool {
+        !candidates.isEmpty && candidates[connection] != nil
+    }
+
+    func open(_ session: Session, nonce: String?) {
+        session.identity = ClientIdentity()
+        guard sessions.policy.isEnabled else { return }
+        let tls = shard.configuration.tls
+        var start = tls.clients == nil ? shard.now : shard.now + tls.timeout
+        if case .firstOrAfter(let delay) = tls.handshake { start = start + delay }
+        candidates[session.connection] =
+            Candidate(session, nonce: nonce, deadline: start + sessions.policy.timeout)
+    }
+
+    func identified(_ connection: ConnectionID, _ identity: ConnectionIdentity) {
+        switch identity {
+        case .client(let version, let names):
+            sessions[connection]?.identity?.tlsVersion = version
+            candidates[connection]?.certificateNames = names
+            candidates[connection]?.deadline = shard.now + sessions.policy.timeout
+        case .inProcess(let user):
+            guard let candidate = candidates[connection] else { return }
+            guard let user, sessions.policy.current(user) != nil else {
+                return reject(candidate, .wrong)
+            }
+            accept(candidate, as: user, .inProcess)
+        case .node: break
+        }
+    }
+
+    func receive(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) {
+        guard let candidate = candidates[connection] else { return }
+        pipelinedBytes -= candidate.pipelinedBytes
+        candidate.input.append(contentsOf: bytes)
+        pipelinedBytes += candidate.pipelinedBytes
+        guard pipelinedBytes <= Self.pipelinedBytesMax else { return reject(candidate, .tooLong) }
+        guard candidate.greeting == nil else { return }
+        let limit = AccessPolicy.unauthenticatedBytesMax
+        guard let greeting = candidate.input.prefix(limit).withUnsafeBytes({ Greeting($0) }) else {
+            if candidate.input.count >= limit { reject(candidate, .tooLong) }
+            return
+        }
+        candidate.greeting = greeting
+        // Reads that are under way still arrive, and count as pipelined.
+        shard.emit(.setReading(connection, false))
+        guard var login = greeting.login else { return reject(candidate, .wrong) }
+        guard !login.isAnonymous || !candidate.certificateNames.isEmpty else {
+            return authenticated(connection, .rejected)
+        }
+        (login.nonce, login.certificateNames) = (candidate.nonce, candidate.certificateNames)
+        shard.emit(.authenticate(connection, login))
+    }
+
+    func authenticated(_ connection: ConnectionID, _ verdict: Verdict) {
+        guard let candidate = candidates[connection], let login = candidate.greeting?.login else {
+            return
+        }
+        if case .accepted(let checked) = verdict, let user = sessions.policy.current(checked) {
+            accept(candidate, as: user, .login(login))
+        } else if verdict == .busy {
+            reject(candidate, .busy)
+        } else if login.isAnonymous, let user = sessions.policy.anonymousUser {
+            accept(candidate, as: user, .anonymous)
+        } else if login.isAnonymous, !candidate.certificateNames.isEmpty {
+            reject(candidate, .unknownCertificate)
+        } else {
+            reject(candidate, login.isAnonymous ? .missing : .wrong)
+        }
+    }
+
+    func inputEnded(_ connection: ConnectionID) {
+        guard let candidate = candidates[connection] else { return }
+        candidate.hasInputEnded = true
+        // A port probe connects and closes, which is no failure.
+        if candidate.greeting == nil { close(candidate.session, .clientClosed) }
+    }
+
+    func closed(_ connection: ConnectionID) {
+        pipelinedBytes -= candidates.removeValue(forKey: connection)?.pipelinedBytes ?? 0
+    }
+
+    /// Ends the wait of the connections that have not sent credentials in time.
+    func sweep() {
+        guard !candidates.isEmpty, nextSweep <= shard.now else { return }
+        nextSweep = shard.now + .milliseconds(50)
+        let (now, policy) = (shard.now, sessions.policy)
+        let due = candidates.filter {
+            !policy.isEnabled || $1.greeting == nil && $1.deadline <= now
+        }
+        // Close in batches, so that the end of a flood does not stall other clients.
+        for (_, candidate) in due.sorted(by: { $0.key.rawValue < $1.key.rawValue }).prefix(512) {
+            if policy.isEnabled, policy.anonymousUser == nil {
+                reject(candidate, .late)
+            } else {
+                accept(candidate, as: policy.anonymousUser, .anonymous)
+            }
+        }
+    }
+
+    private func accept(_ candidate: Candidate, as user: User?, _ origin: ClientIdentity.Origin) {
+        let connection = candidate.session.connection
+        closed(connection)
+        candidate.session.identity?.origin = origin
+        candidate.session.assign(user)
+        if candidate.greeting != nil { shard.emit(.setReading(connection, true)) }
+        if let user, let length = candidate.greeting?.commandLength, length > 0 {
+            candidate.session.isProtocolUnknown = false
+            candidate.input.removeFirst(length)
+            sessions.reply(connection, Array("OK authenticated as \(user.name)\r\n".utf8))
+        }
+        admit(connection, candidate.input, candidate.hasInputEnded)
+    }
+
+    private func reject(_ candidate: Candidate, _ failure: Failure) {
+        let session = candidate.session
+        let user = candidate.greeting?.login?.user.flatMap { sessions.policy[$0]?.name }
+        let reason = String(failure.rawValue.prefix { $0 != "." })
+        sessions.accessLog.authenticationFailed(session, user: user, reason: reason)
+        // NATS clients retry after a timeout, and give up after a violation.
+        let isTimeout = failure == .late || failure == .busy
+        let title = isTimeout ? "Authentication Timeout" : "Authorization Violation"
+        if candidate.input.withUnsafeBytes(NATSScanner.isNATS) == false {
+            let code: LineErrorCode = failure == .busy ? .overloaded : .unauthorized
+            LineWriter.error(code, "\(title): \(failure.rawValue).", into: &session.out)
+        } else {
+            NATSWriter.error(title, into: &session.out)
+        }
+        // The host must read on to notice when the client closes its side.
+        if candidate.greeting != nil { shard.emit(.setReading(session.connection, true)) }
+        close(session, isTimeout ? .authenticationTimeout : .authentication)
+    }
+
+    private func close(_ session: Session, _ reason: CloseReason) {
+        if !session.out.isEmpty { shard.emit(.write(session.connection, session.out)) }
+        shard.emit(.close(session.connection, reason: reason.rawValue))
+        expel(session.connection, reason)
+    }
+}

@@ -1,0 +1,36 @@
+import WiberAuth
+import WiberClientProtocols
+
+/// The first operation of a client that must authenticate.
+struct Greeting {
+    /// The credentials; `nil` if the operation is malformed.
+    private(set) var login: Login?
+    /// Whether the client uses the NATS protocol.
+    let isNATS: Bool
+    /// The length of the `AUTH` or `AUTHKEY` line, or 0 if the client began with something else.
+    private(set) var commandLength = 0
+
+    /// Reads the start of a connection's input, and returns `nil` if more is needed.
+    init?(_ bytes: UnsafeRawBufferPointer) {
+        guard let isNATS = NATSScanner.isNATS(bytes) else { return nil }
+        self.isNATS = isNATS
+        guard isNATS || zip(bytes, "AUTH".utf8).allSatisfy({ $0 & 0xdf == $1 }) else {
+            login = Login()
+            return
+        }
+        guard bytes.contains(UInt8(ascii: "\n")) else { return nil }
+        var scanner = LineScanner()
+        if isNATS {
+            guard
+                case .operation(.connect(let json), _) = NATSScanner.next(
+                    in: bytes,
+                    takesHeaders: false
+                )
+            else { return }
+            var options = NATSConnect()
+            login = try? options.update(json)
+        } else if case .request(.authenticate(let given), let consumed) = scanner.next(in: bytes) {
+            (login, commandLength) = (given, consumed)
+        }
+    }
+}

@@ -1,0 +1,390 @@
+package import WiberAuth
+import WiberBase
+package import WiberBroker
+import WiberClientProtocols
+package import WiberCluster
+package import WiberDelivery
+package import WiberRepair
+package import WiberReplica
+package import WiberShardContext
+package import WiberStorage
+package import WiberJetStreamService
+package import WiberTransport
+
+/// The components that translate client protocols into calls to the broker.
+///
+/// Clients use the NATS protocol or the text protocol on the same port. This class builds the
+/// components for both, and passes each connection event to the one that handles it.
+package final class Frontend {
+    private let shard: ShardContext
+    private let clients: ClientTable
+    private let groups: GroupTable
+    private let consumers: ConsumerService
+
+    package let sessions: SessionTable
+    package let router: NATSRouter
+    package let announcer: InfoAnnouncer
+    package let subscriptions: TopicSubscriptions
+    package let proxy: ReadProxy
+    package let listing: TopicListing
+    package let monitor: NATSMonitor
+    package let jetStreamMonitor: JetStreamMonitor
+    private let nats: NATSFrontend
+    private let outlet: NATSOutlet
+    private let meter: SessionMeter
+    private let history: HistoryReader
+    private let requests: LineRequests
+    private let lines: LineFrontend
+    private let gate: Gatekeeper
+    private let review: AccessReview
+
+    private var nextSweep = Instant.zero
+
+    /// Builds the components on top of the lower layers; `seed` seeds the subject table.
+    package init(
+        _ shard: ShardContext,
+        _ storage: Storage,
+        _ transport: Transport,
+        _ replicas: Replicas,
+        _ repair: Repair,
+        _ cluster: Cluster,
+        _ broker: Broker,
+        _ consumers: ConsumerService,
+        _ jetStream: JetStreamService,
+        seed: UInt64
+    ) {
+        let lower = FrontendDependencies(
+            shard: shard,
+            storage: storage,
+            transport: transport,
+            replicas: replicas,
+            repair: repair,
+            cluster: cluster,
+            broker: broker,
+            jetStream: jetStream
+        )
+        self.shard = shard
+        clients = transport.clients
+        groups = replicas.groups
+        self.consumers = consumers
+        sessions = SessionTable(lower)
+        router = NATSRouter(lower, sessions, seed: seed)
+        outlet = NATSOutlet(lower, sessions, router)
+        consumers.output.outlet = outlet
+        announcer = InfoAnnouncer(lower, router)
+        nats = NATSFrontend(lower, sessions, router, announcer)
+        subscriptions = TopicSubscriptions(lower, sessions, router)
+        proxy = ReadProxy(lower, sessions, router, subscriptions)
+        meter = SessionMeter(lower, sessions, subscriptions, proxy)
+        history = HistoryReader(lower, sessions, proxy, meter)
+        listing = TopicListing(lower, subscriptions)
+        requests = LineRequests(lower, sessions, router, subscriptions, proxy, history, listing)
+        lines = LineFrontend(lower, sessions, nats, meter, requests)
+        jetStreamMonitor = JetStreamMonitor(lower)
+        monitor = NATSMonitor(lower, sessions, router, announcer, jetStreamMonitor)
+        gate = Gatekeeper(lower, sessions)
+        review = AccessReview(lower, router, gate)
+        gate.admit = { [unowned self] connection, input, hasEnded in
+            if !input.isEmpty { _ = input.withUnsafeBytes { receive($0, on: connection) } }
+            if hasEnded { inputEnded(connection) }
+        }
+        gate.expel = { [unowned self] in closeSession($0, $1) }
+        review.expel = gate.expel
+    }
+
+    // MARK: Connections
+
+    /// Accepts a client connection and sends it INFO, or refuses it at `max_connections`.
+    package func openSession(_ connection: ConnectionID, _ address: String, nonce: String?) {
+        guard sessions.count < shard.limits.clients.connections else {
+            return refuseSession(connection)
+        }
+        let session = sessions.open(connection, address: address)
+        session.infoVersion = announcer.infoVersion
+        gate.open(session, nonce: nonce)
+        sessions.withOutput(of: connection) { out in
+            announcer.info(connection, address, nonce: nonce).write(into: &out)
+        }
+        clients.touch(connection)
+    }
+
+    /// Handles bytes from a client.
+    ///
+    /// - Returns: `false` if the connection does not belong to a client.
+    package func receive(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) -> Bool {
+        if let client = router.hub.clients[connection] {
+            sessions.counters.clientBytesReceived += UInt64(bytes.count)
+            nats.receive(bytes, from: client)
+            client.charge(sessions.clientMemory, at: shard.now)
+            return true
+        }
+        guard sessions[connection] != nil else { return false }
+        if gate.holds(connection) {
+            gate.receive(bytes, on: connection)
+        } else {
+            lines.receive(bytes, on: connection)
+        }
+        return true
+    }
+
+    /// Handles bytes from a replica that serves a proxied read.
+    package func receiveProxied(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) {
+        if let session = proxy.receive(bytes, on: connection) { meter.charge(session) }
+    }
+
+    /// Pauses or resumes delivery when a client's socket becomes full or writable again.
+    package func writable(_ connection: ConnectionID, _ isWritable: Bool) {
+        if let client = router.hub.clients[connection] {
+            return nats.setWritable(client, isWritable)
+        }
+
+        guard sessions[connection] != nil else { return }
+        sessions[connection]?.unwritableSince = isWritable ? nil : shard.now
+        proxy.setReading(isWritable, for: connection)
+        clients.touch(connection)
+        guard isWritable, let session = sessions[connection] else { return }
+        for subscription in session.subscriptions {
+            if let slot = groups.slotOfGroup[subscription.group] { groups.markDirty(slot) }
+        }
+    }
+
+    /// Charges a client for the output that the host could not write to its socket yet.
+    package func charge(_ backlog: WriteBacklog, to connection: ConnectionID) {
+        sessions.clientMemory.charge(backlog, to: sessions[connection], at: shard.now)
+    }
+
+    /// Handles a client that has closed its side of the connection, as `printf … | nc` does.
+    ///
+    /// The node answers the outstanding requests before it closes the connection.
+    package func inputEnded(_ connection: ConnectionID) {
+        if let client = router.hub.clients[connection] {
+            return nats.inputEnded(client)
+        }
+        guard sessions[connection] != nil else { return }
+        guard !gate.holds(connection) else { return gate.inputEnded(connection) }
+        sessions[connection]?.hasInputEnded = true
+        clients.touch(connection)
+    }
+
+    /// Closes a client's connection during shutdown.
+    ///
+    /// A text-protocol client first gets its outstanding replies.
+    package func disconnect(_ connection: ConnectionID) {
+        if let client = router.hub.clients[connection] {
+            router.close(client, .lameDuck)
+        } else if sessions[connection]?.isQuitting == false {
+            sessions[connection]?.isQuitting = true
+            clients.touch(connection)
+        }
+    }
+
+    /// Releases the state of a connection that has closed.
+    ///
+    /// - Returns: `false` if the connection belongs neither to a client nor to the read proxy.
+    package func closed(_ connection: ConnectionID) -> Bool {
+        if sessions[connection] != nil {
+            closeSession(connection)
+            return true
+        }
+        guard proxy.owns(connection) else { return false }
+        proxy.connectionEnded(connection)
+        return true
+    }
+
+    /// Closes a connection that exceeds `max_connections`, with nats-server's error message.
+    private func refuseSession(_ connection: ConnectionID) {
+        shard.emit(.write(connection, announcer.refusalOfClient()))
+        shard.emit(.close(connection, reason: "max_connections is reached"))
+        sessions.counters.connectionsRefused += 1
+        // Log only at powers of two, so that a connection flood cannot flood the log.
+        guard sessions.counters.connectionsRefused.nonzeroBitCount == 1 else { return }
+        let total = ("refused_so_far", "\(sessions.counters.connectionsRefused)")
+        let limit = ("max_connections", "\(shard.limits.clients.connections)")
+        shard.trace(.warning, "connection refused: max_connections is reached", [limit, total])
+    }
+
+    private func closeSession(_ connection: ConnectionID, _ reason: CloseReason? = nil) {
+        guard let session = sessions[connection] else { return }
+        monitor.rememberClosed(session, reason)
+        sessions.clientMemory.close(session.account)
+        gate.closed(connection)
+        nats.closed(connection)
+        sessions.remove(connection)
+        subscriptions.removeAll(of: session)
+        proxy.cancelReads(of: connection, topic: nil)
+        history.cancelAll(of: connection)
+    }
+
+    // MARK: Turns
+
+    /// Continues with the messages, subscriptions and input that the last turn left over.
+    package func resumeLeftovers() {
+        if outlet.sendPostponed() { consumers.connectionBecameWritable() }
+        router.deliverWaiting()
+        if router.hub.hasStale { shard.work.perform(.cleanup) { router.hub.removeStale() } }
+        history.resumeYielded()
+        sessions.input.resumeWaiting { session in
+            if sessions[session.connection] != nil { flush(session) }
+        }
+    }
+
+    /// Whether ``resumeLeftovers()`` or ``endTurn()`` has work, so that the next turn should start
+    /// at once.
+    package var hasLeftovers: Bool {
+        router.hub.hasWaiting || router.hub.hasStale || router.hub.hasPostponedOutput
+            || !router.postponed.isEmpty || sessions.input.hasWaiting || history.hasYielded
+    }
+
+    /// Whether so much output is waiting that the turn should end before more input is taken.
+    package var hasMuchToSend: Bool {
+        router.hub.pendingBytes >= 256 << 10 || sessions.clientMemory.isExceeded
+    }
+
+    /// Marks every client for ``flushSessions()``, which resumes requests that were waiting.
+    package func touchAll() { for connection in sessions.connections { clients.touch(connection) } }
+
+    /// Writes the replies that became ready in this turn, and resumes clients that were paused.
+    package func flushSessions() {
+        for connection in clients.takeTouched() {
+            guard let session = sessions[connection] else { continue }
+            session.channel.isTouched = false
+            flush(session)
+        }
+    }
+
+    private func flush(_ session: Session) {
+        if let client = router.hub.clients[session.connection] {
+            nats.acknowledgeStored(client)
+        } else {
+            lines.flush(session)
+        }
+    }
+
+    /// Sends the turn's output to NATS clients and other nodes, and enforces `client_memory`.
+    package func endTurn() {
+        nats.flush()
+        shedClients()
+        sessions.clientMemory.deliveredBytes = 0
+        sessions.clientMemory.discardedBytes = 0
+        router.flushRoutes()
+    }
+
+    /// Checks all clients for timeouts, about once a second.
+    package func sweepSessions() {
+        gate.sweep()
+        guard nextSweep <= shard.now else { return }
+        nextSweep = shard.now + shard.limits.clients.sweepInterval
+        nats.sweep()
+        proxy.sweep()
+        lines.sweep()
+    }
+
+    // MARK: Users
+
+    /// Takes the facts that the host has verified about a client.
+    package func identified(_ connection: ConnectionID, _ identity: ConnectionIdentity) {
+        gate.identified(connection, identity)
+    }
+
+    /// Admits or closes a connection whose credentials the host has checked.
+    package func authenticated(_ connection: ConnectionID, _ verdict: Verdict) {
+        gate.authenticated(connection, verdict)
+    }
+
+    /// Applies reloaded users, also to the clients that are already connected.
+    package func reload(_ policy: AccessPolicy) { review.reload(policy) }
+
+    /// Ends the text subscriptions that a change of a topic's subjects makes forbidden.
+    package func topicsChanged() { review.topicsChanged() }
+
+    // MARK: Limits
+
+    /// Applies reloaded limits, also to the clients that are already connected.
+    package func reload(_ new: ClientLimits) {
+        if new.payloadBytes != shard.limits.clients.payloadBytes { announcer.infoChanged() }
+        shard.reload(new)
+        sessions.clientMemory.limit = new.memoryBytes
+        for client in router.hub.clients.values where !client.ping.isFirst {
+            client.ping.next = min(client.ping.next, shard.now + new.pingInterval)
+        }
+    }
+
+    /// Disconnects the worst clients if `client_memory` is exceeded.
+    private func shedClients() {
+        guard sessions.clientMemory.isExceeded else { return }
+        let victims = sessions.victims()
+        let events = sessions.clientMemory.report(victims) { label(of: $0.connection) ?? "" }
+        for event in events { shard.emit(.trace(event)) }
+        for session in victims {
+            if let client = router.hub.clients[session.connection] {
+                if client.shed() { router.close(client, .clientMemory) }
+            } else {
+                shard.emit(.write(session.connection, session.shed()))
+                shard.emit(.close(session.connection, reason: CloseReason.clientMemory.rawValue))
+            }
+            if session.account.hasBacklog { shard.emit(.abort(session.connection)) }
+            closeSession(session.connection, .clientMemory)
+        }
+    }
+
+    // MARK: Topics
+
+    /// Starts the subscriptions that waited for a topic to be created.
+    package func startWaitingSubscriptions(_ slot: Int) {
+        for (connection, options) in subscriptions.waiting.take(groups[slot].nameBytes) {
+            sessions[connection]?.subscribedTopics.insert(groups[slot].id)
+            var start = options
+            start.from = options.from ?? Sequence(1)
+            if groups[slot].proxiesReads {
+                proxy.resumeSubscription(slot, start, for: connection)
+            } else {
+                subscriptions.subscribe(connection, slot, start)
+            }
+        }
+        review.topicsChanged()
+    }
+
+    /// Moves all reads of a topic to another node, because the local replica is being removed.
+    package func proxyReads(_ slot: Int) {
+        let id = groups[slot].id
+        for connection in subscriptions.subscribers(slot) {
+            let current = sessions[connection]?.subscriptions.first { $0.group == id }
+            _ = subscriptions.unsubscribe(connection, slot)
+            let options = current?.resumption() ?? SubscribeOptions(from: nil, format: .text)
+            proxy.resumeSubscription(slot, options, for: connection)
+        }
+        history.proxyAll(slot)
+    }
+
+    /// Ends all reads of a deleted topic, and stops capturing its subjects.
+    ///
+    /// Unanswered requests fail with `text`.
+    package func topicDeleted(_ slot: Int, _ text: String) {
+        let (id, name) = (groups[slot].id, groups[slot].configuration.name)
+        history.failAll(of: id, text)
+        for connection in subscriptions.subscribers(slot) {
+            _ = subscriptions.unsubscribe(connection, slot)
+            subscriptions.announceEnd(of: name, to: connection)
+        }
+        proxy.topicDeleted(id, named: name, text)
+        for session in sessions.values { session.subscribedTopics.remove(id) }
+        router.endCapture(id)
+    }
+
+    // MARK: Status
+
+    /// A client's address and name, for the log; `nil` if the connection is not a client's.
+    package func label(of connection: ConnectionID) -> String? {
+        router.hub.clients[connection]?.label ?? sessions[connection]?.address
+    }
+
+    /// Whether a NATS client has a publish that is not answered yet.
+    package var owesNATSReplies: Bool { router.hub.owesReplies }
+
+    /// The metrics of all components.
+    package var metrics: [Metric] {
+        [
+            sessions.metrics, router.metrics, subscriptions.metrics, proxy.metrics, history.metrics,
+        ].flatMap { $0 }
+    }
+}

@@ -1,0 +1,151 @@
+import WiberAuth
+import WiberBase
+import WiberClientProtocols
+import WiberJSON
+import WiberShardContext
+
+/// One client connection, as a row of `/connz`.
+struct ConnectionReport {
+    var id: ConnectionID
+    var address: String
+    /// The protocol: `nats`, or `lines` for the text protocol.
+    var kind: StaticString
+    var start: Timestamp
+    var lastActivity: Timestamp
+    var uptime: Instant.Span
+    var idle: Instant.Span
+    var roundTrip: Instant.Span?
+    var pendingBytes = 0
+    var messagesIn: UInt64 = 0
+    var messagesOut: UInt64 = 0
+    var bytesIn: UInt64 = 0
+    var bytesOut: UInt64 = 0
+    var subscriptionCount = 0
+    var name = ""
+    var language = ""
+    var version = ""
+    /// Whether the client is not reading its output, so that the socket's buffer is full.
+    var isSlow = false
+    var user: ByteString?
+    var tlsVersion: String?
+    /// When and why the connection closed; `nil` while it is open.
+    var end: (at: Timestamp, reason: String)?
+
+    /// Writes the fields into an open JSON object, to which the caller may add the subscriptions.
+    func write(into json: inout JSONWriter) {
+        let (host, port) = Self.parts(of: address)
+        json.field("cid", id.rawValue)
+        json.field("kind", "Client")
+        json.field("type", "\(kind)")
+        json.field("ip", host)
+        json.field("port", port)
+        json.field("start", start)
+        json.field("last_activity", lastActivity)
+        if let end {
+            json.field("stop", end.at)
+            json.field("reason", end.reason)
+        }
+        if let roundTrip { json.field("rtt", ElapsedText.exact(roundTrip)) }
+        json.field("uptime", ElapsedText.uptime(uptime))
+        json.field("idle", ElapsedText.uptime(idle))
+        json.field("pending_bytes", UInt64(clamping: pendingBytes))
+        if isSlow { json.field("slow", true) }
+        json.field("in_msgs", messagesIn)
+        json.field("out_msgs", messagesOut)
+        json.field("in_bytes", bytesIn)
+        json.field("out_bytes", bytesOut)
+        json.field("subscriptions", UInt64(clamping: subscriptionCount))
+        if !name.isEmpty { json.field("name", name) }
+        if !language.isEmpty { json.field("lang", language) }
+        if !version.isEmpty { json.field("version", version) }
+        if let tlsVersion { json.field("tls_version", tlsVersion) }
+        if let user { json.field("authorized_user", user) }
+    }
+
+    /// Splits an address such as `127.0.0.1:4222` or `[::1]:4222` into host and port.
+    private static func parts(of address: String) -> (host: String, port: UInt64) {
+        guard let colon = address.lastIndex(of: ":"),
+            let port = UInt64(address[colon...].dropFirst())
+        else { return (address, 0) }
+        let host = address[..<colon]
+        let isBracketed = host.hasPrefix("[") && host.hasSuffix("]")
+        return (isBracketed ? String(host.dropFirst().dropLast()) : String(host), port)
+    }
+
+    /// Compares two rows by the requested order, and breaks ties by connection ID.
+    static func isBefore(
+        _ one: ConnectionReport,
+        _ other: ConnectionReport,
+        by order: MonitoringQuery.Order
+    ) -> Bool {
+        func descending<Key: Comparable>(_ key: (ConnectionReport) -> Key) -> Bool {
+            let (first, second) = (key(one), key(other))
+            return first == second ? one.id.rawValue < other.id.rawValue : first > second
+        }
+        switch order {
+        case .cid: return one.id.rawValue < other.id.rawValue
+        case .start: return (one.start, one.id.rawValue) < (other.start, other.id.rawValue)
+        case .subs: return descending(\.subscriptionCount)
+        case .pending: return descending(\.pendingBytes)
+        case .last: return descending(\.lastActivity)
+        case .idle: return descending(\.idle)
+        case .uptime: return descending(\.uptime)
+        case .rtt: return descending { $0.roundTrip?.nanoseconds ?? 0 }
+        case .messagesTo: return descending(\.messagesOut)
+        case .messagesFrom: return descending(\.messagesIn)
+        case .bytesTo: return descending(\.bytesOut)
+        case .bytesFrom: return descending(\.bytesIn)
+        case .stop: return descending { $0.end?.at ?? $0.start }
+        case .reason:
+            let (first, second) = (one.end?.reason ?? "", other.end?.reason ?? "")
+            return first == second ? one.id.rawValue < other.id.rawValue : first < second
+        }
+    }
+}
+
+extension ConnectionReport {
+    /// Describes a text-protocol client.
+    init(_ session: Session, at time: ShardTime) {
+        self.init(
+            id: session.connection,
+            address: session.address,
+            kind: "lines",
+            start: time.wall(at: session.since),
+            lastActivity: time.wall(at: session.lastHeard),
+            uptime: time.now.since(session.since),
+            idle: time.now.since(session.lastHeard),
+            pendingBytes: session.out.count,
+            messagesIn: session.requestCount,
+            subscriptionCount: session.subscriptions.count,
+            isSlow: session.unwritableSince != nil,
+            user: session.identity?.user?.name,
+            tlsVersion: session.identity?.tlsVersion
+        )
+    }
+
+    /// Describes a NATS client.
+    init(_ client: NATSClient, at time: ShardTime) {
+        self.init(
+            id: client.connection,
+            address: client.address,
+            kind: "nats",
+            start: time.wall(at: client.since),
+            lastActivity: time.wall(at: max(client.lastHeard, client.lastSent)),
+            uptime: time.now.since(client.since),
+            idle: time.now.since(max(client.lastHeard, client.lastSent)),
+            roundTrip: client.ping.roundTrip,
+            pendingBytes: client.output.count,
+            messagesIn: client.messagesIn,
+            messagesOut: client.messagesOut,
+            bytesIn: client.bytesIn,
+            bytesOut: client.bytesOut,
+            subscriptionCount: client.subscriptions.count,
+            name: client.options.name,
+            language: client.options.language,
+            version: client.options.version,
+            isSlow: client.unwritableSince != nil,
+            user: client.session.identity?.user?.name,
+            tlsVersion: client.session.identity?.tlsVersion
+        )
+    }
+}

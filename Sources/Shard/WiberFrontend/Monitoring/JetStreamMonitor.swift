@@ -1,0 +1,64 @@
+import WiberBase
+import WiberCluster
+import WiberReplica
+import WiberShardContext
+import WiberJetStreamService
+import WiberTopic
+import WiberTransport
+
+/// Counts streams and consumers for the HTTP API, without asking another node.
+package final class JetStreamMonitor {
+    private let shard: ShardContext
+    private let peers: PeerTable
+    private let groups: GroupTable
+    private let reports: TopicReports
+    private let jetStream: JetStreamService
+
+    init(_ lower: FrontendDependencies) {
+        shard = lower.shard
+        peers = lower.transport.peers
+        groups = lower.replicas.groups
+        reports = lower.cluster.reports
+        jetStream = lower.jetStream
+    }
+
+    /// The topics of the cluster that have consumers, in no particular order.
+    package func consumerCounts() -> [ConsumerCount] {
+        groups.enumerated().compactMap { slot, group in
+            guard group.id != .meta, !group.isVacant else { return nil }
+            let count = count(slot)
+            return count.consumers > 0 ? count : nil
+        }
+    }
+
+    /// The totals over the topics of which this node has a replica, as nats-server counts them.
+    package func summary() -> JetStreamSummary {
+        var summary = JetStreamSummary(
+            serverID: shard.serverID,
+            now: shard.time.wall,
+            settings: shard.configuration.jetStream,
+            storageMax: shard.configuration.diskQuota,
+            requests: jetStream.requestCounts
+        )
+        for (slot, group) in groups.enumerated() where !group.isVacant {
+            if group.id == .meta, peers.present.count > 1 {
+                let leader = group.leader.map { peers.name(of: $0) }
+                summary.cluster = (shard.configuration.cluster, leader, peers.present.count)
+            }
+            guard group.id != .meta, group.memberID != nil else { continue }
+            summary.topics.append(count(slot))
+            summary.messages &+= group.topic.liveMessages
+            summary.bytes &+= group.topic.countedBytes
+            if group.configuration.replicas > 1 { summary.replicatedTopics += 1 }
+        }
+        return summary
+    }
+
+    private func count(_ slot: Int) -> ConsumerCount {
+        ConsumerCount(
+            topic: groups[slot].configuration.name,
+            consumers: reports.consumerCount(slot),
+            hasLeader: groups[slot].leader != nil
+        )
+    }
+}

@@ -1,0 +1,348 @@
+import WiberAuth
+import WiberBase
+import WiberClientProtocols
+package import WiberJSON
+import WiberShardContext
+import WiberSubject
+import WiberTransport
+
+/// Serves the monitoring pages of nats-server: `/varz`, `/connz`, `/subsz` and `/routez`.
+package final class NATSMonitor {
+    private let shard: ShardContext
+    private let peers: PeerTable
+    private let sessions: SessionTable
+    private let router: NATSRouter
+    private let announcer: InfoAnnouncer
+    private let jetStream: JetStreamMonitor
+
+    private static let closedConnectionsMax = 1_024
+
+    /// The last ``closedConnectionsMax`` connections that closed, oldest first.
+    private var closedConnections = RingBuffer<ConnectionReport>()
+
+    init(
+        _ lower: FrontendDependencies,
+        _ sessions: SessionTable,
+        _ router: NATSRouter,
+        _ announcer: InfoAnnouncer,
+        _ jetStream: JetStreamMonitor
+    ) {
+        shard = lower.shard
+        peers = lower.transport.peers
+        self.sessions = sessions
+        self.router = router
+        self.announcer = announcer
+        self.jetStream = jetStream
+    }
+
+    // MARK: Connections
+
+    /// The JSON of `/connz`, which lists client connections.
+    ///
+    /// A response has at most ``MonitoringQuery/rowsMax`` connections, and at most as many
+    /// subscriptions in total.
+    package func connzJSON(_ query: MonitoringQuery) -> [UInt8] {
+        var reports: [ConnectionReport] = []
+        if query.state != .closed { reports += openReports(query) }
+        if query.state != .open {
+            for index in 0..<closedConnections.count {
+                let report = closedConnections[index]
+                if query.connection ?? report.id.rawValue == report.id.rawValue {
+                    reports.append(report)
+                }
+            }
+        }
+        reports.sort { ConnectionReport.isBefore($0, $1, by: query.order) }
+        let page = query.page(reports)
+        var subscriptionsLeft = MonitoringQuery.rowsMax
+        var json = JSONWriter()
+        json.object { json in
+            writeCommonFields(into: &json)
+            json.field("num_connections", UInt64(page.count))
+            json.field("total", UInt64(reports.count))
+            json.field("offset", UInt64(query.offset))
+            json.field("limit", UInt64(query.limit))
+            json.array("connections", page) { json, report in
+                json.object { json in
+                    report.write(into: &json)
+                    write(query.subscriptions, of: report, &subscriptionsLeft, into: &json)
+                }
+            }
+        }
+        return json.bytes
+    }
+
+    /// Records a closing connection for `/connz?state=closed`.
+    func rememberClosed(_ session: Session, _ explicitReason: CloseReason?) {
+        var report = self.report(session)
+        let reason =
+            explicitReason ?? router.hub.clients[session.connection]?.closeReason ?? .clientClosed
+        report.end = (at: shard.time.wall, reason: reason.rawValue)
+        report.isSlow = false
+        if closedConnections.count >= Self.closedConnectionsMax { closedConnections.popFirst() }
+        closedConnections.append(report)
+    }
+
+    private func openReports(_ query: MonitoringQuery) -> [ConnectionReport] {
+        if let number = query.connection {
+            return sessions[ConnectionID(rawValue: number)].map { [report($0)] } ?? []
+        }
+        return sessions.values.map(report)
+    }
+
+    private func report(_ session: Session) -> ConnectionReport {
+        router.hub.clients[session.connection].map { ConnectionReport($0, at: shard.time) }
+            ?? ConnectionReport(session, at: shard.time)
+    }
+
+    private func write(
+        _ kind: MonitoringQuery.Subscriptions,
+        of report: ConnectionReport,
+        _ remaining: inout Int,
+        into json: inout JSONWriter
+    ) {
+        guard kind != .none, report.end == nil, let client = router.hub.clients[report.id] else {
+            return
+        }
+        // Take the prefix before sorting, because a client may have millions of subscriptions.
+        let ids = client.subscriptions.values.prefix(remaining).sorted()
+        remaining -= ids.count
+        let subscriptions = ids.compactMap { router.hub[$0] }
+        switch kind {
+        case .none: break
+        case .subjects:
+            json.array("subscriptions_list", subscriptions) { json, subscription in
+                json.string(text(subscription.interest.subject))
+            }
+        case .details:
+            json.array("subscriptions_list_detail", subscriptions) { json, subscription in
+                json.object { json in write(subscription, into: &json) }
+            }
+        }
+    }
+
+    // MARK: Subscriptions
+
+    /// The JSON of `/subsz`, which describes the subscriptions and the match cache.
+    package func subszJSON(_ query: MonitoringQuery) -> [UInt8] {
+        let fanout = router.hub.table.fanout
+        let lookups = router.hub.table.cacheHits &+ router.hub.table.cacheMisses
+        let hitRate = Double(router.hub.table.cacheHits) / Double(max(1, lookups))
+        var json = JSONWriter()
+        json.object { json in
+            writeCommonFields(into: &json)
+            json.field("num_subscriptions", UInt64(router.hub.subscriberCount))
+            json.field("num_cache", UInt64(router.hub.table.cacheCount))
+            json.field("num_inserts", router.hub.inserted)
+            json.field("num_removes", router.hub.removed)
+            json.field("num_matches", lookups)
+            json.field("cache_hit_rate", thousandths: UInt64(min(1, hitRate) * 1_000))
+            json.field("max_fanout", UInt64(fanout.most))
+            json.field("avg_fanout", thousandths: UInt64(fanout.mean * 1_000))
+            guard query.subscriptions != .none else { return }
+            let found = subscriptions(query)
+            json.field("total", UInt64(found.total))
+            json.field("offset", UInt64(query.offset))
+            json.field("limit", UInt64(query.limit))
+            json.array("subscriptions_list", found.page) { json, subscription in
+                json.object { json in write(subscription, into: &json) }
+            }
+        }
+        return json.bytes
+    }
+
+    /// One page of the client subscriptions that match the query, and the total on all pages.
+    private func subscriptions(
+        _ query: MonitoringQuery
+    ) -> (page: [NATSSubscription], total: Int) {
+        guard let test = query.test else {
+            return router.hub.clientSubscriptions(offset: query.offset, limit: query.limit)
+        }
+        var table = router.hub.table
+        let matches = test.withUnsafeBytes { table.match($0) }
+        let all = (matches.plain + matches.queues.flatMap(\.members)).compactMap { id in
+            router.hub[id].flatMap { $0.isOfClient ? $0 : nil }
+        }
+        return (Array(query.page(all)), all.count)
+    }
+
+    private func write(_ subscription: NATSSubscription, into json: inout JSONWriter) {
+        json.field("subject", text(subscription.interest.subject))
+        if let queue = subscription.interest.queue { json.field("qgroup", text(queue)) }
+        guard case .client(let client, let sid) = subscription.target else { return }
+        json.field("sid", text(sid))
+        json.field("msgs", subscription.delivered)
+        if subscription.max > 0 { json.field("max", subscription.max) }
+        json.field("cid", client.connection.rawValue)
+    }
+
+    // MARK: The node
+
+    /// The JSON of `/varz`, which describes the node.
+    ///
+    /// It has the fields that tools for nats-server read, as far as this node has real values for
+    /// them.
+    package func varzJSON(_ process: ProcessFacts) -> [UInt8] {
+        var json = JSONWriter()
+        json.object { json in
+            json.field("server_id", shard.serverID)
+            json.field("server_name", shard.configuration.serverName)
+            json.field("version", ServerInfo.protocolVersion)
+            json.field("wiber_version", shard.configuration.version)
+            json.field("git_commit", "wiber-\(shard.configuration.version)")
+            json.field("proto", UInt64(1))
+            writeSettings(process, into: &json)
+            json.field("start", wall(of: shard.startedAt))
+            json.field("now", shard.time.wall)
+            json.field("uptime", ElapsedText.uptime(shard.now.since(shard.startedAt)))
+            json.field("mem", process.memory)
+            json.field("cores", process.cores)
+            json.field("gomaxprocs", process.cores)
+            json.field("cpu", thousandths: UInt64(max(0, min(process.cpu, 1e6)) * 1_000))
+            writeTraffic(into: &json)
+            json.object("http_req_stats") { json in
+                for (path, count) in process.requests { json.field(path, count) }
+            }
+            json.field("config_load_time", wall(of: shard.limits.reloadedAt ?? shard.startedAt))
+        }
+        return json.bytes
+    }
+
+    /// Writes the traffic fields of `/api/stats`, without the reads that other nodes proxy here.
+    package func writeOwnTraffic(into json: inout JSONWriter) {
+        let textDeliveries = sessions.counters.delivered - sessions.counters.proxiedDeliveries
+        json.field(
+            "published_messages",
+            sessions.counters.natsMessagesIn &+ sessions.counters.textPublishes
+        )
+        json.field("delivered_messages", sessions.counters.natsMessagesOut &+ textDeliveries)
+        json.field(
+            "received_bytes",
+            sessions.counters.clientBytesReceived - sessions.counters.proxiedBytesReceived
+        )
+        json.field(
+            "sent_bytes",
+            sessions.counters.clientBytesSent - sessions.counters.proxiedBytesSent
+        )
+        let clients = sessions.values.filter { !$0.isProxied }
+        json.field("connections", UInt64(clients.count))
+        json.field("slow_consumers", UInt64(clients.count(where: isSlow)))
+    }
+
+    private func writeSettings(_ process: ProcessFacts, into json: inout JSONWriter) {
+        let own = peers.first { $0.id == shard.selfID }?.address
+        json.field("host", own?.listen ?? "")
+        json.field("port", UInt64(clamping: own?.port ?? 0))
+        let connections = UInt64(clamping: shard.limits.clients.connections)
+        let tls = shard.configuration.tls
+        if sessions.policy.isEnabled { json.field("auth_required", true) }
+        if tls.clients != nil, !tls.allowsPlainClients { json.field("tls_required", true) }
+        if let time = process.clientCertificateExpiry { json.field("tls_cert_not_after", time) }
+        json.field("max_connections", min(connections, process.connectionsMax))
+        json.field("ping_interval", shard.limits.clients.pingInterval.nanoseconds)
+        json.field("ping_max", UInt64(clamping: shard.limits.clients.pingsMax))
+        json.field("http_host", own?.listen ?? "")
+        json.field("http_port", UInt64(clamping: own?.httpPort ?? 0))
+        json.field("max_control_line", UInt64(NATSLimits.controlLineMax))
+        json.field("max_payload", UInt64(clamping: shard.limits.clients.payloadBytes))
+        json.field("max_pending", UInt64(clamping: shard.limits.clients.pendingBytes))
+        json.field(
+            "max_subscriptions",
+            UInt64(clamping: shard.limits.clients.natsSubscriptionsPerConnection)
+        )
+        json.field("max_topics", UInt64(clamping: shard.limits.clients.topics ?? 0))
+        json.field("client_memory", UInt64(clamping: sessions.clientMemory.limit))
+        json.field("client_memory_used", UInt64(clamping: sessions.clientMemory.used))
+        json.field("write_deadline", shard.limits.clients.slowReader.nanoseconds)
+        json.field("lame_duck_duration", shard.configuration.lameDuck.duration.nanoseconds)
+        json.object("cluster") { json in
+            guard peers.present.count > 1 else { return }
+            json.field("name", shard.configuration.cluster)
+            json.field("addr", own?.listen ?? "")
+            json.field("cluster_port", UInt64(clamping: own?.rpcPort ?? 0))
+            json.array("urls", peers.present.filter { $0.id != shard.selfID }) { json, peer in
+                json.string("\(peer.address.host):\(peer.address.rpcPort ?? 0)")
+            }
+            if let time = process.peerCertificateExpiry { json.field("tls_cert_not_after", time) }
+        }
+        json.object("jetstream") { jetStream.summary().writeForVarz(into: &$0) }
+        if !announcer.clientURLs.isEmpty {
+            json.array("connect_urls", announcer.clientURLs) { $0.string($1) }
+        }
+    }
+
+    private func writeTraffic(into json: inout JSONWriter) {
+        let linkCount = UInt64(peers.count { $0.openLink != nil })
+        json.field("connections", UInt64(sessions.count))
+        json.field("total_connections", sessions.counters.connectionsOpened)
+        json.field("routes", linkCount)
+        json.field("remotes", linkCount)
+        json.field("leafnodes", UInt64(0))
+        json.field("in_msgs", sessions.counters.natsMessagesIn)
+        json.field("in_bytes", sessions.counters.natsBytesIn)
+        json.field("out_msgs", sessions.counters.natsMessagesOut)
+        json.field("out_bytes", sessions.counters.natsBytesOut)
+        json.field("slow_consumers", sessions.counters.slowConsumers)
+        json.field("stale_connections", sessions.counters.staleConnections)
+        json.field("subscriptions", UInt64(router.hub.subscriberCount))
+        json.object("slow_consumer_stats") { json in
+            json.field("clients", sessions.counters.slowConsumers)
+            for name in ["routes", "gateways", "leafs"] { json.field(name, UInt64(0)) }
+        }
+    }
+
+    /// Whether the client is not reading its output.
+    private func isSlow(_ session: Session) -> Bool {
+        (router.hub.clients[session.connection]?.unwritableSince ?? session.unwritableSince) != nil
+    }
+
+    // MARK: Routes
+
+    /// The JSON of `/routez`, which lists the open peer links.
+    package func routezJSON() -> [UInt8] {
+        let open = peers.filter { $0.openLink != nil }
+        var json = JSONWriter()
+        json.object { json in
+            writeCommonFields(into: &json)
+            json.field("server_name", shard.configuration.serverName)
+            json.field("num_routes", UInt64(open.count))
+            json.array("routes", open) { json, peer in
+                json.object { json in
+                    json.field("rid", peer.openLink?.rawValue ?? 0)
+                    json.field("remote_id", "\(shard.fingerprint(of: peer.storeID))")
+                    json.field("remote_name", peer.address.name)
+                    json.field("did_solicit", true)
+                    json.field("is_configured", true)
+                    json.field("ip", peer.address.host)
+                    json.field("port", UInt64(clamping: peer.address.rpcPort ?? 0))
+                    if let heard = peer.lastHeard {
+                        json.field("last_activity", wall(of: heard))
+                        json.field("idle", ElapsedText.uptime(shard.now.since(heard)))
+                    }
+                    if let roundTrip = peer.roundTrip {
+                        json.field("rtt", ElapsedText.exact(roundTrip))
+                    }
+                    json.field("pending_size", UInt64(peer.out.count))
+                    if let peerIndex = peers.index(of: peer.id) {
+                        let count = router.hub.interestCount(ofPeer: peerIndex)
+                        json.field("subscriptions", UInt64(count))
+                    }
+                }
+            }
+        }
+        return json.bytes
+    }
+
+    // MARK: Helpers
+
+    /// Writes the fields with which `/connz`, `/subsz` and `/routez` begin.
+    private func writeCommonFields(into json: inout JSONWriter) {
+        json.field("server_id", shard.serverID)
+        json.field("now", shard.time.wall)
+    }
+
+    /// The wall-clock time of a past instant, assuming that the clock has not been set since.
+    private func wall(of instant: Instant) -> Timestamp { shard.time.wall(at: instant) }
+
+    private func text(_ bytes: [UInt8]) -> String { String(decoding: bytes, as: UTF8.self) }
+}

@@ -1,0 +1,127 @@
+import WiberAuth
+import WiberBase
+import WiberClientProtocols
+import WiberJetStream
+import WiberPeerProtocol
+import WiberShardContext
+import WiberTransport
+
+/// Builds the INFO message, and sends it again when it changes.
+package final class InfoAnnouncer {
+    private let shard: ShardContext
+    private let peers: PeerTable
+    private let router: NATSRouter
+
+    /// The client URLs in the current version of the INFO message.
+    private var announcedURLs: [String] = []
+    /// Increases with every change of the INFO message.
+    private(set) var infoVersion: UInt64 = 0
+    /// The version that all connected clients have been sent.
+    private var announcedVersion: UInt64 = 0
+    private var nextAnnouncement = Instant.zero
+
+    init(_ lower: FrontendDependencies, _ router: NATSRouter) {
+        shard = lower.shard
+        peers = lower.transport.peers
+        self.router = router
+    }
+
+    /// Builds the INFO message for one client.
+    func info(_ connection: ConnectionID, _ address: String, nonce: String? = nil) -> ServerInfo {
+        var info = ServerInfo()
+        info.serverID = shard.serverID
+        info.serverName = shard.configuration.serverName
+        info.version = shard.configuration.version
+        info.cluster = shard.configuration.cluster
+        info.clientID = connection.rawValue
+        info.clientAddress = address
+        if let own = peers.first(where: { $0.id == shard.selfID })?.address {
+            (info.host, info.port) = (own.forClients.host, own.forClients.port)
+            (info.listenPort, info.httpPort) = (own.port, own.httpPort)
+            info.httpAdvertise = own.advertised.http
+        }
+        info.urls = clientURLs
+        info.payloadMax = shard.limits.clients.payloadBytes
+        info.isLameDuck = shard.isLameDuck
+        info.autoCreatesTopics = shard.configuration.autoCreateTopics
+        info.hasJetStream = shard.configuration.jetStream.isEnabled
+        info.apiLevel = APIResponse.level
+        info.domain = shard.configuration.jetStream.domain
+        info.requiresAuthentication = router.sessions.policy.isEnabled
+        (info.nonce, info.tls) = (nonce, shard.configuration.tls)
+        return info
+    }
+
+    /// The bytes for a client that exceeds the connection limit, as nats-server sends them.
+    package func refusalOfClient() -> [UInt8] {
+        var bytes: [UInt8] = []
+        info(ConnectionID(rawValue: 0), "").write(into: &bytes)
+        return bytes + Array("-ERR 'maximum connections exceeded'\r\n".utf8)
+    }
+
+    /// The client addresses of the nodes that this node can reach, including its own.
+    ///
+    /// A node that cannot reach a majority lists all nodes, because it cannot tell which of them
+    /// are up. A node that has announced its shutdown is never listed.
+    var clientURLs: [String] {
+        let peers = self.peers.present
+        guard peers.count > 1, shard.configuration.advertisesNodes else { return [] }
+        let reached = peers.filter { $0.id == shard.selfID || $0.openLink != nil }
+        let known = reached.count * 2 > peers.count ? reached : peers
+        let staying = known.filter { $0.id == shard.selfID ? !shard.isLameDuck : !$0.saidGoodbye }
+        return staying.map { $0.address.forClients.description }
+    }
+
+    /// Schedules a new INFO message if the client URLs changed, as when a peer link opens or
+    /// closes.
+    package func nodesChanged() {
+        let urls = clientURLs
+        guard urls != announcedURLs else { return }
+        announcedURLs = urls
+        infoVersion &+= 1
+    }
+
+    /// Sends the new INFO to clients within a second.
+    func infoChanged() { infoVersion &+= 1 }
+
+    /// Sends the new INFO to clients at the end of this turn.
+    package func announceNow() {
+        infoChanged()
+        nextAnnouncement = shard.now
+    }
+
+    /// Sends a changed INFO message to the clients that accept updates, at most once a second.
+    ///
+    /// Clients are updated in batches. INFO changes when a node fails, and updating all clients at
+    /// once would delay this node's votes in the elections that follow.
+    func announce() {
+        guard announcedVersion != infoVersion, nextAnnouncement <= shard.now else { return }
+        var remaining = 1_024
+        for connection in router.hub.clients.keys.sorted(by: { $0.rawValue < $1.rawValue }) {
+            guard let client = router.hub.clients[connection], client.ping.hasSentPong,
+                needsUpdate(client)
+            else { continue }
+            guard remaining > 0 else {
+                nextAnnouncement = shard.now + .milliseconds(20)
+                return
+            }
+            remaining -= 1
+            update(client)
+        }
+        announcedVersion = infoVersion
+        nextAnnouncement = shard.now + .seconds(1)
+    }
+
+    /// Sends the current INFO message to a client that accepts updates and has an older one.
+    func update(_ client: NATSClient) {
+        guard needsUpdate(client) else { return }
+        client.infoVersion = infoVersion
+        info(client.connection, client.address).write(into: &client.output.tail)
+        router.hub.touch(client)
+    }
+
+    private func needsUpdate(_ client: NATSClient) -> Bool {
+        client.infoVersion != infoVersion && client.options.protocolVersion >= 1
+            && !client.isClosing
+    }
+}

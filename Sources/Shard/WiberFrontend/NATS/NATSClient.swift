@@ -1,0 +1,103 @@
+import WiberBase
+import WiberClientProtocols
+import WiberShardContext
+import WiberSubject
+import WiberTransport
+
+/// A client connection that uses the NATS protocol.
+final class NATSClient {
+    let session: Session
+    let connection: ConnectionID
+    let since: Instant
+    /// The options from the client's `CONNECT`, or the defaults until then.
+    var options = NATSConnect()
+    var hasConnected = false
+    /// The version of the last INFO message that the client was sent.
+    var infoVersion: UInt64 = 0
+    var ping: PingState
+
+    /// Received bytes that are not processed: an incomplete operation, or input that is held.
+    var inbox: [UInt8] = []
+    /// Output that is sent at the end of the turn, or when the socket is writable again.
+    var output = NATSOutput()
+    /// The capacity to reserve for a turn's output, in bytes, estimated from the last flush.
+    var outputCapacity = 0
+    /// The client's subscriptions, by the `sid` that it chose.
+    var subscriptions: [[UInt8]: SubscriptionID] = [:]
+    /// An estimate of the memory that the subscriptions use, in bytes.
+    var subscriptionBytes = 0
+
+    var acknowledgements = PendingAcknowledgements()
+
+    /// When the socket's buffer became full; `nil` while the socket is writable.
+    var unwritableSince: Instant?
+    /// Whether processing is paused, usually because too many publishes are in flight.
+    var isHeld = false
+    /// Whether reading is paused because a peer link is full or a subscriber is falling behind.
+    var isStalled = false
+    var isTouched = false
+    /// Whether the output waits for a later turn, because too many clients have some.
+    var isOutputPostponed = false
+    var hasInputEnded = false
+    /// Whether the connection is closing, so that nothing more is read or delivered.
+    var isClosing = false
+    var closeReason = CloseReason.clientClosed
+
+    var lastHeard: Instant
+    /// When output was last sent to the client.
+    var lastSent: Instant
+    var messagesIn: UInt64 = 0
+    var messagesOut: UInt64 = 0
+    /// The sizes of headers and payloads, in bytes.
+    var bytesIn: UInt64 = 0
+    var bytesOut: UInt64 = 0
+
+    init(_ session: Session, pingInterval: Instant.Span, now: Instant) {
+        self.session = session
+        connection = session.connection
+        since = now
+        lastHeard = now
+        lastSent = now
+        ping = PingState(first: now + min(.seconds(2), pingInterval))
+    }
+
+    var address: String { session.address }
+
+    /// The client's address and, if it has one, its name, for the log.
+    var label: String { options.name.isEmpty ? address : "\(options.name) (\(address))" }
+
+    /// Whether so much output is waiting that the client must be disconnected.
+    ///
+    /// A client that still reads may exceed a low `max_pending` with the burst of one turn.
+    func isSlow(_ limits: ClientLimits) -> Bool {
+        output.count > limits.pendingBytes && (unwritableSince != nil || output.count > 64 << 20)
+    }
+
+    /// Whether the client may receive a message that `sender` published.
+    func accepts(from sender: NATSClient?) -> Bool {
+        !isClosing && (self !== sender || options.echoes)
+    }
+
+    /// Measures the memory that the client uses.
+    func charge(_ memory: ClientMemory, at now: Instant) {
+        var usage = ClientUsage()
+        usage.input = inbox.inputMemoryBytes
+        usage.output = output.ownBytes
+        usage.shared = output.sharedBytes
+        usage.subscriptions = isClosing ? 0 : subscriptionBytes + (session.permit?.byteCount ?? 0)
+        usage.publishes = session.channel.replies.memoryBytes + acknowledgements.byteCount
+        memory.charge(session.account) {
+            $0.update(usage, requestCount: messagesIn, isPaused: isHeld || isStalled, at: now)
+        }
+    }
+
+    /// Replaces the waiting output with the reason for disconnecting the client to free memory.
+    ///
+    /// - Returns: `false` if the client is already closing.
+    func shed() -> Bool {
+        guard !isClosing else { return false }
+        output.removeAll()
+        NATSWriter.error("Client Memory Exceeded: \(session.account.cause)", into: &output.tail)
+        return true
+    }
+}

@@ -1,0 +1,436 @@
+import WiberBase
+import WiberBroker
+import WiberClientProtocols
+import WiberCluster
+import WiberJetStream
+import WiberReplica
+import WiberShardContext
+import WiberJetStreamService
+import WiberSubject
+import WiberTransport
+
+/// Parses and performs the operations of NATS clients.
+final class NATSFrontend {
+    let shard: ShardContext
+    let clients: ClientTable
+    let groups: GroupTable
+    let topicSync: TopicSync
+    let publisher: Publisher
+    let sessions: SessionTable
+    let router: NATSRouter
+    private let announcer: InfoAnnouncer
+    /// The router of JetStream requests; `nil` if the API is disabled.
+    private let jetStream: RequestRouter?
+
+    /// The publishes of the current run, which borrow the input that is being performed.
+    var run: [NATSPublish] = []
+    /// The start of the acknowledgements of the topic that last sent one.
+    var lastAcknowledged: (group: GroupID, start: [UInt8])?
+
+    /// The bytes that are copied to complete an operation; most operations are shorter.
+    private static let joinedBytesMax = 4 << 10
+    /// The turn's output is limited to this many budgets, because the kernel's copies are fast.
+    private static let outputBudgets = 4
+    /// The cost of one write to a socket, in bytes of output.
+    private static let writeCost = 8 << 10
+
+    /// When the output was last sent.
+    private var flushedAt = Instant.zero
+
+    init(
+        _ lower: FrontendDependencies,
+        _ sessions: SessionTable,
+        _ router: NATSRouter,
+        _ announcer: InfoAnnouncer
+    ) {
+        shard = lower.shard
+        clients = lower.transport.clients
+        groups = lower.replicas.groups
+        topicSync = lower.cluster.topicSync
+        publisher = lower.broker.publisher
+        jetStream = shard.configuration.jetStream.isEnabled ? lower.jetStream.router : nil
+        self.sessions = sessions
+        self.router = router
+        self.announcer = announcer
+    }
+
+    // MARK: Connections
+
+    /// Turns a session into a NATS client, and processes `bytes`, its input so far.
+    func open(_ session: Session, _ bytes: [UInt8]) {
+        session.inbox = []
+        session.isProtocolUnknown = false
+        session.channel.replies.isUnordered = true
+        let client = NATSClient(
+            session,
+            pingInterval: shard.limits.clients.pingInterval,
+            now: shard.now
+        )
+        client.output.tail = session.out
+        session.out = []
+        client.infoVersion = session.infoVersion
+        router.hub.clients[client.connection] = client
+        router.hub.touch(client)
+        bytes.withUnsafeBytes { receive($0, from: client) }
+        client.charge(sessions.clientMemory, at: shard.now)
+    }
+
+    /// Removes the client of a connection that has closed, if it is a NATS client.
+    func closed(_ connection: ConnectionID) {
+        guard let client = router.hub.clients.removeValue(forKey: connection) else { return }
+        client.isClosing = true
+        client.output.removeAll()
+        router.removeSubscriptions(client)
+    }
+
+    /// Handles a client that has closed its side of the connection.
+    ///
+    /// The client may still read replies, but it leaves its queue groups because it cannot answer
+    /// requests.
+    func inputEnded(_ client: NATSClient) {
+        client.hasInputEnded = true
+        router.hub.end(client.subscriptions.values.filter { router.hub[$0]?.interest.queue != nil })
+        router.hub.touch(client)
+    }
+
+    func setWritable(_ client: NATSClient, _ isWritable: Bool) {
+        client.unwritableSince = isWritable ? nil : client.unwritableSince ?? shard.now
+        if isWritable { router.hub.touch(client) }
+    }
+
+    /// Closes the connection, after an error message if nats-server would send one.
+    private func fail(_ client: NATSClient, _ failure: NATSFailure) {
+        if let text = failure.text { NATSWriter.error(text, into: &client.output.tail) }
+        if failure == .stale { sessions.counters.staleConnections += 1 }
+        router.close(client, CloseReason(failure))
+    }
+
+    // MARK: Input
+
+    /// Performs the complete operations in `bytes`, and buffers the rest.
+    func receive(_ bytes: UnsafeRawBufferPointer, from client: NATSClient) {
+        guard !client.isClosing else { return }
+        client.lastHeard = shard.now
+        router.hub.touch(client)
+        if client.isHeld {
+            client.inbox.appendInput(bytes)
+        } else if client.inbox.isEmpty {
+            let used = perform(bytes, client)
+            if used < bytes.count { client.inbox.append(contentsOf: bytes[used...]) }
+        } else {
+            receiveRest(bytes, from: client)
+        }
+    }
+
+    /// Stops reading and processing a client's input until ``release(_:)``.
+    func hold(_ client: NATSClient) {
+        guard !client.isHeld else { return }
+        client.isHeld = true
+        sessions.counters.readingPauses += 1
+        if !client.isStalled { shard.emit(.setReading(client.connection, false)) }
+    }
+
+    /// Resumes processing the input of a held client, unless it must still wait.
+    func release(_ client: NATSClient) {
+        guard client.isHeld, !client.isClosing, !client.session.hasYielded, !topicSync.holdsRequests
+        else { return }
+        client.isHeld = false
+        performInbox(client)
+        guard !client.isHeld, !client.isStalled, !client.isClosing else { return }
+        shard.emit(.setReading(client.connection, true))
+    }
+
+    /// Handles bytes that continue an incomplete operation.
+    ///
+    /// Only a prefix is copied to the inbox to complete the operation. The rest is parsed in place
+    /// if possible.
+    private func receiveRest(_ bytes: UnsafeRawBufferPointer, from client: NATSClient) {
+        let joined = min(bytes.count, Self.joinedBytesMax)
+        client.inbox.appendInput(UnsafeRawBufferPointer(rebasing: bytes[..<joined]))
+        performInbox(client)
+        let left = client.inbox.count
+        if client.isClosing || left > joined || client.isHeld {
+            client.inbox.appendInput(UnsafeRawBufferPointer(rebasing: bytes[joined...]))
+            if joined < bytes.count { performInbox(client) }
+        } else {
+            // The unprocessed input lies entirely within `bytes`.
+            client.inbox = []
+            let rest = UnsafeRawBufferPointer(rebasing: bytes[(joined - left)...])
+            let used = perform(rest, client)
+            if used < rest.count { client.inbox.append(contentsOf: rest[used...]) }
+        }
+    }
+
+    private func performInbox(_ client: NATSClient) {
+        let inbox = client.inbox
+        client.inbox = []
+        let used = inbox.withUnsafeBytes { perform($0, client) }
+        client.inbox = used == 0 ? inbox : Array(inbox[used...])
+    }
+
+    /// Performs the complete operations in `bytes`, and returns the number of bytes consumed.
+    private func perform(_ bytes: UnsafeRawBufferPointer, _ client: NATSClient) -> Int {
+        var offset = 0
+        var nextRun = 0
+        let payloadMax = shard.limits.clients.payloadBytes
+        while offset < bytes.count, !client.isClosing, !client.isHeld {
+            let rest = UnsafeRawBufferPointer(rebasing: bytes[offset...])
+            let hasHeaders = client.options.hasHeaders
+            switch NATSScanner.next(in: rest, takesHeaders: hasHeaders, payloadMax: payloadMax) {
+            case .needMore: return offset
+            case .operation(let operation, let consumed):
+                if topicSync.holdsRequests, case .publish = operation {
+                    // A topic that this node does not know yet may capture the subject.
+                    hold(client)
+                    return offset
+                }
+                if sessions.input.mustYield, !operation.isKeepAlive {
+                    sessions.input.yield(client.session)
+                    hold(client)
+                    return offset
+                }
+                offset += consumed
+                shard.work.charge(bytes: consumed + WorkMeter.step)
+                perform(operation, client)
+                if case .publish(let publish) = operation, nextRun <= offset, offset < bytes.count,
+                    !client.isHeld, !client.isClosing, topicSync.unconfirmedTopics == nil
+                {
+                    let used = performRun(
+                        after: publish,
+                        in: .init(rebasing: bytes[offset...]),
+                        client
+                    )
+                    offset += used
+                    shard.work.charge(bytes: 2 * used)
+                    // Input that has no runs should not pay for an attempt after each message.
+                    if used == 0 { nextRun = offset + 4 << 10 }
+                }
+            case .failed(let failure): fail(client, failure)
+            }
+        }
+        return client.isClosing ? bytes.count : offset
+    }
+
+    // MARK: Operations
+
+    private func perform(_ operation: NATSOperation, _ client: NATSClient) {
+        switch operation {
+        case .publish(let publish): self.publish(publish, client)
+        case .subscribe(let request):
+            subscribe(request, client)
+            router.stallIfLinksAreFull(client)
+        case .unsubscribe(let sid, let max):
+            unsubscribe(Array(sid), max, client)
+            sendOK(to: client)
+            router.stallIfLinksAreFull(client)
+        case .ping:
+            client.output.tail.appendLiteral("PONG\r\n")
+            // Never postpone the first PING to the client: it measures the round trip.
+            if !client.ping.isFirst {
+                client.ping.next = shard.now + shard.limits.clients.pingInterval
+            }
+            // Clients expect PONG as the first reply, so INFO updates may only follow it.
+            client.ping.hasSentPong = true
+            announcer.update(client)
+        case .pong: client.ping.didReceivePong(at: shard.now)
+        case .connect(let json):
+            shard.work.charge(formatted: json.count)
+            do throws(NATSFailure) {
+                // Update a copy. An update in place would add an exclusivity check to each publish.
+                var options = client.options
+                let login = try options.update(json)
+                guard client.session.identity?.accepts(repeated: login) != false else {
+                    throw .authorization
+                }
+                client.options = options
+                // A repeated CONNECT removes all subscriptions, as in nats-server 2.15.
+                if client.hasConnected { router.removeSubscriptions(client) }
+                client.hasConnected = true
+                sendOK(to: client)
+                router.stallIfLinksAreFull(client)
+            } catch {
+                fail(client, error)
+            }
+        case .ignored: break
+        }
+    }
+
+    /// Counts a client's publishes; `bytes` is the size of their headers and payloads.
+    func didReceive(_ count: Int, bytes: Int, from client: NATSClient) {
+        client.messagesIn &+= UInt64(count)
+        sessions.counters.natsMessagesIn &+= UInt64(count)
+        client.bytesIn &+= UInt64(bytes)
+        sessions.counters.natsBytesIn &+= UInt64(bytes)
+    }
+
+    private func publish(_ publish: NATSPublish, _ client: NATSClient) {
+        didReceive(1, bytes: publish.payload.count + (publish.headers?.count ?? 0), from: client)
+        // Headers are searched several times.
+        shard.work.charge(bytes: 8 * (publish.headers?.count ?? 0))
+        if client.options.isPedantic, !Subject.isLiteral(publish.subject) {
+            // This is only a warning: the message is still published and acknowledged.
+            NATSWriter.error("Invalid Publish Subject", into: &client.output.tail)
+        }
+        if NATSReserved.isSubject(publish.subject) {
+            return NATSWriter.violation(publishTo: publish.subject, into: &client.output.tail)
+        }
+        if let reply = publish.reply, NATSReserved.isReply(reply) {
+            return NATSWriter.violation(replyTo: reply, into: &client.output.tail)
+        }
+        if let permit = client.session.permit, !router.admit(publish, from: client, permit) {
+            return
+        }
+        sendOK(to: client)
+        // `nats trace` only asks where a message would go. Tracing is not supported yet.
+        if publish.headers.map(NATSHeaders.isTraceOnly) == true { return }
+        let isJetStream = JetStreamSubject.isJetStream(publish.subject)
+        if isJetStream, performJetStream(publish, client) { return }
+        let outcome = router.route(publish, from: client)
+        if let group = outcome.topic { return store(publish, in: group, from: client) }
+        if isJetStream, !outcome.hasReceiver, jetStream?.refuseUnknown(publish) == true { return }
+        if refuseUnconfirmed(publish, hasReceiver: outcome.hasReceiver, from: client) { return }
+        guard !outcome.hasReceiver, let reply = publish.reply, client.options.wantsNoResponders
+        else {
+            return
+        }
+        router.answerNoResponders(reply, publish.subject, client)
+    }
+
+    /// Passes a request to the JetStream API, or returns `false` if it addresses no endpoint.
+    private func performJetStream(_ publish: NATSPublish, _ client: NATSClient) -> Bool {
+        let endpoint = jetStream?.route(publish, with: client.session.permit?.permissions) {
+            publish.reply.flatMap { router.subscription(of: client, to: $0)?.rawValue }
+        } isPrivate: {
+            router.isPrivateInbox($0, of: client)
+        }
+        guard let endpoint else { return false }
+        if endpoint.isAdministrative {
+            let subject = String(decoding: publish.subject, as: UTF8.self)
+            sessions.accessLog.audit(client.session, "publish \(subject)", outcome: "requested")
+        }
+        // Subscribers can watch the API's traffic, as on nats-server.
+        if router.hub.watch.jetStreamCount > 0 { router.route(publish, from: client) }
+        return true
+    }
+
+    private func subscribe(_ request: NATSSubscribe, _ client: NATSClient) {
+        let sid = Array(request.sid)
+        // If the sid is in use, nats-server keeps the old subscription and reports no error.
+        guard client.subscriptions[sid] == nil else { return sendOK(to: client) }
+        guard client.subscriptions.count < shard.limits.clients.natsSubscriptionsPerConnection
+        else {
+            return NATSWriter.error("maximum subscriptions exceeded", into: &client.output.tail)
+        }
+        let interest = Interest(
+            subject: Array(request.subject),
+            queue: request.queue.map { Array($0) }
+        )
+        guard router.admit(interest, of: client) else { return }
+        guard router.hub.add(.client(client, sid: sid), interest) != nil else {
+            return NATSWriter.error("Invalid Subject", into: &client.output.tail)
+        }
+        sendOK(to: client)
+    }
+
+    private func unsubscribe(_ sid: [UInt8], _ max: UInt64, _ client: NATSClient) {
+        guard let id = client.subscriptions[sid], let subscription = router.hub[id] else { return }
+        if max == 0 || subscription.delivered >= max { return router.hub.remove(id) }
+        subscription.max = max
+    }
+
+    /// Sends `+OK` if the client is in verbose mode.
+    private func sendOK(to client: NATSClient) {
+        if client.options.isVerbose { client.output.tail.appendLiteral("+OK\r\n") }
+    }
+
+    // MARK: Output
+
+    /// Sends the output of this turn.
+    ///
+    /// An unwritable client keeps its output until it is writable. If there is too much for one
+    /// turn, the remaining clients come first in the next one.
+    func flush() {
+        router.hub.pendingBytes = 0
+        announcer.announce()
+        guard !router.hub.touched.isEmpty else { return }
+        let touched = router.hub.touched
+        router.hub.touched.removeAll(keepingCapacity: true)
+        var budget = Self.outputBudgets * shard.work.budget
+        for client in touched {
+            // A short reply, such as PONG, does not wait for the messages of other clients.
+            let isReply = client.lastHeard >= flushedAt && client.output.count < Self.writeCost
+            let size = client.unwritableSince == nil ? client.output.count : 0
+            client.isOutputPostponed = budget <= 0 && size > 0 && !isReply
+            guard !client.isOutputPostponed else {
+                router.hub.touched.append(client)
+                client.charge(sessions.clientMemory, at: shard.now)
+                continue
+            }
+            if size > 0 { budget -= size + Self.writeCost }
+            client.isTouched = false
+            flush(client)
+        }
+        flushedAt = shard.now
+        let hadPostponedOutput = router.hub.hasPostponedOutput
+        router.hub.hasPostponedOutput = router.hub.touched.contains(where: \.isOutputPostponed)
+        if hadPostponedOutput { router.resumeStalled() }
+    }
+
+    private func flush(_ client: NATSClient) {
+        guard !client.isClosing else { return }
+        defer { client.charge(sessions.clientMemory, at: shard.now) }
+        if !client.output.isEmpty, client.unwritableSince == nil {
+            client.lastSent = shard.now
+            sessions.counters.clientBytesSent += UInt64(client.output.count)
+            let length = client.output.tail.count
+            client.outputCapacity = min(length + length / 8, 1 << 20)
+            client.output.drain(to: client.connection, shard.emit)
+        } else if client.output.count > shard.limits.clients.pendingBytes {
+            return router.disconnectSlow(client, .pendingBytes)
+        }
+        client.output.compact()
+        let isDone = client.output.isEmpty && client.acknowledgements.isEmpty && !client.isHeld
+        if client.hasInputEnded, isDone { router.close(client, .clientClosed) }
+    }
+
+    // MARK: Timeouts
+
+    /// Disconnects clients that have stopped reading, and pings those that are due.
+    func sweep() {
+        for connection in router.hub.clients.keys.sorted(by: { $0.rawValue < $1.rawValue }) {
+            guard let client = router.hub.clients[connection], !client.isClosing else { continue }
+            if let since = client.unwritableSince,
+                shard.now.since(since) > shard.limits.clients.slowReader
+            {
+                router.disconnectSlow(client, .writeDeadline)
+            } else if client.ping.next <= shard.now {
+                ping(client)
+            }
+        }
+    }
+
+    private func ping(_ client: NATSClient) {
+        let isFirst = client.ping.isFirst
+        client.ping.next = shard.now + shard.limits.clients.pingInterval
+        if !isFirst, shard.now.since(client.lastHeard) < shard.limits.clients.pingInterval {
+            client.ping.unanswered = 0
+            return
+        }
+        guard client.ping.unanswered < shard.limits.clients.pingsMax else {
+            return fail(client, .stale)
+        }
+        client.output.tail.appendLiteral("PING\r\n")
+        client.ping.didSendPing(at: shard.now)
+        router.hub.touch(client)
+    }
+}
+
+extension NATSOperation {
+    /// Whether the operation only shows that the connection is alive, and costs almost nothing.
+    fileprivate var isKeepAlive: Bool {
+        switch self {
+        case .ping, .pong: true
+        case .publish, .subscribe, .unsubscribe, .connect, .ignored: false
+        }
+    }
+}

@@ -1,0 +1,350 @@
+import WiberAuth
+import WiberBase
+import WiberPeerProtocol
+import WiberShardContext
+import WiberSubject
+import WiberTransport
+
+/// The NATS clients of this node, and the subscriptions of clients, other nodes and topics.
+struct NATSHub {
+    var clients: [ConnectionID: NATSClient] = [:]
+    /// The clients to flush at the end of the turn.
+    var touched: [NATSClient] = []
+    /// NATS clients that are paused because a peer link is full or a subscriber is falling behind.
+    var stalled: [NATSClient] = []
+    /// Text-protocol clients that are paused because a peer link is full.
+    var stalledSessions: [ConnectionID] = []
+
+    private let work: WorkMeter
+    var table: SubjectTable
+    /// Indexed by `SubscriptionID`; unused entries are `nil`.
+    private var subscriptions: ContiguousArray<NATSSubscription?> = []
+    private var freeIndices: [Int] = []
+    private var topicCount = 0
+    /// The subscriptions with which each topic captures its subjects.
+    var subscriptionsOfTopic: [GroupID: [SubscriptionID]] = [:]
+    /// The numbers of subscriptions that were added and removed since the start.
+    private(set) var inserted: UInt64 = 0
+    private(set) var removed: UInt64 = 0
+    /// Subscriptions below this index may be stale.
+    ///
+    /// ``removeStale()`` removes them in batches.
+    private var staleBelow = 0
+
+    var watch = InterestWatch()
+
+    private let isAlone: Bool
+    /// The number of local subscriptions to each plain subject; empty if the node is alone.
+    private var localCounts: [Interest: UInt32] = [:]
+    /// Changes of local interest that other nodes have not been sent yet.
+    var changes: [InterestChange] = []
+    /// The interest of each node, by peer index.
+    private var remote: [RemoteInterest] = []
+    /// How often each node's interest has been discarded, by peer index.
+    private var epochs: [UInt32] = []
+    /// The messages to and from each node, by peer index.
+    var routes: [Route] = []
+
+    /// An estimate of the output that this turn has produced for clients, in bytes.
+    var pendingBytes = 0
+    /// Whether the last turn could not write the output of all clients.
+    var hasPostponedOutput = false
+
+    /// The core messages on their way to and from one other node.
+    struct Route {
+        /// Received frames that wait for a later turn, oldest first.
+        var waiting = RingBuffer<[UInt8]>()
+        /// The offset of the first undelivered message in the oldest waiting frame.
+        var waitingOffset = 0
+        var waitingBytes = 0
+        /// Whether this node has asked the other one to pause its publishers.
+        var hasAskedForPause = false
+        /// Whether the other node has asked this one to pause its publishers.
+        var isBehind = false
+        /// Encoded messages that are sent at the end of the turn.
+        var out: [UInt8] = []
+        /// Whether the message being routed matches a plain subscription of the node.
+        var isPlain = false
+        /// The queue groups for which the message being routed goes to a worker on the node.
+        var queues: [[UInt8]] = []
+        var overflow = RouteOverflow()
+
+        var isWanted: Bool { isPlain || !queues.isEmpty }
+    }
+
+    /// Creates an empty hub.
+    ///
+    /// If `isAlone`, the node can have no peers and tracks no interest changes.
+    init(seed: UInt64, isAlone: Bool, work: WorkMeter) {
+        self.work = work
+        table = SubjectTable(seed: seed)
+        self.isAlone = isAlone
+    }
+
+    // MARK: Clients
+
+    /// Marks a client to be flushed at the end of the turn.
+    mutating func touch(_ client: NATSClient) {
+        guard !client.isTouched else { return }
+        client.isTouched = true
+        touched.append(client)
+    }
+
+    /// Whether a client has a publish that is not answered yet.
+    var owesReplies: Bool {
+        clients.values.contains { !$0.acknowledgements.isEmpty || $0.isHeld }
+    }
+
+    // MARK: Subscriptions
+
+    subscript(_ id: SubscriptionID) -> NATSSubscription? {
+        let index = Int(clamping: id.rawValue)
+        guard index < subscriptions.count, let found = subscriptions[index], !found.hasEnded
+        else { return nil }
+        if case .node(let peer) = found.target, found.epoch != epochs[peer] { return nil }
+        return found
+    }
+
+    /// Returns the subscriptions that match a subject, and charges the search to the turn.
+    mutating func match(_ subject: UnsafeRawBufferPointer) -> SubjectMatches {
+        let matches = table.match(subject)
+        work.charge(steps: table.takeSteps() + matches.plain.count + matches.queues.count)
+        return matches
+    }
+
+    /// The number of subscriptions of clients and other nodes, without those of topics.
+    var subscriberCount: Int { subscriptions.count - freeIndices.count - topicCount }
+
+    /// One page of the subscriptions of this node's clients, and the total on all pages.
+    func clientSubscriptions(offset: Int, limit: Int) -> (page: [NATSSubscription], total: Int) {
+        var page: [NATSSubscription] = []
+        var total = 0
+        for case let subscription? in subscriptions where subscription.isOfClient {
+            if total >= offset, page.count < limit { page.append(subscription) }
+            total += 1
+        }
+        return (page, total)
+    }
+
+    /// Adds a subscription.
+    ///
+    /// - Returns: `nil` if the subject is not valid.
+    mutating func add(_ target: NATSSubscription.Target, _ interest: Interest) -> SubscriptionID? {
+        let index = freeIndices.last ?? subscriptions.count
+        let id = SubscriptionID(rawValue: UInt64(index))
+        let isValid = interest.subject.withUnsafeBytes {
+            table.insert(id, $0, queue: interest.queue)
+        }
+        chargeChange(interest)
+        guard isValid else { return nil }
+        var epoch: UInt32 = 0
+        if case .node(let peer) = target { epoch = epochs[peer] }
+        let subscription = NATSSubscription(target: target, interest: interest, epoch: epoch)
+        inserted &+= 1
+        watch.record(interest.subject, step: 1)
+        if freeIndices.popLast() == nil {
+            subscriptions.append(subscription)
+        } else {
+            subscriptions[index] = subscription
+        }
+        switch target {
+        case .client(let client, let sid):
+            client.subscriptions[sid] = id
+            client.subscriptionBytes += interest.memoryBytes(sid: sid)
+            recordChange(interest, isWanted: true)
+        case .node: break
+        case .topic: topicCount += 1
+        }
+        return id
+    }
+
+    mutating func remove(_ id: SubscriptionID) {
+        guard let subscription = subscriptions[Int(id.rawValue)] else { return }
+        let interest = subscription.interest
+        let wasPresent = interest.subject.withUnsafeBytes {
+            table.remove(id, $0, queue: interest.queue)
+        }
+        invariant(wasPresent, "subscription \(id.rawValue) is in the table")
+        chargeChange(interest)
+        removed &+= 1
+        watch.record(interest.subject, step: -1)
+        subscriptions[Int(id.rawValue)] = nil
+        freeIndices.append(Int(id.rawValue))
+        switch subscription.target {
+        case .client(let client, let sid):
+            // The sid of a subscription that has ended may be in use again.
+            if client.subscriptions[sid] == id { client.subscriptions[sid] = nil }
+            client.subscriptionBytes -= interest.memoryBytes(sid: sid)
+            recordChange(interest, isWanted: false)
+        case .node: break
+        case .topic: topicCount -= 1
+        }
+    }
+
+    /// Ends subscriptions of a client at once, and removes them over several turns if necessary.
+    mutating func end(_ ids: [SubscriptionID]) {
+        var left = ids
+        if left.count <= work.budget / Self.changeCost {
+            // Remove the highest IDs first, so that the table's lists need not shift their elements.
+            left.sort()
+            let limit = 2 * work.budget
+            while work.used < limit, let id = left.popLast() { remove(id) }
+        }
+        guard !left.isEmpty else { return }
+        work.charge(steps: left.count)
+        for id in left { subscriptions[Int(id.rawValue)]?.hasEnded = true }
+        removeStaleLater()
+    }
+
+    /// The least work of adding or removing a subscription.
+    private static let changeCost = 16 * WorkMeter.step
+
+    private mutating func chargeChange(_ interest: Interest) {
+        let length = interest.subject.count + (interest.queue?.count ?? 0)
+        work.charge(bytes: Self.changeCost + 32 * length)
+        work.charge(steps: table.takeSteps())
+    }
+
+    /// Counts a delivery, and removes the subscription if it has reached its limit.
+    mutating func delivered(_ subscription: NATSSubscription, _ id: SubscriptionID) {
+        subscription.delivered &+= 1
+        if subscription.max > 0, subscription.delivered >= subscription.max { remove(id) }
+    }
+
+    var hasStale: Bool { staleBelow > 0 }
+
+    /// Starts a scan for stale subscriptions, which is spread over several turns.
+    mutating func removeStaleLater() {
+        staleBelow = subscriptions.count
+        watch.recordAll()
+    }
+
+    /// Removes the next batch of subscriptions that have ended, or belong to disconnected nodes.
+    mutating func removeStale() {
+        guard hasStale else { return }
+        while staleBelow > 0, !work.isExhausted {
+            staleBelow -= 1
+            work.charge(steps: 1)
+            guard let subscription = subscriptions[staleBelow] else { continue }
+            let isStale =
+                switch subscription.target {
+                case .client: subscription.hasEnded
+                case .node(let peer): subscription.epoch != epochs[peer]
+                case .topic: false
+                }
+            if isStale { remove(SubscriptionID(rawValue: UInt64(staleBelow))) }
+        }
+    }
+
+    // MARK: Queue groups
+
+    /// Draws the worker that gets a message, here or on another node.
+    ///
+    /// A worker behind a full connection is drawn only if no other is available, and a worker on
+    /// a silent node only after that.
+    func drawWorker(
+        of queue: QueueMatch,
+        for subject: UnsafeRawBufferPointer,
+        from sender: NATSClient?,
+        peers: PeerTable,
+        using random: inout RandomSource
+    ) -> SubscriptionID? {
+        for minimumReach in Peer.Reach.preferred {
+            let id = queue.draw(using: &random) { id in
+                work.charge(steps: 1)
+                return peer(of: id).map { peers[$0].reach >= minimumReach }
+                    ?? isReceiver(id, of: subject, from: sender)
+            }
+            if let id { return id }
+        }
+        return nil
+    }
+
+    /// Whether a subscription belongs to a client of this node that may get a message of `sender`.
+    ///
+    /// Without a `subject`, permissions are ignored.
+    func isReceiver(
+        _ id: SubscriptionID,
+        of subject: UnsafeRawBufferPointer?,
+        from sender: NATSClient?
+    ) -> Bool {
+        work.charge(steps: 1)
+        guard case .client(let client, _)? = self[id]?.target else { return false }
+        if let permit = client.session.permit, let subject,
+            permit.permissions.denies(subject, queue: self[id]?.interest.queue)
+        {
+            return false
+        }
+        return client.accepts(from: sender)
+    }
+
+    /// The peer index of the node that owns a subscription; `nil` if it is local or has ended.
+    func peer(of id: SubscriptionID) -> Int? {
+        guard case .node(let peerIndex)? = self[id]?.target else { return nil }
+        return peerIndex
+    }
+
+    // MARK: Other nodes
+
+    /// Extends the per-peer state to `nodes` entries.
+    mutating func grow(to nodes: Int) {
+        while remote.count < nodes {
+            remote.append(RemoteInterest())
+            epochs.append(0)
+            routes.append(Route())
+        }
+    }
+
+    /// Applies a change of another node's interest.
+    mutating func change(_ change: InterestChange, ofPeer peer: Int) {
+        let interest = Interest(subject: change.subject, queue: change.queue)
+        if !change.isWanted {
+            if let id = remote[peer].remove(interest) { remove(id) }
+        } else if remote[peer].accepts(interest), let id = add(.node(peer), interest) {
+            remote[peer].add(id, for: interest)
+        }
+    }
+
+    /// Discards all interest of another node.
+    mutating func forget(peer: Int) {
+        routes[peer].isBehind = false
+        guard remote[peer].count > 0 else { return }
+        epochs[peer] &+= 1
+        remote[peer] = RemoteInterest()
+        removeStaleLater()
+    }
+
+    /// The number of distinct subjects and queue groups that another node has announced.
+    func interestCount(ofPeer peer: Int) -> Int { remote[peer].count }
+
+    /// This node's interest: each plain subject once, and each queue group once per worker.
+    var localInterest: [InterestChange] {
+        var listed: Set<Interest> = []
+        var wanted: [InterestChange] = []
+        for case let subscription? in subscriptions where subscription.isOfClient {
+            let interest = subscription.interest
+            guard interest.queue != nil || listed.insert(interest).inserted else { continue }
+            wanted.append(
+                InterestChange(isWanted: true, subject: interest.subject, queue: interest.queue)
+            )
+        }
+        return wanted
+    }
+
+    /// Whether messages from other nodes wait for the next turn.
+    var hasWaiting: Bool { routes.contains { $0.waitingBytes > 0 } }
+
+    private mutating func recordChange(_ interest: Interest, isWanted: Bool) {
+        guard !isAlone else { return }
+        // Other nodes learn of every worker, but only of the first and last plain subscription.
+        if interest.queue == nil {
+            let before = localCounts[interest] ?? 0
+            let after = isWanted ? before + 1 : before - 1
+            localCounts[interest] = after == 0 ? nil : after
+            guard before == 0 || after == 0 else { return }
+        }
+        changes.append(
+            InterestChange(isWanted: isWanted, subject: interest.subject, queue: interest.queue)
+        )
+    }
+}

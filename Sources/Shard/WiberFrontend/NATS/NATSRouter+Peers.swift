@@ -1,0 +1,306 @@
+package import WiberBase
+package import WiberPeerProtocol
+import WiberShardContext
+import WiberTransport
+
+/// Routing between nodes: each node announces the interest of its clients, and receives only the
+/// messages that match it.
+extension NATSRouter {
+    /// The maximum size of a frame of several messages; a longer message gets its own frame.
+    ///
+    /// The limit bounds the work that one frame causes on the receiving node.
+    private static let routedFrameBytes = 64 << 10
+
+    /// The bytes of one node's waiting messages at which it is asked to pause its publishers.
+    private static let pauseBytes = 1 << 20
+    /// The bytes of one node's waiting messages beyond which further ones are dropped.
+    ///
+    /// It is far above what the connection can hold when the request to pause is sent.
+    private static let waitingBytesMax = 64 << 20
+    /// The size of queue group names from which a message can outgrow any pause of its publisher.
+    private static let longNamesBytes = 4 << 10
+
+    /// How well core messages reach a node, which is congested while it has asked for a pause.
+    func reach(ofPeer peerIndex: Int) -> Peer.Reach {
+        let reach = peers[peerIndex].reach
+        return reach == .good && hub.routes[peerIndex].isBehind ? .congested : reach
+    }
+
+    // MARK: Interest
+
+    /// Extends the routing state to `count` peers.
+    package func growPeers(to count: Int) { hub.grow(to: count) }
+
+    /// Sends this node's complete interest to a peer whose link has just opened.
+    package func sendInterest(to peerIndex: Int) {
+        // The list includes the pending changes. Sending both would count workers twice.
+        flushChanges(except: peerIndex)
+        sendChanges(hub.localInterest, to: peerIndex)
+        hub.routes[peerIndex].hasAskedForPause = false  // The peer forgot it with the old link.
+    }
+
+    /// Applies changes of another node's interest.
+    package func receiveInterest(_ changes: [InterestChange], from node: NodeID) {
+        guard let peerIndex = peers.index(of: node) else { return }
+        for change in changes { hub.change(change, ofPeer: peerIndex) }
+    }
+
+    /// Discards the interest of a node whose link has closed.
+    package func forgetInterest(of node: NodeID) {
+        guard let peerIndex = peers.index(of: node) else { return }
+        hub.forget(peer: peerIndex)
+    }
+
+    /// Discards the interest of the peer at an index.
+    package func forgetPeer(_ peerIndex: Int) { hub.forget(peer: peerIndex) }
+
+    func flushChanges(except skipped: Int? = nil) {
+        guard !hub.changes.isEmpty else { return }
+        let changes = hub.changes
+        hub.changes = []
+        for peerIndex in peers.indices where peerIndex != skipped {
+            guard let link = peers[peerIndex].openLink else { continue }
+            if peers[peerIndex].reach == .frozen {
+                let bytes = changes.reduce(0) { $0 + $1.encodedLength }
+                // Changes cannot be dropped, but the next connection starts with the full list.
+                if !hub.routes[peerIndex].overflow.queueInterest(bytes: bytes) {
+                    shard.emit(.close(link, reason: "the node is not reading"))
+                    continue
+                }
+            }
+            sendChanges(changes, to: peerIndex)
+        }
+    }
+
+    private func sendChanges(_ changes: [InterestChange], to peerIndex: Int) {
+        var frame: [InterestChange] = []
+        var length = 0
+        for change in changes {
+            if length + change.encodedLength > InterestChange.frameBytes {
+                links.send(.interest(frame), to: peerIndex)
+                frame = []
+                length = 0
+            }
+            frame.append(change)
+            length += change.encodedLength
+        }
+        if !frame.isEmpty { links.send(.interest(frame), to: peerIndex) }
+    }
+
+    // MARK: Sending
+
+    /// Appends a message to the buffers of the peers that are marked in `hub.routes`.
+    ///
+    /// - Returns: Whether the link to one of them is congested.
+    @discardableResult
+    func send(
+        _ message: NATSPublish,
+        by target: UnsafeRawBufferPointer?,
+        from sender: NATSClient?
+    ) -> Bool {
+        var hitCongestedLink = false
+        for peerIndex in hub.routes.indices where hub.routes[peerIndex].isWanted {
+            var routed = RoutedMessage(
+                message: message,
+                isPlain: hub.routes[peerIndex].isPlain,
+                queues: []
+            )
+            routed.target = target
+            var length = 0
+            for queue in hub.routes[peerIndex].queues {
+                if length + queue.count > RoutedMessage.queueBytesMax
+                    || routed.queues.count >= RoutedMessage.queuesMax
+                {
+                    append(routed, to: peerIndex, pausesSource: false)
+                    routed.isPlain = false
+                    routed.queues = []
+                    length = 0
+                }
+                routed.queues.append(queue)
+                length += queue.count
+            }
+            let pausesSource = sender != nil && length < Self.longNamesBytes
+            append(routed, to: peerIndex, pausesSource: pausesSource)
+            hub.routes[peerIndex].isPlain = false
+            hub.routes[peerIndex].queues.removeAll()
+            if reach(ofPeer: peerIndex) == .congested {
+                if let sender { stall(sender) }
+                hitCongestedLink = true
+            }
+        }
+        return hitCongestedLink
+    }
+
+    /// Sends this turn's interest changes and routed messages to the other nodes.
+    func flushRoutes() {
+        flushChanges()
+        for peerIndex in hub.routes.indices {
+            flushRoute(peerIndex)
+            // The peer table shrinks when a joining node learns the cluster's members.
+            guard peerIndex < peers.count else { continue }
+            if peers[peerIndex].isWritable { hub.routes[peerIndex].overflow.didDrain() }
+            reportBacklog(to: peerIndex)
+        }
+    }
+
+    /// Counts a core message that cannot be sent to a node, and logs the first of a series.
+    func dropRouted(
+        for peerIndex: Int,
+        _ text: StaticString = "dropping core messages for a node that is not responding"
+    ) {
+        sessions.counters.natsRoutedDropped += 1
+        guard hub.routes[peerIndex].overflow.drop() else { return }
+        let metadata = [("node", peers[peerIndex].address.name)]
+        shard.trace(.warning, text, metadata)
+    }
+
+    /// Logs the number of dropped messages for each node that responds again.
+    package func sweepRoutes() {
+        for peerIndex in peers.indices where peers[peerIndex].reach >= .congested {
+            let dropped = hub.routes[peerIndex].overflow.end()
+            guard dropped > 0 else { continue }
+            let metadata = [("node", peers[peerIndex].address.name), ("dropped", "\(dropped)")]
+            shard.trace(.warning, "routing core messages to the node again", metadata)
+        }
+    }
+
+    private func append(_ routed: RoutedMessage, to peerIndex: Int, pausesSource: Bool) {
+        let length = routed.encodedLength
+        guard peers[peerIndex].reach > .frozen,
+            pausesSource || hub.routes[peerIndex].overflow.queueUnpaused(bytes: length)
+        else { return dropRouted(for: peerIndex) }
+        if hub.routes[peerIndex].out.count + length > Self.routedFrameBytes {
+            flushRoute(peerIndex)
+        }
+        shard.work.charge(bytes: 2 * length)
+        routed.encode(into: &hub.routes[peerIndex].out)
+        sessions.counters.natsRouted += 1
+    }
+
+    private func flushRoute(_ peerIndex: Int) {
+        guard !hub.routes[peerIndex].out.isEmpty else { return }
+        flushChanges()  // A request must not overtake the interest in its reply.
+        let messages = hub.routes[peerIndex].out
+        hub.routes[peerIndex].out = []
+        guard peers[peerIndex].openLink != nil else { return }
+        links.send(.routed(messages), to: peerIndex)
+    }
+
+    // MARK: Receiving
+
+    /// Delivers a frame of messages from another node, or queues it if this turn is full.
+    package func receiveRouted(_ messages: [UInt8], from node: NodeID) {
+        guard let peerIndex = peers.index(of: node) else { return }
+        guard hub.routes[peerIndex].waitingBytes < Self.waitingBytesMax else {
+            return dropRouted(for: peerIndex, "dropping core messages from a node: too many wait")
+        }
+        hub.routes[peerIndex].waiting.append(messages)
+        hub.routes[peerIndex].waitingBytes += messages.count
+        shard.work.perform(.routing) { deliverWaiting(of: peerIndex, until: shard.work.budget) }
+    }
+
+    /// Delivers the routed messages that did not fit into the last turn.
+    func deliverWaiting() {
+        for peerIndex in hub.routes.indices where hub.routes[peerIndex].waitingBytes > 0 {
+            // Give each node its own budget, so that one busy node cannot starve the others.
+            shard.work.perform(.routing) {
+                deliverWaiting(of: peerIndex, until: shard.work.used + shard.work.budget)
+            }
+        }
+    }
+
+    /// Delivers a node's messages until the work meter reads `limit`.
+    private func deliverWaiting(of peerIndex: Int, until limit: Int) {
+        while let messages = hub.routes[peerIndex].waiting.first, !hub.hasPostponedOutput {
+            let end = deliver(messages, from: hub.routes[peerIndex].waitingOffset, until: limit)
+            hub.routes[peerIndex].waitingOffset = end
+            guard end == messages.count else { return }
+            hub.routes[peerIndex].waitingOffset = 0
+            hub.routes[peerIndex].waitingBytes -= end
+            hub.routes[peerIndex].waiting.popFirst()
+        }
+    }
+
+    /// Delivers the messages of a frame from offset `start`, until the work meter reads `limit`.
+    ///
+    /// - Returns: The offset of the first message that was not delivered.
+    private func deliver(_ messages: [UInt8], from start: Int, until limit: Int) -> Int {
+        messages.withUnsafeBytes { bytes in
+            var reader = ByteReader(bytes, at: start)
+            while reader.remaining > 0, shard.work.used < limit {
+                guard let routed = try? RoutedMessage.decode(&reader) else {
+                    links.countBadFrame()
+                    return bytes.count
+                }
+                shard.work.charge(steps: 1 + 4 * routed.queues.count)
+                deliver(routed)
+            }
+            return bytes.count - reader.remaining
+        }
+    }
+
+    /// Tells a node to pause its publishers or to resume them.
+    ///
+    /// This node cannot stop reading the link instead, because Raft uses it too.
+    private func reportBacklog(to peerIndex: Int) {
+        let hasAsked = hub.routes[peerIndex].hasAskedForPause
+        let isBehind = hub.routes[peerIndex].waitingBytes > Self.pauseBytes / (hasAsked ? 2 : 1)
+        guard isBehind != hasAsked, peers[peerIndex].openLink != nil else { return }
+        hub.routes[peerIndex].hasAskedForPause = isBehind
+        links.send(.routingBacklog(isBehind: isBehind), to: peerIndex)
+    }
+
+    /// Pauses or resumes the publishers whose messages go to a node.
+    package func receiveBacklog(isBehind: Bool, from node: NodeID) {
+        guard let peerIndex = peers.index(of: node) else { return }
+        hub.routes[peerIndex].isBehind = isBehind
+        resumeStalled()
+    }
+
+    // MARK: Backpressure
+
+    /// Pauses reading from a NATS client until ``resumeStalled()`` finds no congested peer link.
+    func stall(_ client: NATSClient) {
+        guard !client.isStalled, !client.isClosing else { return }
+        client.isStalled = true
+        sessions.counters.readingPauses += 1
+        hub.stalled.append(client)
+        if !client.isHeld { shard.emit(.setReading(client.connection, false)) }
+    }
+
+    /// Pauses reading from a text-protocol client in the same way.
+    func stall(_ connection: ConnectionID) {
+        guard sessions[connection]?.isStalled == false else { return }
+        sessions[connection]?.isStalled = true
+        hub.stalledSessions.append(connection)
+    }
+
+    /// Pauses a client if any peer link is congested, because interest changes go to every node.
+    func stallIfLinksAreFull(_ client: NATSClient) {
+        if !areLinksWritable { stall(client) }
+    }
+
+    /// Resumes the stalled clients, unless a peer link or `client_memory` still requires the pause.
+    package func resumeStalled() {
+        guard !hub.stalled.isEmpty || !hub.stalledSessions.isEmpty, areLinksWritable,
+            !hub.hasPostponedOutput
+        else { return }
+        guard !sessions.clientMemory.pausesPublishers(at: shard.now) else { return }
+        for connection in hub.stalledSessions {
+            sessions[connection]?.isStalled = false
+            clients.touch(connection)
+        }
+        hub.stalledSessions = []
+        let stalled = hub.stalled
+        hub.stalled = []
+        for client in stalled {
+            client.isStalled = false
+            guard !client.isClosing, !client.isHeld else { continue }
+            shard.emit(.setReading(client.connection, true))
+        }
+    }
+
+    private var areLinksWritable: Bool {
+        peers.indices.allSatisfy { reach(ofPeer: $0) != .congested }
+    }
+}

@@ -1,0 +1,112 @@
+import WiberAuth
+import WiberBase
+import WiberClientProtocols
+import WiberJetStream
+import WiberShardContext
+import WiberSubject
+
+/// Applies the permissions of restricted NATS clients, and tells them of each violation.
+extension NATSRouter {
+    func admit(_ publish: NATSPublish, from client: NATSClient, _ permit: Permit) -> Bool {
+        guard permit.admitPublish(to: publish.subject, at: shard.now) else {
+            let subject = String(decoding: publish.subject, as: UTF8.self)
+            let isAudited = JetStreamSubject(publish.subject)?.endpoint.isAdministrative == true
+            sessions.accessLog.denied(client.session, "publish \(subject)", isAudited: isAudited)
+            NATSWriter.violation(publishTo: publish.subject, into: &client.output.tail)
+            return false
+        }
+        // A reply from the node counts as the client's own publish. With `allow_responses`, a user
+        // could also grant itself any subject by sending itself a request.
+        guard let reply = publish.reply, !isPermitted(reply: reply, by: permit.permissions),
+            permit.permissions.responses != nil || JetStreamSubject.isJetStream(publish.subject)
+                || isCaptured(publish.subject),
+            permit.permissions.responses != nil || !isPrivateInbox(reply, of: client)
+        else { return true }
+        sessions.accessLog.denied(client.session, "reply \(String(decoding: reply, as: UTF8.self))")
+        NATSWriter.violation(replyTo: reply, into: &client.output.tail)
+        return false
+    }
+
+    func admit(_ interest: Interest, of client: NATSClient) -> Bool {
+        guard let permissions = client.session.permit?.permissions,
+            !interest.subject.withUnsafeBytes({
+                permissions.maySubscribe(to: $0, queue: interest.queue)
+            })
+        else { return true }
+        report(interest, to: client)
+        return false
+    }
+
+    func removeForbiddenSubscriptions(of client: NATSClient) {
+        for id in client.subscriptions.values.sorted(by: >) {
+            if let interest = hub[id]?.interest, !admit(interest, of: client) { hub.remove(id) }
+        }
+    }
+
+    /// Returns whether a restricted client may get a message.
+    ///
+    /// A denied core message is withheld silently, as in nats-server. A stored one never is.
+    func admit(
+        _ fanOut: inout FanOut,
+        to id: SubscriptionID,
+        of client: NATSClient,
+        _ permit: Permit
+    ) -> Bool {
+        guard let interest = hub[id]?.interest else { return false }
+        let (permissions, message, target) = (permit.permissions, fanOut.message, fanOut.target)
+        shard.work.charge(steps: permissions.subscribe.deny.count * (1 + target.count / 64))
+        guard !permissions.denies(target, queue: interest.queue) else { return false }
+        let isDenied = permissions.denies(message.subject, queue: nil)
+        if isDenied || fanOut.hasDeniedOrigin(permissions, shard.work) {
+            report(interest, to: client)
+            // A consumer stops when its subscriber is gone, and so does not skip messages.
+            if isDenied, interest.subject.elementsEqual(target) { hub.remove(id) }
+            return false
+        }
+        if let reply = message.reply {
+            permit.didReceiveRequest(replyTo: reply, at: shard.now)
+        }
+        return true
+    }
+
+    private func report(_ interest: Interest, to client: NATSClient) {
+        let subject = String(decoding: interest.subject, as: UTF8.self)
+        sessions.accessLog.denied(client.session, "subscribe \(subject)")
+        NATSWriter.violation(
+            subscribeTo: interest.subject,
+            queue: interest.queue,
+            into: &client.output.tail
+        )
+        hub.pendingBytes += interest.subject.count + 64
+        shard.work.charge(bytes: 16 * (interest.subject.count + 64))
+        hub.touch(client)
+    }
+
+    /// Whether only this client subscribes to a subject, and no rule denies it publishing there.
+    ///
+    /// The node's replies then reach no other client, whatever the client's inbox prefix is.
+    func isPrivateInbox(_ subject: UnsafeRawBufferPointer, of client: NATSClient) -> Bool {
+        guard client.session.permit?.permissions.deniesPublish(to: subject) != true else {
+            return false
+        }
+        let matches = hub.match(subject)
+        return !matches.plain.isEmpty && matches.queues.isEmpty
+            && matches.plain.allSatisfy { id in
+                if case .client(let owner, _)? = hub[id]?.target { owner === client } else { false }
+            }
+    }
+
+    private func isPermitted(reply: UnsafeRawBufferPointer, by permissions: Permissions) -> Bool {
+        // A topic stores none of the node's replies, but it would store those of a responder.
+        if permissions.responses != nil, permissions.isOwnInbox(reply), isCaptured(reply) {
+            return permissions.mayPublish(to: reply)
+        }
+        return permissions.mayDirectReplies(to: reply)
+    }
+
+    private func isCaptured(_ subject: UnsafeRawBufferPointer) -> Bool {
+        hub.match(subject).plain.contains {
+            if case .topic? = hub[$0]?.target { true } else { false }
+        }
+    }
+}

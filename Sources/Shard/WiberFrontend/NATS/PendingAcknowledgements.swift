@@ -1,0 +1,80 @@
+import WiberBase
+
+/// The topics and reply subjects of a client's stored publishes that await their outcome.
+///
+/// Publishes are numbered from 0 on each connection, and may be answered in any order. The subjects
+/// share one buffer, so that a publish allocates nothing.
+struct PendingAcknowledgements {
+    private struct Entry {
+        let group: GroupID
+        /// The place of the reply subject, counted from the connection's first; empty for none.
+        let reply: Range<Int>
+        var isAnswered = false
+    }
+
+    /// The capacity that an idle connection keeps, in bytes.
+    private static let keptBytes = 1 << 10
+
+    private var entries = RingBuffer<Entry>()
+    private var firstNumber: UInt64 = 0
+    private var subjects: [UInt8] = []
+    /// The place of the first byte of `subjects`.
+    private var base = 0
+
+    /// The number of publishes from the oldest unanswered one on.
+    var count: Int { entries.count }
+    var isEmpty: Bool { entries.isEmpty }
+    /// The total length of their reply subjects.
+    var byteCount: Int { entries.first.map { base + subjects.count - $0.reply.lowerBound } ?? 0 }
+
+    mutating func append(_ group: GroupID, reply: UnsafeRawBufferPointer?) {
+        let start = base + subjects.count
+        if let reply { subjects.append(contentsOf: reply) }
+        entries.append(Entry(group: group, reply: start..<(base + subjects.count)))
+    }
+
+    mutating func append(_ group: GroupID, _ run: [NATSPublish], withReplies: Bool) {
+        for publish in run { append(group, reply: withReplies ? publish.reply : nil) }
+    }
+
+    func group(of number: UInt64) -> GroupID { entries[Int(number - firstNumber)].group }
+
+    /// Calls `visit` with each of these publishes that has a reply subject, until it returns `false`.
+    ///
+    /// - Returns: The number at which `visit` returned `false`, or else the end of `numbers`.
+    @inline(__always)
+    func visitReplies(
+        _ numbers: Range<UInt64>,
+        _ visit: (UInt64, UnsafeRawBufferPointer) -> Bool
+    ) -> UInt64 {
+        subjects.withUnsafeBytes { bytes in
+            for number in numbers {
+                let place = entries[Int(number - firstNumber)].reply
+                let reply = bytes[(place.lowerBound - base)..<(place.upperBound - base)]
+                if !reply.isEmpty, !visit(number, .init(rebasing: reply)) { return number }
+            }
+            return numbers.upperBound
+        }
+    }
+
+    /// Forgets publishes that have been answered.
+    mutating func remove(_ numbers: Range<UInt64>) {
+        for number in numbers {
+            let index = Int(number - firstNumber)
+            invariant(!entries[index].isAnswered, "a publish is answered once")
+            entries[index].isAnswered = true
+        }
+        while entries.first?.isAnswered == true {
+            entries.popFirst()
+            firstNumber += 1
+        }
+        let unused = subjects.count - byteCount
+        guard unused >= byteCount else { return }
+        base += unused
+        if subjects.capacity > Self.keptBytes {
+            subjects = Array(subjects[unused...])
+        } else {
+            subjects.removeFirst(unused)
+        }
+    }
+}

@@ -1,0 +1,80 @@
+import WiberBase
+import WiberPeerProtocol
+import WiberShardContext
+
+/// The node's own messages that have many subscribers, and did not fit into their turn.
+///
+/// A client can make the node send thousands of acknowledgements or statuses at once, each to
+/// thousands of subscriptions. Their sources cannot all pause, so the messages wait here. Like any
+/// core message they are delivered at most once: they are dropped if too many wait, or for too long.
+final class PostponedMessages {
+    private static let waitMax = Instant.Span.seconds(10)
+    /// The memory that a message uses besides its encoded bytes.
+    private static let overhead = 128
+
+    private let shard: ShardContext
+    private let memory: ClientMemory
+    private var waiting = RingBuffer<(encoded: [UInt8], storedHops: UInt8?, deadline: Instant)>()
+    /// The number of waiting messages for each subject, whose later messages must not overtake them.
+    private var counts: [[UInt8]: Int] = [:]
+    private var byteCount = 0
+    private(set) var droppedCount: UInt64 = 0
+
+    init(_ shard: ShardContext, _ memory: ClientMemory) {
+        self.shard = shard
+        self.memory = memory
+    }
+
+    var isEmpty: Bool { waiting.isEmpty }
+
+    /// Whether a message that is routed by `target` waits.
+    func contains(_ target: UnsafeRawBufferPointer) -> Bool {
+        !isEmpty && counts[Array(target)] != nil
+    }
+
+    /// Keeps a copy of a message, within an eighth of `client_memory`.
+    func append(_ message: NATSPublish, by target: UnsafeRawBufferPointer, storedHops: UInt8?) {
+        var routed = RoutedMessage(message: message, isPlain: true, queues: [])
+        routed.target = target
+        guard isEmpty || byteCount + routed.encodedLength <= memory.limit / 8 else { return drop() }
+        var encoded: [UInt8] = []
+        routed.encode(into: &encoded)
+        shard.work.charge(bytes: encoded.count + 4 * WorkMeter.step)
+        waiting.append((encoded, storedHops, shard.now + Self.waitMax))
+        counts[Array(target), default: 0] += 1
+        charge(encoded.count + Self.overhead)
+    }
+
+    /// Passes the oldest message to `send`, unless it has waited too long.
+    func popFirst(
+        _ send: (NATSPublish, _ target: UnsafeRawBufferPointer, _ storedHops: UInt8?) -> Void
+    ) {
+        guard let (encoded, storedHops, deadline) = waiting.popFirst() else { return }
+        charge(-encoded.count - Self.overhead)
+        shard.work.charge(steps: 4)
+        encoded.withUnsafeBytes { bytes in
+            var reader = ByteReader(bytes)
+            guard let routed = try? RoutedMessage.decode(&reader), let target = routed.target
+            else { return }
+            let key = Array(target)
+            counts[key] = counts[key].flatMap { $0 > 1 ? $0 - 1 : nil }
+            if shard.now < deadline { send(routed.message, target, storedHops) } else { drop() }
+        }
+    }
+
+    private func charge(_ bytes: Int) {
+        byteCount += bytes
+        memory.chargeShared(bytes)
+    }
+
+    private func drop() {
+        droppedCount += 1
+        // Log only at powers of two, so that a flood cannot flood the log.
+        guard droppedCount.nonzeroBitCount == 1 else { return }
+        shard.trace(
+            .warning,
+            "reply dropped: its subject has more subscribers than the node can serve at this rate",
+            [("dropped_so_far", "\(droppedCount)")]
+        )
+    }
+}

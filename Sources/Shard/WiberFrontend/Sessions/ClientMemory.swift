@@ -1,0 +1,215 @@
+import WiberBase
+import WiberShardContext
+
+/// The budget for all memory that clients make a node hold (`client_memory`).
+///
+/// A client is measured after each read and at the end of each turn that touched it, never per
+/// message. Over the limit, the shard disconnects the clients that ``victims(among:at:)`` names.
+/// Disconnecting would not free publishes in flight or HTTP bodies, so those are throttled instead
+/// (docs/decisions/0030-clients-share-one-memory-budget.md).
+package final class ClientMemory {
+    /// A client is never throttled, and an HTTP body is never counted, below this many bytes.
+    static let allowance = 64 << 10
+
+    /// The budget, in bytes.
+    var limit: Int
+    /// Bytes of `MSG` lines that this turn has produced for text-protocol subscribers.
+    var deliveredBytes = 0
+    /// Bytes of output that this turn has copied and then discarded, which still count for it.
+    var discardedBytes = 0
+    private var ownBytes = 0
+    private var historyBytes = 0
+    private var publishBytes = 0
+    private var httpBytes = 0
+    /// Payloads that several clients wait for count once in the shard, and once in the host.
+    private var sharedBytes = 0
+    private var hostSharedBytes = 0
+    private var shedCount: UInt64 = 0
+    /// The highest use since the last release, and since the last call of ``shouldRelease()``.
+    private var peak = 0
+    private var recentPeak = 0
+    private var releasesLeft = 0
+    private var pauseEnd = Instant.zero
+
+    init(limit: Int) { self.limit = limit }
+
+    /// The bytes in use.
+    ///
+    /// Throttled memory counts up to half of the budget, so that it cannot displace all clients.
+    var used: Int {
+        ownBytes + sharedBytes + hostSharedBytes + min(publishBytes + httpBytes, limit / 2)
+    }
+
+    var isExceeded: Bool { used > limit }
+
+    /// Whether publishers must wait for their acknowledgements before they send more.
+    var throttlesPublishes: Bool { publishBytes > limit / 2 }
+
+    /// Whether further text-protocol subscribers must wait for the next turn.
+    var throttlesDelivery: Bool { deliveredBytes > min(limit / 8, 16 << 20) }
+
+    /// Whether a `HISTORY` reply of this size must be refused because of the others in progress.
+    func refusesHistory(of bytes: Int) -> Bool {
+        bytes > min(Self.allowance, limit / 256) && historyBytes > bytes && historyBytes > limit / 2
+    }
+
+    /// Whether the publisher of a message must pause for a subscriber whose socket is full.
+    ///
+    /// It must if half of the budget is used and the subscriber still reads. Otherwise a burst
+    /// would disconnect subscribers that are only slower than the publisher.
+    func beginsPause(for subscriber: ClientAccount, at now: Instant) -> Bool {
+        guard used > limit / 2, subscriber.isReading(at: now) else { return false }
+        pauseEnd = now + .milliseconds(100)
+        return true
+    }
+
+    /// Whether a pause of ``beginsPause(for:at:)`` continues.
+    func pausesPublishers(at now: Instant) -> Bool { now < pauseEnd && used > limit / 2 }
+
+    // MARK: Accounting
+
+    /// Applies `change` to an account, and adjusts the totals.
+    func charge(_ account: ClientAccount, _ change: (ClientAccount) -> Void) {
+        add(account, times: -1)
+        change(account)
+        add(account, times: 1)
+        recentPeak = max(recentPeak, used)
+    }
+
+    /// Removes the account of a connection that has ended.
+    func close(_ account: ClientAccount) { add(account, times: -1) }
+
+    private func add(_ account: ClientAccount, times sign: Int) {
+        ownBytes += sign * account.ownBytes
+        historyBytes += sign * account.usage.history
+        publishBytes += sign * account.usage.publishes
+    }
+
+    /// Counts a new shared payload, or a released one if `bytes` is negative.
+    func chargeShared(_ bytes: Int) { sharedBytes += bytes }
+
+    /// Records the host's report of unwritten output; `session` is `nil` if it has closed.
+    func charge(_ backlog: WriteBacklog, to session: Session?, at now: Instant) {
+        hostSharedBytes = backlog.sharedByAll
+        guard let session else { return }
+        charge(session.account) { $0.update(backlog: backlog.own, shared: backlog.shared, at: now) }
+    }
+
+    /// Reserves memory for an HTTP request or response, unless others use a quarter of the budget.
+    package func reserveForHTTP(_ bytes: Int) -> Bool {
+        guard httpBytes == 0 || httpBytes + bytes <= limit / 4 else { return false }
+        httpBytes += bytes
+        recentPeak = max(recentPeak, used)
+        return true
+    }
+
+    /// Releases memory that ``reserveForHTTP(_:)`` reserved.
+    package func releaseForHTTP(_ bytes: Int) { httpBytes -= bytes }
+
+    // MARK: Shedding
+
+    /// Chooses and counts the clients to disconnect, worst first.
+    ///
+    /// They free an eighth of the budget beyond the excess, so that the next search is far off.
+    func victims(among sessions: [ConnectionID: Session], at now: Instant) -> [Session] {
+        let ranked = sessions.values.filter { $0.account.byteCount > 0 }
+            .map { (badness: $0.account.badness(at: now), session: $0) }
+            .sorted { one, other in
+                guard one.badness == other.badness else { return one.badness > other.badness }
+                return one.session.connection.rawValue > other.session.connection.rawValue
+            }
+        var excess = used - limit
+        var margin = limit / 8
+        var victims: [Session] = []
+        for (badness, session) in ranked {
+            // Do not disconnect a client that is much better than the worst only to gain the
+            // margin.
+            guard excess > 0 || margin > 0 && badness * 4 >= ranked[0].badness else { break }
+            victims.append(session)
+            margin -= max(0, session.account.byteCount - max(0, excess))
+            excess -= session.account.byteCount
+        }
+        shedCount += UInt64(victims.count)
+        return victims
+    }
+
+    /// Whether a client that a message is being copied for must be disconnected now; counts it if so.
+    ///
+    /// It must if the budget is exceeded by a quarter, and the client uses more than an equal share.
+    /// A smaller excess waits for the end of the turn, when the worst clients can be chosen.
+    func shedsAtOnce(_ account: ClientAccount, among clients: Int) -> Bool {
+        guard used + discardedBytes > limit + limit / 4,
+            account.usage.output > limit / max(1, clients)
+        else {
+            return false
+        }
+        shedCount += 1
+        discardedBytes += account.usage.output
+        return true
+    }
+
+    /// The log lines for one round of victims: one each for the first ten, and one for the rest.
+    func report(_ victims: [Session], label: (Session) -> String) -> [TraceEvent] {
+        var events = victims.prefix(10).map { session in
+            TraceEvent(
+                level: .warning,
+                message: "client disconnected: client_memory is full",
+                metadata: [
+                    ("client", label(session)), ("bytes", "\(session.account.byteCount)"),
+                    ("cause", session.account.cause), ("client_memory", "\(limit)"),
+                ]
+            )
+        }
+        guard victims.count > events.count else { return events }
+        events.append(
+            TraceEvent(
+                level: .warning,
+                message: "more clients disconnected: client_memory is full",
+                metadata: [("clients", "\(victims.count - events.count)")]
+            )
+        )
+        return events
+    }
+
+    /// Whether free memory should go back to the operating system now; asked once a second.
+    ///
+    /// It should when the use has stayed below half of its peak for a second. The answer stays the
+    /// same twice more, because closing sockets and large sets of subscriptions are freed late.
+    package func shouldRelease() -> Bool {
+        peak = max(peak, recentPeak)
+        if peak - recentPeak >= min(4 << 20, limit / 4), recentPeak <= peak / 2 {
+            peak = recentPeak
+            releasesLeft = 3
+        }
+        recentPeak = used
+        guard releasesLeft > 0 else { return false }
+        releasesLeft -= 1
+        return true
+    }
+
+    var metrics: [Metric] {
+        [
+            Metric(
+                name: "wiber_client_memory_bytes",
+                help: "Memory held for clients, in bytes.",
+                kind: .gauge,
+                labels: [],
+                value: Double(used)
+            ),
+            Metric(
+                name: "wiber_client_memory_bytes_limit",
+                help: "Maximum memory for clients, in bytes.",
+                kind: .gauge,
+                labels: [],
+                value: Double(limit)
+            ),
+            Metric(
+                name: "wiber_clients_shed_total",
+                help: "Clients disconnected because client_memory was full.",
+                kind: .counter,
+                labels: [],
+                value: Double(shedCount)
+            ),
+        ]
+    }
+}

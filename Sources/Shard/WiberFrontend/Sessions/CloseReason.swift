@@ -1,0 +1,31 @@
+import WiberClientProtocols
+
+/// The reason for closing a client's connection, in nats-server's wording where it has one.
+enum CloseReason: String {
+    case clientClosed = "Client Closed"
+    case pendingBytes = "Slow Consumer (Pending Bytes)"
+    case writeDeadline = "Slow Consumer (Write Deadline)"
+    case clientMemory = "Client Memory Exceeded"
+    case stale = "Stale Connection"
+    case parseError = "Parse Error"
+    case protocolViolation = "Protocol Violation"
+    case payload = "Maximum Message Payload Exceeded"
+    case controlLine = "Maximum Control Line Exceeded"
+    case clientProtocol = "Bad Client Protocol Version"
+    case authentication = "Authentication Failure"
+    case authenticationTimeout = "Authentication Timeout"
+    case lameDuck = "Server Shutdown"
+
+    init(_ failure: NATSFailure) {
+        self =
+            switch failure {
+            case .unknownOperation, .silent: .parseError
+            case .controlLine: .controlLine
+            case .payload: .payload
+            case .clientProtocol: .clientProtocol
+            case .noRespondersWithoutHeaders: .protocolViolation
+            case .authorization: .authentication
+            case .stale: .stale
+            }
+    }
+}

@@ -1,0 +1,154 @@
+import WiberAuth
+import WiberClientProtocols
+package import WiberShardContext
+import WiberTransport
+
+/// The open client connections, and the memory that they use.
+package final class SessionTable {
+    private let shard: ShardContext
+    private let clients: ClientTable
+
+    private var sessions: [ConnectionID: Session] = [:]
+    package let clientMemory: ClientMemory
+    let counters = ClientCounters()
+    let accessLog: AccessLog
+    let input: InputScheduler
+    /// The users that are in force.
+    var policy: AccessPolicy
+
+    init(_ lower: FrontendDependencies) {
+        shard = lower.shard
+        clients = lower.transport.clients
+        accessLog = AccessLog(shard)
+        input = InputScheduler(shard.work)
+        policy = shard.configuration.access
+        clientMemory = ClientMemory(limit: shard.limits.clients.memoryBytes)
+    }
+
+    subscript(connection: ConnectionID) -> Session? { sessions[connection] }
+
+    /// The number of open client connections, of both protocols.
+    package var count: Int { sessions.count }
+
+    /// The sessions, in no particular order.
+    var values: Dictionary<ConnectionID, Session>.Values { sessions.values }
+
+    /// The connections, oldest first.
+    package var connections: [ConnectionID] {
+        sessions.keys.sorted(by: { one, other in one.rawValue < other.rawValue })
+    }
+
+    /// Adds the session of a new connection.
+    func open(_ connection: ConnectionID, address: String) -> Session {
+        let channel = clients.open(connection)
+        let session = Session(
+            connection: connection,
+            address: address,
+            channel: channel,
+            now: shard.now
+        )
+        sessions[connection] = session
+        counters.connectionsOpened += 1
+        return session
+    }
+
+    /// Adds the session of a read that another node relays, unless this node accepts no clients.
+    ///
+    /// The other node has authorized its client, so the session is unrestricted.
+    package func openRelayed(_ connection: ConnectionID, address: String) -> Bool {
+        guard count < shard.limits.clients.connections, !shard.isLameDuck else { return false }
+        let session = open(connection, address: address)
+        session.isProxied = true
+        session.isProtocolUnknown = false
+        return true
+    }
+
+    /// Charges a relayed read for the output that waits in its tunnel.
+    package func chargeRelayed(_ connection: ConnectionID, backlog: Int) {
+        guard let account = sessions[connection]?.account else { return }
+        clientMemory.charge(account) { $0.update(backlog: backlog, shared: 0, at: shard.now) }
+    }
+
+    func remove(_ connection: ConnectionID) {
+        sessions[connection] = nil
+        clients.close(connection)
+    }
+
+    /// Lends a session's output buffer without copying it.
+    func withOutput(of connection: ConnectionID, _ body: (inout [UInt8]) -> Void) {
+        guard let session = sessions[connection] else { return }
+        var out = session.out
+        session.out = []
+        body(&out)
+        session.out = out
+    }
+
+    /// Answers a request as soon as all earlier requests of the connection are answered.
+    func reply(_ connection: ConnectionID, _ text: [UInt8]) {
+        guard let session = sessions[connection] else { return }
+        session.channel.replies.add(reply: text, into: &session.out)
+        clients.touch(connection)
+    }
+
+    func reply(_ connection: ConnectionID, error code: LineErrorCode, _ text: String) {
+        var bytes: [UInt8] = []
+        LineWriter.error(code, text, into: &bytes)
+        reply(connection, bytes)
+    }
+
+    /// Whether reading from a client must pause until its replies have been sent.
+    func isCongested(_ session: Session) -> Bool {
+        session.isCongested(shard.limits.clients, clientMemory)
+    }
+
+    /// The clients to disconnect because `client_memory` is exceeded, worst first.
+    func victims() -> [Session] { clientMemory.victims(among: sessions, at: shard.now) }
+
+    var metrics: [Metric] {
+        [
+            .gauge(
+                "wiber_inbox_bytes",
+                "Client bytes received but not yet parsed.",
+                sessions.values.reduce(0) { $0 + $1.inbox.count }
+            ),
+            .counter(
+                "wiber_max_connections_refusals_total",
+                "Client connections refused because of max_connections.",
+                counters.connectionsRefused
+            ),
+            .counter(
+                "wiber_client_connections_total",
+                "Client connections accepted.",
+                counters.connectionsOpened
+            ),
+            .counter(
+                "wiber_client_bytes_received_total",
+                "Bytes received from clients.",
+                counters.clientBytesReceived
+            ),
+            .counter(
+                "wiber_client_bytes_sent_total",
+                "Bytes sent to clients.",
+                counters.clientBytesSent
+            ),
+            .counter("wiber_requests_total", "Client requests received.", counters.requests),
+            .counter("wiber_bad_requests_total", "Malformed request lines.", counters.badRequests),
+            .counter(
+                "wiber_slow_consumers_total",
+                "Clients disconnected for reading too slowly.",
+                counters.slowConsumers
+            ),
+            .counter(
+                "wiber_stale_connections_total",
+                "Clients disconnected for not answering PING.",
+                counters.staleConnections
+            ),
+            .counter(
+                "wiber_reading_pauses_total",
+                "Times that reading from a client was paused for backpressure.",
+                counters.readingPauses
+            ),
+            .gauge("wiber_client_connections", "Open client connections.", sessions.count),
+        ] + clientMemory.metrics + accessLog.metrics
+    }
+}

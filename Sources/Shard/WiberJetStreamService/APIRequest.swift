@@ -1,0 +1,32 @@
+import WiberBase
+import WiberJetStream
+
+/// A JSON request to the JetStream API, copied from the client's input.
+struct APIRequest {
+    let endpoint: Endpoint
+    /// The stream in the subject, or empty.
+    let stream: ByteString
+    /// The consumer in the subject, or empty.
+    let consumer: ByteString
+    /// The filter in the subject of a request to create a consumer, or empty.
+    let filter: ByteString
+    /// The subject for the response; `nil` if the client wants none.
+    let reply: [UInt8]?
+    var payload: [UInt8]
+    /// On the leader, the topic's next sequence when the request arrived.
+    ///
+    /// Messages from this sequence on were published after the request.
+    var horizon = Sequence.zero
+
+    /// An estimate of the memory that the request uses while it waits, in bytes.
+    var byteCount: Int { 512 + 2 * (reply?.count ?? 0) + filter.utf8.count + payload.count }
+
+    init(_ subject: JetStreamSubject, _ message: NATSPublish) {
+        endpoint = subject.endpoint
+        stream = ByteString(bytes: subject.stream)
+        consumer = ByteString(bytes: subject.consumer)
+        filter = ByteString(bytes: subject.rest)
+        reply = message.reply.map { Array($0) }
+        payload = Array(message.payload)
+    }
+}

@@ -1,0 +1,39 @@
+import WiberBroker
+import WiberCluster
+import WiberReplica
+package import WiberShardContext
+
+/// Checks the permissions that come with an admin command, and passes it to its performer.
+package final class CommandGuard {
+    private let shard: ShardContext
+    private let groups: GroupTable
+    private let lookups: TopicLookups
+    private let admin: AdminService
+    private let router: RequestRouter
+
+    init(_ lower: StreamsDependencies, _ router: RequestRouter) {
+        shard = lower.shard
+        groups = lower.replicas.groups
+        lookups = lower.cluster.lookups
+        admin = lower.broker.admin
+        self.router = router
+    }
+
+    /// Starts a command; `isCurrent` tells that the metadata was confirmed for it.
+    package func submit(_ token: UInt64, _ command: AdminCommand, isCurrent: Bool = false) {
+        if case .jetStream(let subject, let payload) = command {
+            return router.submit(token, subject: subject, payload: payload)
+        }
+        guard case .restricted(let permissions, let inner) = command else {
+            return admin.submit(token, command)
+        }
+        do {
+            try TopicAccess(permissions, groups).check(inner)
+            submit(token, inner)
+        } catch {
+            guard !isCurrent else { return shard.finishCommand(token, .forbidden(error.text)) }
+            // A topic that this node does not know yet counts as storing every subject.
+            lookups.lookUp { [unowned self] _ in submit(token, command, isCurrent: true) }
+        }
+    }
+}

@@ -1,0 +1,136 @@
+import WiberAuth
+import WiberBackup
+import WiberBase
+import WiberConsumer
+import WiberJetStream
+import WiberShardContext
+
+/// Checks what a request would read or write, beyond the permission for its API subject.
+extension TopicAccess {
+    /// Checks a JetStream request.
+    ///
+    /// A payload that cannot be parsed passes, because its performer rejects it in the same way.
+    func check(_ message: NATSPublish, _ subject: JetStreamSubject) throws(Forbidden) {
+        guard !subject.endpoint.isDataPath else { return }
+        let request = APIRequest(subject, message)
+        let (topic, payload) = (request.stream, request.payload)
+        switch request.endpoint {
+        case .streamCreate, .streamUpdate:
+            guard let new = try? StreamConfiguration(payload, for: topic) else { return }
+            let isNew = request.endpoint == .streamCreate
+            try checkSettings(of: topic, subjects: new.subjects, copying: new.copying, isNew: isNew)
+        case .consumerCreate, .consumerDurableCreate:
+            guard let consumer = ConsumerCreateRequest.uncheckedSettings(payload) else { return }
+            try checkRead(of: topic, filters: consumer.filters)
+            try checkTargets(of: consumer, in: topic)
+        case .messageGet:
+            guard let get = try? MessageGetRequest.decode(payload) else { return }
+            let last = get.startTime == nil ? get.lastSubject : ""
+            try checkRead(of: topic, filters: [get.nextSubject.isEmpty ? last : get.nextSubject])
+        case .directGet:
+            let get = try? DirectGetRequest(subject: subject.afterStream, payload: message.payload)
+            if let get { try checkRead(of: topic, filters: get.selection.filters) }
+        case .streamRedrive:
+            guard let redrive = try? RedriveRequest(payload: payload) else { return }
+            try checkRead(of: topic, filters: [redrive.subject])
+            try checkWrite(to: redrive.topic)
+        case .streamSnapshot: try checkRead(of: topic, filters: [])
+        case .accountInfo, .streamDelete, .streamNames, .streamList, .streamPeerRemove, .streamInfo,
+            .streamPurge, .streamStepDown, .messageDelete, .consumerDelete, .consumerInfo,
+            .consumerNames, .consumerList, .consumerPause, .consumerReset, .consumerStepDown, .pull,
+            .acknowledge, .flowControl, .streamRestore, .consumerUnpin:
+            break
+        }
+    }
+
+    /// Checks an admin command, which needs the permission for its JetStream subject.
+    func check(_ command: AdminCommand) throws(Forbidden) {
+        func require(_ endpoint: Endpoint, _ topic: some UTF8Text) throws(Forbidden) {
+            try checkPublish(to: "$JS.API.\(endpoint.row.prefix).\(topic)")
+        }
+        switch command {
+        case .createTopic(let topic):
+            try require(topic.isRestoring ? .streamRestore : .streamCreate, topic.name)
+            let (subjects, copying) = (topic.subjects, topic.stream.copying)
+            try checkSettings(of: topic.name, subjects: subjects, copying: copying, isNew: true)
+        case .updateTopic(let name, let changes):
+            try require(.streamUpdate, name)
+            let old = configuration(of: ByteString(name))
+            try checkSettings(
+                of: ByteString(name),
+                subjects: changes.subjects ?? old?.subjects ?? [],
+                copying: old?.stream.copying ?? .init(),
+                isNew: false
+            )
+        case .moveTopic(let name, _), .setReplicas(let name, _): try require(.streamUpdate, name)
+        case .deleteTopic(let name): try require(.streamDelete, name)
+        case .transfer(let name, _): try require(.streamStepDown, name)
+        case .purge(let name, _), .keep(let name, _), .purgeSubject(let name, _, _, _):
+            try require(.streamPurge, name)
+        case .remove(let name, _), .erase(let name, _): try require(.messageDelete, name)
+        case .importBlock(let name, let block):
+            try require(.streamRestore, name)
+            for consumer in Self.consumers(in: block) {
+                try checkTargets(of: consumer, in: ByteString(name))
+            }
+        case .finishRestore(let name): try require(.streamRestore, name)
+        case .beginBackup(let name): try checkSubscription(to: ByteString(name))
+        case .readMessage(let name, let query):
+            let subject = query.subject.map { ByteString(bytes: $0) }
+            try checkSubscription(to: ByteString(name), subject: subject)
+        case .jetStream(let subject, let payload): try check("$JS.API.\(subject)", payload)
+        case .restricted(_, let inner): try check(inner)
+        case .balance, .balanceLeaders, .drain, .addNode, .removeNode, .replaceNode, .readBackup,
+            .endBackup, .confirmState:
+            break  // The user's role decides.
+        }
+    }
+
+    /// Checks the places to which a consumer makes the node send messages.
+    private func checkTargets(
+        of consumer: ConsumerConfiguration,
+        in topic: ByteString
+    ) throws(Forbidden) {
+        if let target = consumer.deadLetterTopic { try checkWrite(to: target, lettersOf: topic) }
+        let target = consumer.push.subject
+        if consumer.isPush, target != privateInbox,
+            !target.utf8.withUnsafeBytes(permissions.mayDirectReplies)
+        {
+            throw Forbidden(publishTo: target)
+        }
+    }
+
+    /// The consumers in a block of a backup; none if it is invalid, which its performer rejects.
+    private static func consumers(in bytes: [UInt8]) -> [ConsumerConfiguration] {
+        guard let block = try? ConsumerBlock(Block.decode(bytes[...])) else { return [] }
+        return block.records.withUnsafeBytes { records in
+            (try? CheckpointPiece(records, nextSequence: block.nextSequence))?.configurations ?? []
+        }
+    }
+
+    private func check(_ subject: String, _ payload: [UInt8]) throws(Forbidden) {
+        let request = StoredRequest(subject: Array(subject.utf8), reply: nil, payload: payload)
+        try request.withMessage { message in
+            Result { () throws(Forbidden) in
+                guard let parsed = JetStreamSubject(message.subject) else { return }
+                // The list of topics is monitoring, which the role alone grants.
+                if parsed.endpoint != .streamList {
+                    try checkPublish(to: ByteString(bytes: parsed.canonical))
+                }
+                try check(message, parsed)
+            }
+        }.get()
+    }
+}
+
+extension DirectGetRequest.Selection {
+    fileprivate var filters: [ByteString] {
+        let patterns: [SubjectPattern] =
+            switch self {
+            case .at, .next(nil, _): []
+            case .last(let pattern), .next(let pattern?, _): [pattern]
+            case .lastOfEach(let patterns, _, _): patterns
+            }
+        return patterns.map { ByteString(bytes: $0.bytes) }
+    }
+}

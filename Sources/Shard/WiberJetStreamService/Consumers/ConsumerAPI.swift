@@ -1,0 +1,393 @@
+import WiberBase
+import WiberBroker
+import WiberConsumer
+import WiberDelivery
+import WiberJSON
+import WiberJetStream
+import WiberReplica
+import WiberShardContext
+import WiberTopic
+
+/// Answers the consumer endpoints of the JetStream API, as the topic's leader.
+///
+/// A response that shows state is made at once, and sent when that state is committed.
+final class ConsumerAPI {
+    private let shard: ShardContext
+    private let groups: GroupTable
+    private let service: ConsumerService
+    private let messages: MessageReader
+    private let responder: Responder
+    private let describer: StreamDescriber
+
+    private static let pageLimits = (names: 1_024, infos: 256)
+    /// The size at which a page is cut, well below the 4 MiB of a frame.
+    private static let pageBytes = 2 << 20
+
+    init(_ lower: StreamsDependencies, _ responder: Responder) {
+        shard = lower.shard
+        groups = lower.replicas.groups
+        service = lower.consumers
+        messages = lower.broker.messages
+        self.responder = responder
+        describer = StreamDescriber(lower)
+    }
+
+    /// Performs a request for which a majority has confirmed this node's leadership.
+    func perform(_ request: APIRequest, _ topic: TopicConsumers, _ slot: Int) {
+        do throws(APIError) {
+            switch request.endpoint {
+            case .consumerCreate, .consumerDurableCreate: try create(request, topic, slot)
+            case .consumerNames, .consumerList: try list(request, topic, slot)
+            default:
+                guard let consumer = topic[request.consumer] else { throw .consumerNotFound }
+                try perform(request, consumer, topic, slot)
+            }
+        } catch {
+            // The error may follow from a deletion that is not committed yet.
+            let consumers = topic[request.consumer].map { [$0] } ?? []
+            topic.whenCommitted(consumers) { [responder] in
+                responder.fail(request, $0 ? error : .unavailable)
+            }
+        }
+    }
+
+    private func perform(
+        _ request: APIRequest,
+        _ consumer: ConsumerRunner,
+        _ topic: TopicConsumers,
+        _ slot: Int
+    ) throws(APIError) {
+        switch request.endpoint {
+        case .consumerInfo:
+            let query = try ConsumerQuery(payload: request.payload)
+            describe(consumer, topic, slot, request, explains: query.explains)
+        case .consumerDelete:
+            guard request.payload.isEmpty || request.payload == Array("{}".utf8) else {
+                throw .payloadNotEmpty
+            }
+            topic.remove(consumer)
+            respond(to: request, after: [], topic) { $0.field("success", true) }
+        case .consumerPause: try pause(request, consumer, topic)
+        case .consumerUnpin:
+            let names = consumer.definition.configuration.priority.groups
+            try ConsumerRequests.checkUnpin(request.payload, groups: names)
+            consumer.unpin()
+            respond(to: request, after: [], topic) { _ in }
+        case .consumerReset: try reset(request, consumer, topic, slot)
+        default: throw .badRequest
+        }
+    }
+
+    // MARK: - Creating and updating
+
+    private func create(
+        _ request: APIRequest,
+        _ topic: TopicConsumers,
+        _ slot: Int
+    ) throws(APIError) {
+        var wanted = try ConsumerCreateRequest(
+            payload: request.payload,
+            endpoint: request.endpoint,
+            stream: request.stream,
+            consumer: request.consumer,
+            filter: request.filter,
+            topic: groups[slot].configuration,
+            isDurable: { topic[$0]?.definition.configuration.isDurable == true }
+        )
+        // Validation has compared each filter with all others.
+        let filters = wanted.configuration.filters
+        shard.work.charge(bytes: filters.count * filters.reduce(0) { $0 + $1.utf8.count } / 2)
+        if wanted.configuration.name.isEmpty { wanted.configuration.name = unusedName(in: topic) }
+        guard let time = wanted.configuration.startTime, topic[wanted.configuration.name] == nil
+        else { return try create(wanted, foundStart: nil, request, topic, slot) }
+        messages.find(.since(time), slot) { [unowned self, wanted] result in
+            do throws(APIError) {
+                guard service[slot] === topic else { throw .unavailable }
+                switch result {
+                case .found(_, let start):
+                    try create(wanted, foundStart: start, request, topic, slot)
+                case .missing: try create(wanted, foundStart: nil, request, topic, slot)
+                case .failed: throw .unavailable
+                }
+            } catch {
+                responder.fail(request, error)
+            }
+        }
+    }
+
+    /// Creates or updates a consumer; `foundStart` is the first message at its start time.
+    private func create(
+        _ wanted: ConsumerCreateRequest,
+        foundStart: Sequence?,
+        _ request: APIRequest,
+        _ topic: TopicConsumers,
+        _ slot: Int
+    ) throws(APIError) {
+        let configuration = wanted.configuration
+        if let existing = topic[configuration.name] {
+            try update(existing, wanted, topic, slot)
+            return describe(existing, topic, slot, request)
+        }
+        guard wanted.action != .update else { throw .consumerDoesNotExist }
+        let most = groups[slot].configuration.stream.consumersMax
+        guard most == 0 || topic.count < most else { throw .consumerLimit }
+        try checkWorkQueue(configuration, topic, slot)
+        guard topic.hasMemory else { throw .consumerMemoryFull }
+        let (start, latestBefore) = start(of: configuration, horizon: request.horizon, slot)
+        let consumer = topic.create(
+            configuration,
+            start: foundStart ?? start,
+            latestBefore: latestBefore
+        )
+        describe(consumer, topic, slot, request) { isCommitted in
+            consumer.start()
+            if isCommitted { consumer.report(.created) }
+        }
+    }
+
+    private func update(
+        _ consumer: ConsumerRunner,
+        _ wanted: ConsumerCreateRequest,
+        _ topic: TopicConsumers,
+        _ slot: Int
+    ) throws(APIError) {
+        let old = consumer.definition.configuration
+        var new = wanted.configuration
+        new.pauseUntil = old.pauseUntil  // Only the pause endpoint changes it.
+        guard new != old else { return }
+        guard wanted.action != .create else { throw .consumerExists }
+        if Mutant.refusedUpdateApplied.isOn { topic.update(consumer, to: new) }
+        if let refusal = old.refusal(ofUpdateTo: new) { throw refusal }
+        if old.push.subject != new.push.subject, consumer.info().isPushBound {
+            throw .consumerNameInUse
+        }
+        if new.filters != old.filters { try checkWorkQueue(new, topic, slot) }
+        topic.update(consumer, to: new)
+    }
+
+    private func checkWorkQueue(
+        _ configuration: ConsumerConfiguration,
+        _ topic: TopicConsumers,
+        _ slot: Int
+    ) throws(APIError) {
+        guard groups[slot].configuration.stream.retentionPolicy == .workQueue else { return }
+        var (others, work) = ([[ByteString]](), 0)
+        let own = topic[configuration.name]
+        for other in topic.all where other !== own {
+            others.append(other.definition.configuration.filters)
+        }
+        defer { shard.work.charge(bytes: work) }
+        try WorkQueueRules.check(configuration, besides: others, work: &work)
+    }
+
+    /// Returns where a new consumer starts, unless a search by time has found a message.
+    private func start(
+        of configuration: ConsumerConfiguration,
+        horizon: Sequence,
+        _ slot: Int
+    ) -> (start: Sequence, latestBefore: Sequence) {
+        groups.withTopic(slot) { topic in
+            switch configuration.deliverPolicy {
+            case .all: (topic.firstSequence, .zero)
+            case .new, .byStartTime: (horizon, .zero)
+            case .byStartSequence: (Sequence(configuration.startSequence), .zero)
+            case .last where configuration.filters.isEmpty: (topic.start(ofNewest: 1), .zero)
+            case .last, .lastPerSubject: (topic.firstSequence, horizon)
+            }
+        }
+    }
+
+    private func unusedName(in topic: TopicConsumers) -> ByteString {
+        while true {
+            let number = shard.random.next() >> 23 | 1 << 40
+            let name = ByteString(String(number, radix: 36, uppercase: true))
+            if topic[name] == nil { return name }
+        }
+    }
+
+    // MARK: - Pausing and resetting
+
+    private func pause(
+        _ request: APIRequest,
+        _ consumer: ConsumerRunner,
+        _ topic: TopicConsumers
+    ) throws(APIError) {
+        let (until, now) = (try ConsumerRequests.pauseTime(request.payload), shard.clock.estimate)
+        var configuration = consumer.definition.configuration
+        configuration.pauseUntil = until
+        topic.update(consumer, to: configuration)
+        if let until, until > now { consumer.report(.paused(until: until)) }
+        respond(to: request, after: [consumer], topic) { json in
+            ConsumerResponses.writePause(until: until, now: now, into: &json)
+        }
+    }
+
+    private func reset(
+        _ request: APIRequest,
+        _ old: ConsumerRunner,
+        _ topic: TopicConsumers,
+        _ slot: Int
+    ) throws(APIError) {
+        let requested = try ConsumerRequests.resetSequence(request.payload)
+        if requested > 0 {
+            switch old.definition.configuration.deliverPolicy {
+            case .all: break
+            case .byStartSequence:
+                guard requested >= old.definition.configuration.startSequence else {
+                    throw .invalidReset("below start seq")
+                }
+            case .byStartTime:
+                guard requested >= old.definition.firstStart.rawValue else {
+                    throw .invalidReset("below start time")
+                }
+            case .last, .new, .lastPerSubject: throw .invalidReset("not allowed")
+            }
+        }
+        let start = requested > 0 ? Sequence(requested) : old.progress.ackFloor.stream.next
+        let consumer = topic.reset(old, to: start)
+        describe(consumer, topic, slot, request, resetTo: start) { _ in consumer.start() }
+    }
+
+    // MARK: - Describing
+
+    /// Responds with a consumer's state, and then calls `completion` with whether that succeeded.
+    private func describe(
+        _ consumer: ConsumerRunner,
+        _ topic: TopicConsumers,
+        _ slot: Int,
+        _ request: APIRequest,
+        explains: Bool = false,
+        resetTo start: Sequence? = nil,
+        completion: @escaping (Bool) -> Void = { _ in }
+    ) {
+        // An explanation must not wait, because it is how an operator learns of a long scan.
+        whenDue(request, scanned: explains ? [] : [consumer], topic, slot) { [unowned self] error in
+            if let error {
+                responder.fail(request, error)
+                return completion(false)
+            }
+            respond(to: request, after: [consumer], topic, completion: completion) { json in
+                write(consumer, slot, describer.info(slot), explains: explains, into: &json)
+                if let start { json.field("reset_seq", start.rawValue) }
+            }
+        }
+    }
+
+    private func list(_ request: APIRequest, _ topic: TopicConsumers, _ slot: Int) throws(APIError)
+    {
+        let query = try ConsumerQuery(payload: request.payload)
+        whenDue(request, scanned: [], topic, slot) { [unowned self] error in
+            if let error { return responder.fail(request, error) }
+            list(request, query, topic, slot)
+        }
+    }
+
+    private func list(
+        _ request: APIRequest,
+        _ query: ConsumerQuery,
+        _ topic: TopicConsumers,
+        _ slot: Int
+    ) {
+        shard.work.charge(steps: 16 * topic.count)  // The consumers are sorted.
+        let isNames = request.endpoint == .consumerNames
+        let (total, limit) = (topic.count, isNames ? Self.pageLimits.names : Self.pageLimits.infos)
+        let page = Array(topic.sorted.dropFirst(query.offset).prefix(limit))
+        let scanned = isNames || query.explains ? [] : page
+        whenDue(request, scanned: scanned, topic, slot) { [unowned self] error in
+            if let error { return responder.fail(request, error) }
+            let stream = describer.info(slot)
+            respond(to: request, after: page, topic) { json in
+                json.field("total", UInt64(total))
+                json.field("offset", UInt64(min(query.offset, total)))
+                json.field("limit", UInt64(limit))
+                json.array("consumers", page) { json, consumer in
+                    guard !isNames else {
+                        return json.string(consumer.definition.configuration.name)
+                    }
+                    guard json.bytes.count < Self.pageBytes else { return }
+                    json.object {
+                        write(consumer, slot, stream, explains: query.explains, into: &$0)
+                    }
+                }
+            }
+        }
+    }
+
+    /// Calls `completion` once these consumers know their pending messages, and the response has
+    /// its turn.
+    ///
+    /// It gets an error if this node stops leading first, or if too many requests wait.
+    private func whenDue(
+        _ request: APIRequest,
+        scanned consumers: [ConsumerRunner],
+        _ topic: TopicConsumers,
+        _ slot: Int,
+        completion: @escaping (APIError?) -> Void
+    ) {
+        topic.whenScanned(consumers) { [unowned self] isScanned in
+            guard isScanned else {
+                return completion(topic.hasMemory ? .unavailable : .consumerMemoryFull)
+            }
+            responder.scheduler.submit(request) { [unowned self] isAdmitted in
+                guard service[slot] === topic else { return completion(.unavailable) }
+                guard isAdmitted else { return completion(.tooManyRequests) }
+                // A consumer may have begun another scan while the response waited for its turn.
+                var isAtOnce = true
+                topic.whenScanned(consumers) { [unowned self] isScanned in
+                    guard isScanned else { return completion(.unavailable) }
+                    guard !isAtOnce else { return completion(nil) }
+                    whenDue(request, scanned: consumers, topic, slot, completion: completion)
+                }
+                isAtOnce = false
+            }
+        }
+    }
+
+    private func write(
+        _ consumer: ConsumerRunner,
+        _ slot: Int,
+        _ stream: StreamInfo,
+        explains: Bool,
+        into json: inout JSONWriter
+    ) {
+        consumer.info().writeFields(
+            into: &json,
+            stream: groups[slot].configuration.name,
+            now: shard.clock.estimate,
+            explains: explains
+        )
+        json.object("cluster", stream.writeCluster)
+    }
+
+    /// Makes a response now, and sends it once the state of `consumers` is committed.
+    private func respond(
+        to request: APIRequest,
+        after consumers: [ConsumerRunner],
+        _ topic: TopicConsumers,
+        completion: @escaping (Bool) -> Void = { _ in },
+        _ body: (inout JSONWriter) -> Void
+    ) {
+        let json = responder.encode(request, body)
+        if Mutant.infoFromMemory.isOn, request.endpoint == .consumerInfo {
+            return responder.respond(to: request, json: json)
+        }
+        responder.scheduler.chargeUnsent(json.count)
+        topic.whenCommitted(consumers) { [responder] isCommitted in
+            responder.scheduler.chargeUnsent(-json.count)
+            if isCommitted {
+                responder.respond(to: request, json: json)
+            } else {
+                responder.fail(request, .unavailable)
+            }
+            completion(isCommitted)
+        }
+    }
+}
+
+extension APIError {
+    fileprivate static let consumerMemoryFull = APIError(
+        503,
+        10_023,
+        "insufficient resources: the consumers on the stream's leader have reached consumer_memory"
+    )
+}

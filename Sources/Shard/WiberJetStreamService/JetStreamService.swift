@@ -1,0 +1,95 @@
+package import WiberBroker
+package import WiberCluster
+package import WiberDelivery
+package import WiberReplica
+package import WiberShardContext
+package import WiberStorage
+package import WiberTransport
+
+/// The JetStream API of a node: builds the components that route and answer its requests.
+package final class JetStreamService {
+    private let responder: Responder
+    private let streams: StreamAPI
+
+    package let gateway: APIGateway
+    package let pulls: RememberedPulls
+    package let leader: LeaderRequests
+    package let router: RequestRouter
+    package let commands: CommandGuard
+
+    /// Creates the components on top of the lower layers.
+    package init(
+        _ shard: ShardContext,
+        _ storage: Storage,
+        _ transport: Transport,
+        _ replicas: Replicas,
+        _ cluster: Cluster,
+        _ broker: Broker,
+        _ consumers: ConsumerService
+    ) {
+        let lower = StreamsDependencies(
+            shard: shard,
+            storage: storage,
+            transport: transport,
+            replicas: replicas,
+            cluster: cluster,
+            broker: broker,
+            consumers: consumers,
+            output: consumers.output
+        )
+        gateway = APIGateway(lower)
+        responder = Responder(shard, lower.output, gateway)
+        streams = StreamAPI(lower, responder)
+        pulls = RememberedPulls(lower)
+        leader = LeaderRequests(lower, responder, streams, ConsumerAPI(lower, responder))
+        router = RequestRouter(lower, responder, gateway, streams, pulls)
+        commands = CommandGuard(lower, router)
+        broker.publisher.requestHandler = leader
+    }
+
+    /// The numbers of API requests that this node has answered, and of those that failed.
+    package var requestCounts: (total: UInt64, errors: UInt64) {
+        (responder.requestCount, responder.errorCount)
+    }
+
+    /// Continues with the requests and responses that the last turn left over.
+    package func resumeLeftovers() {
+        responder.scheduler.resume()
+        leader.resumeYielded()
+    }
+
+    /// Whether ``resumeLeftovers()`` has work, so that the next turn should start at once.
+    package var hasLeftovers: Bool { responder.scheduler.hasWork || leader.hasYielded }
+
+    /// Whether a request waits for the next sweep.
+    package var isBusy: Bool { streams.isBusy }
+
+    /// Continues the requests that wait, and ends those that have waited too long.
+    package func sweep() {
+        streams.sweep()
+        leader.sweep()
+        pulls.sweep()
+        gateway.sweep()
+    }
+
+    /// The current length and the limit of each bounded queue.
+    package var queueLimits: [QueueLimit] {
+        streams.queueLimits + leader.queueLimits + router.queueLimits
+            + responder.scheduler.queueLimits
+    }
+
+    package var metrics: [Metric] {
+        [
+            .counter(
+                "wiber_jetstream_requests_total",
+                "JetStream API requests answered by this node.",
+                responder.requestCount
+            ),
+            .counter(
+                "wiber_jetstream_errors_total",
+                "JetStream API requests that this node answered with an error.",
+                responder.errorCount
+            ),
+        ]
+    }
+}

@@ -1,0 +1,126 @@
+import WiberBase
+import WiberConsumer
+import WiberDelivery
+import WiberJSON
+import WiberJetStream
+import WiberPeerProtocol
+import WiberShardContext
+
+/// Sends the responses of the JetStream API, and counts them.
+final class Responder {
+    private let output: ClientOutput
+    private let gateway: APIGateway
+    private let work: WorkMeter
+    /// Gives the large responses their turn.
+    let scheduler: ResponseScheduler
+
+    /// The number of requests that this node has answered.
+    private(set) var requestCount: UInt64 = 0
+    /// The number of those that ended with an error.
+    private(set) var errorCount: UInt64 = 0
+
+    init(_ shard: ShardContext, _ output: ClientOutput, _ gateway: APIGateway) {
+        work = shard.work
+        scheduler = ResponseScheduler(shard)
+        self.output = output
+        self.gateway = gateway
+    }
+
+    /// Answers a request with the fields that `body` writes.
+    func respond(to request: APIRequest, _ body: (inout JSONWriter) -> Void) {
+        respond(to: request, json: encode(request, body))
+    }
+
+    /// Returns a complete response with the fields that `body` writes, and charges it to the turn.
+    func encode(_ request: APIRequest, _ body: (inout JSONWriter) -> Void) -> [UInt8] {
+        let json = APIResponse.success(request.endpoint, body)
+        work.charge(formatted: json.count)
+        return json
+    }
+
+    /// Answers a request with a complete response.
+    func respond(to request: APIRequest, json: [UInt8]) {
+        // The limit also applies to local clients, so that all nodes answer alike.
+        guard json.count <= RoutedMessage.bodyBytesMax else {
+            return fail(request, .responseTooLarge(json.count))
+        }
+        requestCount += 1
+        send(json, to: request.reply)
+    }
+
+    /// Answers a request with an error.
+    func fail(_ request: APIRequest, _ error: APIError) {
+        fail(request.endpoint, reply: request.reply, error)
+    }
+
+    /// Sends an error to `reply`; `endpoint` is `nil` if the subject addressed none.
+    func fail(_ endpoint: Endpoint?, reply: [UInt8]?, _ error: APIError) {
+        requestCount += 1
+        errorCount += 1
+        let json = APIResponse.failure(endpoint, error)
+        work.charge(formatted: json.count)
+        send(json, to: reply)
+    }
+
+    /// Refuses a request with `error`, or a pull or a direct get with `status`.
+    ///
+    /// An acknowledgement is answered only if its consumer does not exist, because clients take any
+    /// other reply for a confirmation.
+    func refuse(
+        _ message: NATSPublish,
+        _ endpoint: Endpoint,
+        _ error: APIError,
+        or status: ConsumerStatus
+    ) {
+        let reply = message.reply.map { Array($0) }
+        guard endpoint.isDataPath || endpoint == .directGet else {
+            return fail(endpoint, reply: reply, error)
+        }
+        guard let reply else { return }
+        if status == .noResponders {
+            output.sendNoResponders(for: message)
+        } else if endpoint == .pull {
+            output.send(status, to: reply)
+        } else if endpoint == .directGet {
+            let status: DirectGetStatus =
+                status == .apiLevelRequired
+                ? .apiLevelRequired : error == .tooManyRequests ? .tooManyRequests : .unavailable
+            output.send(headers: status.headers, to: reply)
+        }
+    }
+
+    /// Refuses a request that the user's permissions forbid, with the code 403.
+    func refuse(_ message: NATSPublish, _ endpoint: Endpoint, _ reason: Forbidden) {
+        let reply = message.reply.map { Array($0) }
+        guard endpoint.isDataPath || endpoint == .directGet else {
+            return fail(endpoint, reply: reply, reason.apiError)
+        }
+        guard let reply else { return }
+        // The description of a status has no final period.
+        output.send(
+            headers: Array("NATS/1.0 403 \(reason.text.dropLast())\r\n\r\n".utf8),
+            to: reply
+        )
+    }
+
+    /// Publishes an advisory, at most once.
+    func announce(_ json: [UInt8], on subject: String) {
+        output.publish(json, to: Array(subject.utf8))
+    }
+
+    private func send(_ json: [UInt8], to reply: [UInt8]?) {
+        guard let reply, !gateway.takeResponse(json, to: reply) else { return }
+        output.send(payload: json, to: reply)
+    }
+}
+
+extension APIError {
+    fileprivate static func responseTooLarge(_ size: Int) -> APIError {
+        APIError(
+            500,
+            10_023,
+            "insufficient resources: the response has \(size) bytes, and the limit is"
+                + " \(RoutedMessage.bodyBytesMax). Shorten the metadata, or ask for fewer details."
+        )
+    }
+}

@@ -1,0 +1,99 @@
+import WiberBase
+import WiberShardContext
+
+/// Lets clients take turns at the responses that are much larger than their requests.
+///
+/// A request of 40 bytes can ask for 2 MiB of JSON. Such a response is written at once if the turn
+/// has budget left, and otherwise later. It then shows a later state, which a read may do. Clients
+/// are told apart by the prefix of their inbox, because a forwarded request has no connection.
+final class ResponseScheduler {
+    /// Writes a response, or refuses the request if it gets `false`.
+    typealias Job = (_ isAdmitted: Bool) -> Void
+
+    private struct Waiting {
+        let job: Job
+        let byteCount: Int
+        let deadline: Instant
+    }
+
+    private final class Client {
+        let key: [UInt8]
+        var jobs = RingBuffer<Waiting>()
+        var byteCount = 0
+
+        init(key: [UInt8]) { self.key = key }
+    }
+
+    /// The memory that all waiting requests may use, in bytes; one client may use half.
+    private static let waitingBytesMax = 32 << 20
+    /// The size of the written but unsent responses at which no more are written, in bytes.
+    private static let unsentBytesMax = 16 << 20
+    /// The time after which a client has given up.
+    private static let waitMax = Instant.Span.seconds(10)
+
+    private let shard: ShardContext
+    private var clients: [[UInt8]: Client] = [:]
+    /// The clients with waiting jobs, next first.
+    private var order = RingBuffer<Client>()
+    private var waitingBytes = 0
+    private var unsentBytes = 0
+    /// Whether a job is running, so that its next step need not wait again.
+    private var isRunning = false
+
+    init(_ shard: ShardContext) { self.shard = shard }
+
+    /// Whether ``resume()`` has work, so that the next turn should start at once.
+    var hasWork: Bool { !order.isEmpty && unsentBytes < Self.unsentBytesMax }
+
+    /// Runs `job` now or in a later turn; `bytes` is the memory that it keeps besides the request.
+    func submit(_ request: APIRequest, keeping bytes: Int = 0, _ job: @escaping Job) {
+        guard !isRunning else { return job(true) }
+        let reply = request.reply ?? []
+        let key = Array(reply.prefix(reply.lastIndex(of: UInt8(ascii: ".")) ?? reply.count))
+        shard.work.perform(.responses) {
+            guard clients[key] != nil || !mayRun else { return run(job) }
+            let client = clients[key] ?? Client(key: key)
+            let size = min(request.byteCount + bytes, Self.waitingBytesMax / 2)
+            guard waitingBytes + size <= Self.waitingBytesMax,
+                client.byteCount + size <= Self.waitingBytesMax / 2
+            else { return job(false) }
+            if client.jobs.isEmpty {
+                clients[key] = client
+                order.append(client)
+            }
+            client.jobs.append(
+                Waiting(job: job, byteCount: size, deadline: shard.now + Self.waitMax)
+            )
+            client.byteCount += size
+            waitingBytes += size
+        }
+    }
+
+    /// Runs waiting jobs, one of each client in turn, as far as the budget allows.
+    func resume() {
+        guard hasWork else { return }
+        shard.work.perform(.responses) {
+            while mayRun, let client = order.popFirst(), let waiting = client.jobs.popFirst() {
+                client.byteCount -= waiting.byteCount
+                waitingBytes -= waiting.byteCount
+                if client.jobs.isEmpty { clients[client.key] = nil } else { order.append(client) }
+                if shard.now < waiting.deadline { run(waiting.job) } else { waiting.job(false) }
+            }
+        }
+    }
+
+    /// Counts a response that waits for a commit, or one that has been sent if `bytes` is negative.
+    func chargeUnsent(_ bytes: Int) { unsentBytes += bytes }
+
+    var queueLimits: [QueueLimit] {
+        [QueueLimit("bytes of waiting list requests", waitingBytes, limit: Self.waitingBytesMax)]
+    }
+
+    private var mayRun: Bool { !shard.work.isExhausted && unsentBytes < Self.unsentBytesMax }
+
+    private func run(_ job: Job) {
+        isRunning = true
+        job(true)
+        isRunning = false
+    }
+}

@@ -1,0 +1,305 @@
+package import WiberBase
+import WiberBroker
+import WiberConsumer
+import WiberDelivery
+import WiberJetStream
+import WiberReplica
+import WiberShardContext
+import WiberTopic
+
+/// Receives the JetStream requests for the topics that this node leads.
+///
+/// Pulls, acknowledgements and flow control replies for a known consumer are performed at once,
+/// and direct gets wait for a read index of their own.
+/// Every other request first waits until a majority has confirmed the leadership, and until the
+/// publishes before it are applied (docs/invariants.md, "Linearizable reads").
+package final class LeaderRequests: RequestHandler {
+    private let shard: ShardContext
+    private let groups: GroupTable
+    private let readIndex: ReadIndex
+    private let publisher: Publisher
+    private let consumers: ConsumerService
+    private let output: ClientOutput
+    private let responder: Responder
+    private let streamAPI: StreamAPI
+    private let consumerAPI: ConsumerAPI
+
+    /// The maximum size of all waiting requests, in bytes.
+    private static let waitingBytesMax = 32 << 20
+    private static let timeout = Instant.Span.seconds(5)
+
+    private struct Waiting {
+        let request: StoredRequest
+        let horizon: Sequence
+        /// The entry with the removals that earlier acknowledgements have caused.
+        let fence: LogIndex
+        let deadline: Instant
+    }
+
+    private final class Queue {
+        var requests = RingBuffer<Waiting>()
+        /// The number of first requests that arrived before a successful confirmation began.
+        var confirmedCount = 0
+        /// The number of first requests that the confirmation in progress covers, if there is one.
+        var confirmingCount: Int?
+        /// Whether the queue is in `yielded`.
+        var hasYielded = false
+    }
+
+    /// The requests that wait, by slot.
+    private var queues: [Int: Queue] = [:]
+    private var waitingBytes = 0
+    /// The queues with ready requests for which a turn had no budget, next first.
+    private var yielded = RingBuffer<(slot: Int, queue: Queue)>()
+
+    init(
+        _ lower: StreamsDependencies,
+        _ responder: Responder,
+        _ streamAPI: StreamAPI,
+        _ consumerAPI: ConsumerAPI
+    ) {
+        shard = lower.shard
+        groups = lower.replicas.groups
+        readIndex = lower.replicas.readIndex
+        publisher = lower.broker.publisher
+        consumers = lower.consumers
+        output = lower.output
+        self.responder = responder
+        self.streamAPI = streamAPI
+        self.consumerAPI = consumerAPI
+    }
+
+    // MARK: - RequestHandler
+
+    package func perform(_ request: NATSPublish, _ slot: Int) {
+        guard let subject = JetStreamSubject(request.subject) else { return }
+        if subject.endpoint == .directGet { return consumers.directGets.perform(request, slot) }
+        if subject.endpoint.isDataPath, let topic = consumers[slot] {
+            if let consumer = topic[subject.consumer] { return perform(request, subject, consumer) }
+            guard request.reply != nil else { return }
+        }
+        let stored = StoredRequest(request)
+        guard waitingBytes + stored.byteCount <= Self.waitingBytesMax else {
+            return responder.refuse(
+                request,
+                subject.endpoint,
+                .tooManyRequests,
+                or: .leadershipChange
+            )
+        }
+        waitingBytes += stored.byteCount
+        let queue = queues[slot] ?? Queue()
+        queues[slot] = queue
+        let horizon = groups.withTopic(slot) { $0.admittedNextSequence }
+        let fence = consumers[slot]?.logRemovals() ?? .zero
+        queue.requests.append(
+            Waiting(
+                request: stored,
+                horizon: horizon,
+                fence: fence,
+                deadline: shard.now + Self.timeout
+            )
+        )
+        groups.markDirty(slot)
+    }
+
+    package func refuse(_ request: NATSPublish, isTopicDeleted: Bool) {
+        guard let endpoint = JetStreamSubject(request.subject)?.endpoint else { return }
+        if isTopicDeleted {
+            responder.refuse(request, endpoint, .streamNotFound, or: .noResponders)
+        } else {
+            responder.refuse(request, endpoint, .unavailable, or: .leadershipChange)
+        }
+    }
+
+    /// Acknowledgements of all kinds are repeated, because a lost one blocks its message.
+    package func repetition(of request: NATSPublish) -> NATSPublish? {
+        guard JetStreamSubject(request.subject)?.endpoint == .acknowledge else { return nil }
+        guard request.payload.starts(with: "+NXT".utf8) else { return request }
+        // The client gets a status for the pull request, and sends another.
+        return NATSPublish(subject: request.subject, payload: .init(start: nil, count: 0))
+    }
+
+    package func willForwardRequests() { output.outlet?.flushInterest() }
+
+    // MARK: - Waiting requests
+
+    /// Performs the waiting requests of a topic that are ready, in order.
+    package func endTurn(of slot: Int) {
+        guard !queues.isEmpty, let queue = queues[slot] else { return }
+        confirm(queue, slot)
+        if !queue.hasYielded { shard.work.perform(.requests) { performReady(queue, slot) } }
+    }
+
+    var hasYielded: Bool { !yielded.isEmpty }
+
+    /// Lets the topics take turns whose requests did not fit into the last turn.
+    func resumeYielded() {
+        guard hasYielded else { return }
+        shard.work.perform(.requests) {
+            while !shard.work.isExhausted, let (slot, queue) = yielded.popFirst() {
+                queue.hasYielded = false
+                guard queues[slot] === queue else { continue }
+                performReady(queue, slot)
+                groups.markDirty(slot)
+            }
+        }
+    }
+
+    private func performReady(_ queue: Queue, _ slot: Int) {
+        while queue.confirmedCount > 0, let first = queue.requests.first, isReady(first, slot) {
+            guard !shard.work.isExhausted else {
+                queue.hasYielded = true
+                return yielded.append((slot, queue))
+            }
+            popFirst(queue, slot)
+            shard.work.charge(steps: 32)
+            shard.work.charge(formatted: first.request.payload.count)
+            first.request.withMessage { performConfirmed($0, horizon: first.horizon, slot) }
+        }
+    }
+
+    /// Passes the waiting requests on to the next leader.
+    ///
+    /// None of them has taken effect.
+    package func stopLeading(_ slot: Int) {
+        guard !queues.isEmpty, let queue = queues[slot] else { return }
+        while let first = queue.requests.first {
+            popFirst(queue, slot)
+            first.request.withMessage { publisher.enqueue(request: $0, slot) }
+        }
+    }
+
+    /// Refuses the requests that have waited too long, and retries the others.
+    func sweep() {
+        for slot in queues.keys.sorted() {
+            while let queue = queues[slot], let first = queue.requests.first,
+                first.deadline <= shard.now
+            {
+                popFirst(queue, slot)
+                first.request.withMessage { refuse($0, isTopicDeleted: false) }
+            }
+            groups.markDirty(slot)
+        }
+    }
+
+    private func confirm(_ queue: Queue, _ slot: Int) {
+        guard queue.confirmingCount == nil, queue.confirmedCount < queue.requests.count else {
+            return
+        }
+        queue.confirmingCount = queue.requests.count
+        readIndex.request(slot) { [unowned self] result in
+            if case .applied = result {
+                queue.confirmedCount = queue.confirmingCount ?? 0
+            }
+            queue.confirmingCount = nil
+            groups.markDirty(slot)
+        }
+    }
+
+    private func isReady(_ waiting: Waiting, _ slot: Int) -> Bool {
+        publisher.mayPerformRequests(slot) && consumers[slot]?.holdsCommands != true
+            && (consumers[slot] != nil || groups[slot].configuration.isRestoring)
+            && groups.withTopic(slot) { $0.appliedNextSequence } >= waiting.horizon
+            && groups[slot].applied >= waiting.fence
+    }
+
+    private func popFirst(_ queue: Queue, _ slot: Int) {
+        waitingBytes -= queue.requests.popFirst()?.request.byteCount ?? 0
+        queue.confirmedCount = max(0, queue.confirmedCount - 1)
+        queue.confirmingCount = queue.confirmingCount.map { max(0, $0 - 1) }
+        if queue.requests.isEmpty { queues[slot] = nil }
+    }
+
+    // MARK: - Performing requests
+
+    private func performConfirmed(_ message: NATSPublish, horizon: Sequence, _ slot: Int) {
+        guard let subject = JetStreamSubject(message.subject) else { return }
+        guard !subject.endpoint.isDataPath else {
+            if let consumer = consumers[slot]?[subject.consumer] {
+                return perform(message, subject, consumer)
+            }
+            return responder.refuse(message, subject.endpoint, .consumerNotFound, or: .noResponders)
+        }
+        var request = APIRequest(subject, message)
+        request.horizon = horizon
+        guard request.endpoint.row.prefix.utf8.starts(with: "CONSUMER".utf8) else {
+            return streamAPI.perform(request, asLeaderOf: slot)
+        }
+        guard let topic = consumers[slot] else { return responder.fail(request, .streamRestoring) }
+        if request.endpoint == .consumerStepDown, topic[request.consumer] != nil {
+            return streamAPI.stepDown(request, slot)
+        }
+        // An update keeps the open messages of the old filters.
+        if message.headers != nil,
+            let new = ConsumerCreateRequest.uncheckedSettings(request.payload),
+            let old = topic[request.consumer.isEmpty ? new.name : request.consumer],
+            !admit(message, subject, to: old)
+        {
+            return
+        }
+        consumerAPI.perform(request, topic, slot)
+    }
+
+    /// Refuses a request if the consumer's filters overlap the denied patterns in its headers.
+    private func admit(
+        _ message: NATSPublish,
+        _ subject: JetStreamSubject,
+        to consumer: ConsumerRunner
+    ) -> Bool {
+        guard let headers = message.headers else { return true }
+        let hidden = headers.split(separator: UInt8(ascii: " ")).map { Array($0) }
+        let topic = ByteString(bytes: subject.stream)
+        shard.work.charge(steps: 4 * hidden.count * consumer.definition.configuration.filters.count)
+        do {
+            try TopicAccess.check(
+                consumer.definition.configuration.filters,
+                against: hidden,
+                in: topic
+            )
+        } catch {
+            // A client would take any reply to an acknowledgement for a confirmation.
+            if subject.endpoint != .acknowledge {
+                responder.refuse(message, subject.endpoint, error)
+            }
+            return false
+        }
+        return true
+    }
+
+    private func perform(
+        _ message: NATSPublish,
+        _ subject: JetStreamSubject,
+        _ consumer: ConsumerRunner
+    ) {
+        guard admit(message, subject, to: consumer) else { return }
+        let reply = message.reply.map { Array($0) }
+        if subject.endpoint == .acknowledge {
+            guard let delivery = AckSubject.parse(subject.rest) else { return }
+            consumer.acknowledge(
+                Acknowledgement(payload: message.payload),
+                of: delivery,
+                reply: reply
+            )
+        } else if subject.endpoint == .flowControl {
+            if let number = FlowControlSubject.parse(subject.rest) { consumer.confirmFlow(number) }
+        } else if let reply {
+            switch PullRequest.parse(message.payload) {
+            case .success(let request): consumer.pull(request, inbox: reply)
+            case .failure(let error): output.send(error.status, to: reply)
+            }
+        }
+    }
+
+    var queueLimits: [QueueLimit] {
+        [QueueLimit("bytes of requests on the leader", waitingBytes, limit: Self.waitingBytesMax)]
+    }
+}
+
+extension APIError {
+    fileprivate static let streamRestoring = APIError(
+        500,
+        10_118,
+        "stream is offline: its consumers start when `wiber restore` has finished"
+    )
+}

@@ -1,0 +1,94 @@
+package import WiberBase
+import WiberCluster
+import WiberConsumer
+import WiberDelivery
+import WiberPeerProtocol
+import WiberRaft
+import WiberReplica
+import WiberShardContext
+
+/// Tells this node's clients when the leader that holds their pull requests is gone.
+///
+/// A leader that has failed cannot answer its waiting requests. The node therefore remembers the
+/// newest request of each subscription, and answers it with a status that makes the client pull
+/// again. The request may have ended already, which clients tolerate.
+package final class RememberedPulls {
+    private let groups: GroupTable
+    private let reports: TopicReports
+    private let output: ClientOutput
+
+    private final class Pulls {
+        /// The term in which the requests were sent; zero if this node did not know it.
+        var term: Term
+        /// The reply subject of the newest request, by subscription.
+        var replies: [UInt64: [UInt8]] = [:]
+        /// The number of entries at which those without a subscriber are dropped.
+        var pruneAt = 64
+
+        init(term: Term) { self.term = term }
+    }
+
+    /// The requests for each topic, by slot.
+    private var topics: [Int: Pulls] = [:]
+
+    init(_ lower: StreamsDependencies) {
+        groups = lower.replicas.groups
+        reports = lower.cluster.reports
+        output = lower.output
+    }
+
+    /// Remembers a pull request that is about to be sent to the topic's leader.
+    func remember(_ reply: UnsafeRawBufferPointer, inbox: UInt64, _ slot: Int) {
+        checkTerm(slot)
+        let pulls = topics[slot] ?? Pulls(term: term(slot))
+        topics[slot] = pulls
+        pulls.replies[inbox] = Array(reply)
+        guard pulls.replies.count >= pulls.pruneAt else { return }
+        for (inbox, reply) in pulls.replies.sorted(by: { $0.key < $1.key })
+        where output.reach(of: reply) == .none {
+            pulls.replies[inbox] = nil
+        }
+        pulls.pruneAt = 2 * pulls.replies.count + 64
+    }
+
+    /// Ends a topic's requests if a new term has begun since they were sent.
+    package func checkTerm(_ slot: Int) {
+        guard let pulls = topics[slot] else { return }
+        let term = term(slot)
+        if pulls.term == .zero { pulls.term = term }
+        if Mutant.pullsForgotten.isOn { return }
+        if term > pulls.term { end(slot, with: .leadershipChange) }
+    }
+
+    /// Ends the requests for the topics that `node` leads, because a link to or from it has closed.
+    package func linkEnded(_ node: NodeID) {
+        if Mutant.pullsForgotten.isOn { return }
+        for slot in topics.keys.sorted() where groups[slot].leader == node {
+            end(slot, with: .leadershipChange)
+        }
+    }
+
+    package func topicDeleted(_ slot: Int) { end(slot, with: .consumerDeleted) }
+
+    /// Ends all requests, because this node is about to stop.
+    package func shutDown() {
+        for slot in topics.keys.sorted() { end(slot, with: .serverShutdown) }
+    }
+
+    /// Looks for new terms of the topics without a local replica, which only reports reveal.
+    func sweep() {
+        let remote = topics.keys.filter { groups[$0].memberID == nil }
+        for slot in remote.sorted() { checkTerm(slot) }
+    }
+
+    private func term(_ slot: Int) -> Term {
+        groups[slot].raft?.currentTerm ?? reports.received(slot)?.term ?? .zero
+    }
+
+    private func end(_ slot: Int, with status: ConsumerStatus) {
+        guard let pulls = topics.removeValue(forKey: slot) else { return }
+        for (_, reply) in pulls.replies.sorted(by: { $0.key < $1.key }) {
+            output.send(status, to: reply)
+        }
+    }
+}

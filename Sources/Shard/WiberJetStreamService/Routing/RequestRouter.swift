@@ -1,0 +1,216 @@
+package import WiberAuth
+package import WiberBase
+import WiberBroker
+import WiberClientProtocols
+import WiberCluster
+import WiberConsumer
+import WiberDelivery
+package import WiberJetStream
+import WiberReplica
+import WiberShardContext
+
+/// Decides where a JetStream request goes, on the node that has the client's connection.
+///
+/// The router reads only the subject. The request travels as the client's bytes, and is parsed by
+/// the node that performs it. Only the request of a restricted user is also parsed here.
+package final class RequestRouter {
+    private let shard: ShardContext
+    private let groups: GroupTable
+    private let lookups: TopicLookups
+    private let publisher: Publisher
+    private let responder: Responder
+    private let gateway: APIGateway
+    private let streams: StreamAPI
+    private let pulls: RememberedPulls
+    private let directGets: DirectGets
+
+    /// The maximum size of the requests that wait until the topic list is confirmed, in bytes.
+    private static let lookupBytesMax = 16 << 20
+
+    private let domain: [UInt8]
+    private var lookupBytes = 0
+    /// The result of the last lookup by name, because acknowledgements come in long series.
+    private var lastFound: (name: [UInt8], slot: Int, version: UInt64) = ([], 0, 0)
+
+    init(
+        _ lower: StreamsDependencies,
+        _ responder: Responder,
+        _ gateway: APIGateway,
+        _ streams: StreamAPI,
+        _ pulls: RememberedPulls
+    ) {
+        shard = lower.shard
+        groups = lower.replicas.groups
+        lookups = lower.cluster.lookups
+        publisher = lower.broker.publisher
+        self.responder = responder
+        self.gateway = gateway
+        self.streams = streams
+        self.pulls = pulls
+        directGets = lower.consumers.directGets
+        domain = Array(shard.configuration.jetStream.domain.utf8)
+    }
+
+    /// Routes a client's message whose subject starts with `$JS.`.
+    ///
+    /// `inbox` identifies the client's subscription to the reply subject, if it has one. `isPrivate`
+    /// tells whether the client is the only subscriber of a subject.
+    ///
+    /// - Returns: The endpoint, or `nil` if the subject addresses none of this cluster.
+    package func route(
+        _ message: NATSPublish,
+        with permissions: Permissions?,
+        inbox: () -> UInt64?,
+        isPrivate: (UnsafeRawBufferPointer) -> Bool
+    ) -> Endpoint? {
+        guard let subject = JetStreamSubject(message.subject),
+            subject.domain.isEmpty || domain.isEqual(to: subject.domain)
+        else { return nil }
+        let endpoint = subject.endpoint
+        if let headers = message.headers, APILevel.isRequiredAbove(headers) {
+            responder.refuse(message, endpoint, .apiLevelRequired, or: .apiLevelRequired)
+            return endpoint
+        }
+        // From here on, the headers are those that `submit` adds.
+        var message = message
+        message.headers = nil
+        var access = permissions.map { TopicAccess($0, groups) }
+        if access != nil, endpoint == .consumerCreate || endpoint == .consumerDurableCreate,
+            let push = ConsumerCreateRequest.uncheckedSettings(Array(message.payload))?.push,
+            push.subject.utf8.withUnsafeBytes(isPrivate)
+        {
+            access?.privateInbox = push.subject
+        }
+        // The check of a user with denied subjects looks at all topics.
+        if permissions?.subscribe.deny.isEmpty == false { shard.work.charge(steps: groups.count) }
+        if !endpoint.isDataPath { shard.work.charge(formatted: 64 + message.payload.count) }
+        switch endpoint.isDataPath ? .leader : endpoint.row.performer {
+        case .entryNode:
+            if access.map({ admit(message, $0) }) != false {
+                streams.perform(APIRequest(subject, message))
+            }
+        case .leader, .replica:
+            let isPull =
+                endpoint == .pull
+                || endpoint == .acknowledge && message.reply != nil
+                    && message.payload.starts(with: "+NXT".utf8)
+            sendToTopic(message, subject, access, inbox: isPull ? inbox() : nil)
+        case .unsupported:
+            let error = APIError.unsupported("$JS.API.\(endpoint.row.prefix)")
+            responder.refuse(message, endpoint, error, or: .noResponders)
+        }
+        return endpoint
+    }
+
+    /// Refuses a request below `$JS.API.` that addresses no endpoint and has no subscriber.
+    ///
+    /// - Returns: `false` for any other subject.
+    package func refuseUnknown(_ message: NATSPublish) -> Bool {
+        guard message.subject.starts(with: "$JS.API.".utf8) else { return false }
+        let subject = String(decoding: message.subject.prefix(256), as: UTF8.self)
+        responder.fail(nil, reply: message.reply.map { Array($0) }, .unsupported(subject))
+        return true
+    }
+
+    /// Performs the request of an admin command, which ends with the response.
+    package func submit(_ token: UInt64, subject: String, payload: [UInt8]) {
+        let subject = Array("$JS.API.\(subject)".utf8)
+        let endpoint = subject.withUnsafeBytes { JetStreamSubject($0)?.endpoint }
+        guard subject.count <= NATSLimits.controlLineMax, endpoint?.isDataPath == false,
+            endpoint != .directGet,
+            payload.count <= shard.limits.clients.payloadBytes
+        else { return shard.refuse(token, "Invalid topic or consumer name, or request too long.") }
+        guard let reply = gateway.begin(token) else { return }
+        StoredRequest(subject: subject, reply: reply, payload: payload).withMessage { message in
+            _ = route(message, with: nil, inbox: { nil }, isPrivate: { _ in false })
+        }
+    }
+
+    private func sendToTopic(
+        _ message: NATSPublish,
+        _ subject: JetStreamSubject,
+        _ access: TopicAccess?,
+        inbox: UInt64?
+    ) {
+        if let slot = slot(named: subject.stream) {
+            return submit(message, subject.endpoint, slot, access, inbox: inbox)
+        }
+        // Without a reply subject, nothing would tell the client about an unknown stream.
+        guard message.reply != nil || !subject.endpoint.isDataPath else { return }
+        let (request, endpoint, name) = (
+            StoredRequest(message), subject.endpoint, Array(subject.stream)
+        )
+        guard lookupBytes + request.byteCount <= Self.lookupBytesMax else {
+            return responder.refuse(message, endpoint, .tooManyRequests, or: .leadershipChange)
+        }
+        lookupBytes += request.byteCount
+        lookups.lookUp { [unowned self] result in
+            lookupBytes -= request.byteCount
+            request.withMessage { message in
+                if let slot = groups.slotOfName[name] {
+                    return submit(message, endpoint, slot, access, inbox: inbox)
+                }
+                guard case .current = result else {
+                    return responder.refuse(message, endpoint, .unavailable, or: .leadershipChange)
+                }
+                responder.refuse(message, endpoint, .streamNotFound, or: .noResponders)
+            }
+        }
+    }
+
+    private func admit(_ message: NATSPublish, _ access: TopicAccess) -> Bool {
+        guard let subject = JetStreamSubject(message.subject) else { return false }
+        do { try access.check(message, subject) } catch {
+            responder.refuse(message, subject.endpoint, error)
+            return false
+        }
+        return true
+    }
+
+    private func submit(
+        _ message: NATSPublish,
+        _ endpoint: Endpoint,
+        _ slot: Int,
+        _ access: TopicAccess?,
+        inbox: UInt64?
+    ) {
+        guard let access else { return submit(message, endpoint, slot, inbox: inbox) }
+        guard admit(message, access) else { return }
+        // Only the leader knows a consumer's filters, so it gets the denied patterns as headers.
+        let usesFilters =
+            [.pull, .consumerCreate, .consumerDurableCreate].contains(endpoint)
+            || endpoint == .acknowledge && message.payload.starts(with: "+NXT".utf8)
+        let hidden = usesFilters ? access.hidden(in: groups[slot].configuration.name) : []
+        Array(hidden.joined(separator: [UInt8(ascii: " ")])).withUnsafeBytes { patterns in
+            var restricted = message
+            restricted.headers = hidden.isEmpty ? nil : patterns
+            submit(restricted, endpoint, slot, inbox: inbox)
+        }
+    }
+
+    private func submit(_ message: NATSPublish, _ endpoint: Endpoint, _ slot: Int, inbox: UInt64?) {
+        if endpoint == .directGet { return directGets.submit(message, slot) }
+        if let inbox, let reply = message.reply { pulls.remember(reply, inbox: inbox, slot) }
+        publisher.submit(request: message, slot)
+    }
+
+    private func slot(named name: UnsafeRawBufferPointer) -> Int? {
+        if lastFound.version == groups.topicsVersion, lastFound.name.isEqual(to: name) {
+            return lastFound.slot
+        }
+        let key = Array(name)
+        guard let slot = groups.slotOfName[key] else { return nil }
+        lastFound = (key, slot, groups.topicsVersion)
+        return slot
+    }
+
+    var queueLimits: [QueueLimit] {
+        [
+            QueueLimit(
+                "bytes of requests for unknown streams",
+                lookupBytes,
+                limit: Self.lookupBytesMax
+            )
+        ]
+    }
+}

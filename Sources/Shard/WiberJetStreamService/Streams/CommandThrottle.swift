@@ -1,0 +1,77 @@
+import WiberBase
+import WiberJetStream
+import WiberShardContext
+
+/// Runs the admin commands of API requests, a few at a time.
+///
+/// Clients send many requests at once. Without this queue they would be refused, and would leave
+/// no capacity for an operator's commands.
+final class CommandThrottle {
+    /// The end of a command.
+    enum Outcome {
+        case done
+        /// The leader refused the command, with this text.
+        case refused(String)
+        /// The command could not be sent or timed out, so it may or may not take effect.
+        case failed(APIError)
+    }
+
+    private struct Command {
+        let deadline: Instant
+        let start: (_ token: UInt64) -> Void
+        let completion: (Outcome) -> Void
+    }
+
+    private static let runningMax = 32
+    private static let waitingMax = 4_096
+    /// The time after which a client has given up, so that its command should no longer start.
+    private static let waitMax = Instant.Span.seconds(10)
+
+    private let shard: ShardContext
+    private var waiting = RingBuffer<Command>()
+    private var runningCount = 0
+    /// Whether ``startWaiting()`` is on the stack, which a command that ends at once reenters.
+    private var isStarting = false
+
+    init(_ lower: StreamsDependencies) { shard = lower.shard }
+
+    /// Calls `start` with the token of an admin command, and `completion` once that has ended.
+    func submit(start: @escaping (_ token: UInt64) -> Void, completion: @escaping (Outcome) -> Void)
+    {
+        guard waiting.count < Self.waitingMax else { return completion(.failed(.tooManyRequests)) }
+        waiting.append(
+            Command(deadline: shard.now + Self.waitMax, start: start, completion: completion)
+        )
+        startWaiting()
+    }
+
+    var queueLimits: [QueueLimit] {
+        [QueueLimit("stream commands", waiting.count, limit: Self.waitingMax)]
+    }
+
+    private func startWaiting() {
+        guard !isStarting else { return }
+        isStarting = true
+        defer { isStarting = false }
+        while runningCount < Self.runningMax, let command = waiting.popFirst() {
+            guard shard.now < command.deadline else {
+                command.completion(.failed(.unavailable))
+                continue
+            }
+            runningCount += 1
+            command.start(shard.commandToken { [unowned self] in finish(command, $0) })
+        }
+    }
+
+    private func finish(_ command: Command, _ outcome: AdminOutcome) {
+        runningCount -= 1
+        switch outcome {
+        case .done: command.completion(.done)
+        case .refused(let text), .missing(let text), .forbidden(let text):
+            command.completion(.refused(text))
+        case .busy: command.completion(.failed(.tooManyRequests))
+        case .late, .block, .elsewhere, .message: command.completion(.failed(.unavailable))
+        }
+        startWaiting()
+    }
+}

@@ -1,0 +1,148 @@
+import WiberBase
+import WiberCluster
+import WiberJSON
+import WiberJetStream
+import WiberReplica
+import WiberTopic
+
+/// Answers `STREAM.PURGE` and `STREAM.MSG.DELETE` on the leader.
+///
+/// A purge first works out from the committed log where it ends and how many messages it takes.
+/// It then runs as the same topic command that `wiber topic purge` uses.
+final class MessageDeleter {
+    /// The length of the longest subject that a client can publish to, in bytes.
+    private static let filterLengthMax = 4_096
+
+    private let groups: GroupTable
+    private let commands: CommandRouter
+    private let responder: Responder
+    private let scans: SubjectScans
+    private let queue: CommandThrottle
+
+    init(
+        _ lower: StreamsDependencies,
+        _ responder: Responder,
+        _ scans: SubjectScans,
+        _ queue: CommandThrottle
+    ) {
+        groups = lower.replicas.groups
+        commands = lower.cluster.commands
+        self.responder = responder
+        self.scans = scans
+        self.queue = queue
+    }
+
+    // MARK: Purging
+
+    func purge(_ request: APIRequest, _ query: StreamPurgeRequest, _ slot: Int) throws(APIError) {
+        let group = groups[slot]
+        guard !group.configuration.stream.isSealed else { throw .streamSealed }
+        guard !group.configuration.stream.deniesPurge else {
+            throw .purgeFailed("stream purge not permitted")
+        }
+        guard query.filter.utf8.count <= Self.filterLengthMax else { throw .badRequest }
+        let next = group.topic.appliedNextSequence
+        var end = min(request.horizon, next, Sequence(query.before == 0 ? .max : query.before))
+        guard query.filter.isEmpty || query.filter == ">" else {
+            return purge(SubjectPattern(query.filter), before: end, keep: query.keep, request, slot)
+        }
+        if query.keep > 0 {
+            let later = group.topic.liveCount(from: end, to: next)
+            end = min(
+                end,
+                group.topic.start(ofNewest: min(query.keep, group.topic.liveMessages) + later)
+            )
+        }
+        finishPurge(
+            request,
+            .purge(before: end),
+            count: group.topic.liveCount(from: .zero, to: end),
+            slot
+        )
+    }
+
+    private func purge(
+        _ pattern: SubjectPattern,
+        before end: Sequence,
+        keep: UInt64,
+        _ request: APIRequest,
+        _ slot: Int
+    ) {
+        var tally = PurgeTally(keep: Int(clamping: keep))
+        scans.scan(pattern, in: .zero..<end, for: keep > 0 ? .all : .count, slot) {
+            tally.add($0)
+        } completion: { [unowned self] result in
+            switch result {
+            case .failure(let error): responder.fail(request, error)
+            case .success(let slot):
+                let (firstKept, count) = tally.finish()
+                let purge = SubjectPurge(pattern: pattern.bytes, before: firstKept ?? end, keep: 0)
+                finishPurge(request, .purgeSubject(purge), count: count, slot)
+            }
+        }
+    }
+
+    private func finishPurge(
+        _ request: APIRequest,
+        _ command: TopicCommand,
+        count: UInt64,
+        _ slot: Int
+    ) {
+        let respond = { [responder] in
+            responder.respond(to: request) { json in
+                json.field("success", true)
+                json.field("purged", count)
+            }
+        }
+        guard count > 0 else { return respond() }
+        submit(command, request, slot, done: respond) { .purgeFailed($0) }
+    }
+
+    // MARK: Deleting one message
+
+    func delete(_ request: APIRequest, _ query: MessageDeleteRequest, _ slot: Int) throws(APIError)
+    {
+        guard let sequence = query.sequence.map({ Sequence($0) }) else { throw .badRequest }
+        let group = groups[slot]
+        guard !group.configuration.stream.isSealed else { throw .streamSealed }
+        guard !group.configuration.stream.deniesDelete else {
+            throw .messageDeleteFailed("message delete not permitted")
+        }
+        guard sequence < min(request.horizon, group.topic.appliedNextSequence) else {
+            throw .messageDeleteFailed("stream store EOF")
+        }
+        guard sequence >= group.topic.firstSequence else {
+            throw .messageDeleteFailed("no message found")
+        }
+        guard !group.topic.isRemoved(sequence) else { throw .sequenceNotFound(sequence.rawValue) }
+        submit(query.skipsErasure ? .remove(sequence) : .erase(sequence), request, slot) {
+            [responder] in
+            responder.respond(to: request) { $0.field("success", true) }
+        } refused: { text in
+            .messageDeleteFailed(text)
+        }
+    }
+
+    private func submit(
+        _ command: TopicCommand,
+        _ request: APIRequest,
+        _ slot: Int,
+        done: @escaping () -> Void,
+        refused: @escaping (String) -> APIError
+    ) {
+        let group = groups[slot].id
+        queue.submit { [commands] token in
+            commands.begin(token, command.encoded, group)
+        } completion: { [groups, responder] outcome in
+            switch outcome {
+            case .done: done()
+            case .refused(let text):
+                responder.fail(
+                    request,
+                    groups.slotOfGroup[group] == nil ? .streamNotFound : refused(text)
+                )
+            case .failed(let error): responder.fail(request, error)
+            }
+        }
+    }
+}

@@ -1,0 +1,117 @@
+import WiberBase
+import WiberBroker
+import WiberJetStream
+import WiberReplica
+import WiberShardContext
+import WiberTopic
+
+/// Answers `STREAM.MSG.GET` on the leader.
+final class MessageGetter {
+    private struct Job {
+        let request: APIRequest
+        let group: GroupID
+        let query: MessageGetRequest
+        /// The number of times that the message was deleted between the search and the read.
+        var misses = 0
+    }
+
+    private static let missesMax = 8
+    /// The length of the longest subject that a client can publish to, in bytes.
+    private static let subjectLengthMax = 4_096
+
+    private let groups: GroupTable
+    private let messages: MessageReader
+    private let responder: Responder
+    private let scans: SubjectScans
+
+    init(_ lower: StreamsDependencies, _ responder: Responder, _ scans: SubjectScans) {
+        groups = lower.replicas.groups
+        messages = lower.broker.messages
+        self.responder = responder
+        self.scans = scans
+    }
+
+    func get(_ request: APIRequest, _ query: MessageGetRequest, _ slot: Int) throws(APIError) {
+        guard query.lastSubject.utf8.count + query.nextSubject.utf8.count <= Self.subjectLengthMax
+        else { throw .messageNotFound }
+        let job = Job(request: request, group: groups[slot].id, query: query)
+        if let time = query.startTime {
+            find(.since(time), job, slot) { [unowned self] chunk, sequence, slot in
+                guard !query.nextSubject.isEmpty else { return respond(job, chunk, sequence, slot) }
+                search(job, from: sequence, slot)
+            }
+        } else if query.lastSubject.isEmpty, query.nextSubject.isEmpty {
+            find(.at(Sequence(query.sequence)), job, slot) { [unowned self] in
+                respond(job, $0, $1, $2)
+            }
+        } else {
+            search(job, from: Sequence(query.sequence), slot)
+        }
+    }
+
+    /// Finds the oldest or newest message from `start` on whose subject matches, and reads it.
+    private func search(_ job: Job, from start: Sequence, _ slot: Int) {
+        let isLast = job.query.nextSubject.isEmpty
+        let subject = isLast ? job.query.lastSubject : job.query.nextSubject
+        var best: Sequence?
+        scans.scan(SubjectPattern(subject), in: start..<Sequence(.max), for: .ends, slot) { found in
+            guard let sequence = isLast ? found.newest(1).first : found.oldest else { return }
+            best = isLast ? max(sequence, best ?? sequence) : min(sequence, best ?? sequence)
+        } completion: { [unowned self] result in
+            switch (result, best) {
+            case (.failure(let error), _): responder.fail(job.request, error)
+            case (.success, nil): responder.fail(job.request, .messageNotFound)
+            case (.success(let slot), let best?): read(best, job, searchedFrom: start, slot)
+            }
+        }
+    }
+
+    /// Reads the result of a search, and searches again if that message has been deleted since.
+    private func read(_ sequence: Sequence, _ job: Job, searchedFrom start: Sequence, _ slot: Int) {
+        messages.find(.at(sequence), slot) { [unowned self] result in
+            guard let slot = groups.slotOfGroup[job.group] else {
+                return responder.fail(job.request, .streamNotFound)
+            }
+            switch result {
+            case .found(let chunk, _): respond(job, chunk, sequence, slot)
+            case .missing where job.misses < Self.missesMax:
+                var job = job
+                job.misses += 1
+                search(job, from: start, slot)
+            case .missing, .failed: responder.fail(job.request, .unavailable)
+            }
+        }
+    }
+
+    /// Calls `found` with the message's chunk and sequence and the topic's slot, or fails the job.
+    private func find(
+        _ query: MessageQuery,
+        _ job: Job,
+        _ slot: Int,
+        found: @escaping (Chunk, Sequence, Int) -> Void
+    ) {
+        messages.find(query, slot) { [unowned self] result in
+            switch (result, groups.slotOfGroup[job.group]) {
+            case (_, nil): responder.fail(job.request, .streamNotFound)
+            case (.found(let chunk, let sequence), let slot?): found(chunk, sequence, slot)
+            case (.missing, _): responder.fail(job.request, .messageNotFound)
+            case (.failed, _): responder.fail(job.request, .unavailable)
+            }
+        }
+    }
+
+    private func respond(_ job: Job, _ chunk: Chunk, _ sequence: Sequence, _ slot: Int) {
+        var response: [UInt8]?
+        chunk.forEachMessage(from: sequence) { message in
+            guard message.sequence == sequence else { return false }
+            var message = message
+            if job.query.omitsHeaders { message.body.headers = nil }
+            response = APIResponse.success(job.request.endpoint) { json in
+                StreamResponse.write(message, ownSubject: groups[slot].ownSubject, into: &json)
+            }
+            return false
+        }
+        guard let response else { return responder.fail(job.request, .messageNotFound) }
+        responder.respond(to: job.request, json: response)
+    }
+}

@@ -1,0 +1,91 @@
+import WiberJetStream
+import WiberShardContext
+
+/// Answers the account and stream endpoints of the JetStream API.
+final class StreamAPI {
+    private let responder: Responder
+    private let queue: CommandThrottle
+    private let scans: SubjectScans
+    private let catalog: StreamCatalog
+    private let editor: StreamEditor
+    private let inspector: StreamInspector
+    private let getter: MessageGetter
+    private let deleter: MessageDeleter
+    private let redriver: Redriver
+    private let stepDowns: LeaderStepDown
+
+    init(_ lower: StreamsDependencies, _ responder: Responder) {
+        self.responder = responder
+        queue = CommandThrottle(lower)
+        scans = SubjectScans(lower)
+        let describer = StreamDescriber(lower)
+        catalog = StreamCatalog(lower, responder, describer)
+        editor = StreamEditor(lower, responder, describer, queue)
+        inspector = StreamInspector(lower, responder, describer, scans)
+        getter = MessageGetter(lower, responder, scans)
+        deleter = MessageDeleter(lower, responder, scans, queue)
+        redriver = Redriver(lower, responder, queue)
+        stepDowns = LeaderStepDown(lower, responder, queue)
+    }
+
+    /// Performs a request on the node that has the client's connection.
+    func perform(_ request: APIRequest) {
+        run(request) { request, payload throws(APIError) in
+            switch request.endpoint {
+            case .accountInfo: catalog.describeAccount(request)
+            case .streamNames, .streamList:
+                try catalog.list(request, StreamListRequest.table.decodeOptional(payload))
+            case _: try editor.begin(request, payload)
+            }
+        }
+    }
+
+    /// Performs a request as the leader of the topic at `slot`.
+    ///
+    /// A majority has confirmed the leadership, and all earlier publishes are applied.
+    func perform(_ request: APIRequest, asLeaderOf slot: Int) {
+        run(request) { request, payload throws(APIError) in
+            switch request.endpoint {
+            case .streamInfo:
+                try inspector.describe(
+                    request,
+                    StreamInfoRequest.table.decodeOptional(payload),
+                    slot
+                )
+            case .streamPurge: try deleter.purge(request, StreamPurgeRequest.decode(payload), slot)
+            case .messageGet: try getter.get(request, MessageGetRequest.decode(payload), slot)
+            case .streamRedrive: try redriver.begin(request, RedriveRequest(payload: payload), slot)
+            case .messageDelete:
+                try deleter.delete(
+                    request,
+                    MessageDeleteRequest.table.decodeOptional(payload),
+                    slot
+                )
+            case .streamStepDown, .consumerStepDown:
+                try stepDowns.begin(request, StepDownRequest.table.decodeOptional(payload), slot)
+            case _: throw .badRequest
+            }
+        }
+    }
+
+    /// Transfers the leadership of a topic, and thereby of all its consumers, to another replica.
+    func stepDown(_ request: APIRequest, _ slot: Int) { perform(request, asLeaderOf: slot) }
+
+    /// Continues the requests that wait for a subject index.
+    ///
+    /// Call this after the indexer's sweep.
+    func sweep() { scans.sweep() }
+
+    /// Whether any request waits for a sweep.
+    var isBusy: Bool { scans.isBusy }
+
+    var queueLimits: [QueueLimit] { queue.queueLimits + scans.queueLimits + editor.queueLimits }
+
+    /// Separates a request from its payload, which a waiting request should not keep in memory.
+    private func run(_ request: APIRequest, _ body: (APIRequest, [UInt8]) throws(APIError) -> Void)
+    {
+        var bare = request
+        bare.payload = []
+        do { try body(bare, request.payload) } catch { responder.fail(bare, error) }
+    }
+}

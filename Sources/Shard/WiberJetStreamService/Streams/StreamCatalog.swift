@@ -1,0 +1,99 @@
+import WiberBase
+import WiberCluster
+import WiberJSON
+import WiberJetStream
+import WiberReplica
+import WiberShardContext
+
+/// Answers the requests about all streams, once this node's list of topics is current.
+final class StreamCatalog {
+    private static let namesPerPage = 1_024
+    private static let streamsPerPage = 256
+    /// The length of the longest subject that a stream can have, in bytes.
+    private static let filterLengthMax = 4_096
+
+    private let shard: ShardContext
+    private let groups: GroupTable
+    private let lookups: TopicLookups
+    private let responder: Responder
+    private let describer: StreamDescriber
+
+    init(_ lower: StreamsDependencies, _ responder: Responder, _ describer: StreamDescriber) {
+        shard = lower.shard
+        groups = lower.replicas.groups
+        lookups = lower.cluster.lookups
+        self.responder = responder
+        self.describer = describer
+    }
+
+    func describeAccount(_ request: APIRequest) {
+        respond(to: request) { [unowned self] json in
+            var account = AccountInfo(
+                streamsMax: shard.limits.clients.topics,
+                requests: responder.requestCount,
+                errors: responder.errorCount
+            )
+            for slot in topicSlots { describer.add(slot, to: &account) }
+            account.write(domain: shard.configuration.jetStream.domain, into: &json)
+        }
+    }
+
+    /// Answers `STREAM.NAMES` or `STREAM.LIST`.
+    func list(_ request: APIRequest, _ query: StreamListRequest) throws(APIError) {
+        guard query.subject.utf8.count <= Self.filterLengthMax else { throw .badRequest }
+        respond(to: request) { [unowned self] json in
+            let slots = sortedSlots(capturing: query.subject)
+            let offset = min(max(0, Int(query.offset)), slots.count)
+            let isNames = request.endpoint == .streamNames
+            let limit = isNames ? Self.namesPerPage : Self.streamsPerPage
+            let page = slots[offset...].prefix(limit)
+            StreamResponse.writePage(total: slots.count, offset: offset, limit: limit, into: &json)
+            if isNames { writeNames(page, into: &json) } else { writeInfos(page, into: &json) }
+        }
+    }
+
+    private func writeNames(_ page: ArraySlice<Int>, into json: inout JSONWriter) {
+        json.key("streams")
+        guard !page.isEmpty else { return json.null() }
+        json.array(page) { $0.string(groups[$1].configuration.name) }
+    }
+
+    private func writeInfos(_ page: ArraySlice<Int>, into json: inout JSONWriter) {
+        json.array("streams", page) { json, slot in
+            guard json.bytes.count < StreamInfo.pageBytesMax else { return }
+            json.object { describer.write(describer.info(slot), into: &$0) }
+        }
+    }
+
+    private var topicSlots: [Int] {
+        shard.work.charge(steps: 8 * groups.count)
+        return groups.indices.filter { $0 != GroupTable.metaSlot && !groups[$0].isVacant }
+    }
+
+    /// Returns the topics with a subject that overlaps `subject`, or all if it is empty, by name.
+    private func sortedSlots(capturing subject: ByteString) -> [Int] {
+        let pattern = SubjectPattern(subject)
+        return topicSlots.filter { slot in
+            subject.isEmpty
+                || groups[slot].configuration.subjects.contains {
+                    shard.work.charge(bytes: 256 + 8 * ($0.utf8.count + subject.utf8.count))
+                    return SubjectPattern($0).overlaps(pattern)
+                }
+        }
+        .sorted { groups[$0].nameBytes.lexicographicallyPrecedes(groups[$1].nameBytes) }
+    }
+
+    private func respond(to request: APIRequest, _ body: @escaping (inout JSONWriter) -> Void) {
+        lookups.lookUp { [responder] result in
+            switch result {
+            case .current:
+                responder.scheduler.submit(request) { isAdmitted in
+                    guard isAdmitted else { return responder.fail(request, .tooManyRequests) }
+                    responder.respond(to: request, body)
+                }
+            case .busy: responder.fail(request, .tooManyRequests)
+            case .late: responder.fail(request, .unavailable)
+            }
+        }
+    }
+}

@@ -1,0 +1,103 @@
+import WiberBase
+import WiberCluster
+import WiberJSON
+import WiberJetStream
+import WiberMeta
+import WiberPeerProtocol
+import WiberRaft
+import WiberReplica
+import WiberShardContext
+import WiberTopic
+import WiberTransport
+
+/// Describes a stream from the local replica, or from the leader's last report if there is none.
+struct StreamDescriber {
+    private let shard: ShardContext
+    private let peers: PeerTable
+    private let groups: GroupTable
+    private let meta: MetaStore
+    private let reports: TopicReports
+
+    init(_ lower: StreamsDependencies) {
+        shard = lower.shard
+        peers = lower.transport.peers
+        groups = lower.replicas.groups
+        meta = lower.cluster.meta
+        reports = lower.cluster.reports
+    }
+
+    func info(_ slot: Int) -> StreamInfo {
+        let group = groups[slot]
+        let report = reports.current(slot)
+        var info = StreamInfo(
+            group.configuration,
+            created: meta.state.topic(group.id)?.created ?? .zero
+        )
+        if usesReplica(group, besides: report), group.topic.appliedNextSequence >= info.next {
+            (info.messages, info.bytes) = (group.topic.liveMessages, group.topic.countedBytes)
+            (info.first, info.next) = (group.topic.firstSequence, group.topic.appliedNextSequence)
+            let reported = report?.first == info.first ? report?.firstTime : nil
+            info.firstTime = reports.firstTime(slot) ?? reported ?? .zero
+            info.lastTime = group.lastMessageTime ?? .zero
+        } else if let report, report.next >= info.next {
+            (info.messages, info.bytes) = (report.messages, report.bytes)
+            (info.first, info.next) = (report.first, report.next)
+            (info.firstTime, info.lastTime) = (report.firstTime, report.lastTime)
+        }
+        info.consumerCount = UInt64(report?.consumers ?? 0)
+        info.origins = report?.origins ?? []
+        let nodes = group.members.map(\.node)
+        // A create does not wait for the first election, which a sole replica cannot lose.
+        let leader = group.leader ?? (nodes.count == 1 ? nodes.first(where: peers.isUp) : nil)
+        info.leader = leader.map { peers.name(of: $0) }
+        info.replicas = nodes.filter { $0 != leader }.map { replica(on: $0, report) }
+        return info
+    }
+
+    /// Describes a stream after a create or an update.
+    ///
+    /// A single nats-server omits `cluster` from these responses, and clients' tests rely on that.
+    func changedInfo(_ slot: Int) -> StreamInfo {
+        var info = info(slot)
+        if peers.present.count == 1 { (info.leader, info.replicas) = (nil, []) }
+        return info
+    }
+
+    /// Adds a stream to the account's totals.
+    func add(_ slot: Int, to account: inout AccountInfo) {
+        let (group, report) = (groups[slot], reports.current(slot))
+        account.add(
+            group.configuration,
+            bytes: usesReplica(group, besides: report)
+                ? group.topic.countedBytes : report?.bytes ?? 0,
+            consumers: UInt64(report?.consumers ?? 0)
+        )
+    }
+
+    func write(_ info: StreamInfo, into json: inout JSONWriter) {
+        info.write(
+            domain: shard.configuration.jetStream.domain,
+            now: shard.clock.estimate,
+            into: &json
+        )
+    }
+
+    /// Returns whether this node has a replica that is not behind the leader's report.
+    private func usesReplica(_ group: Group, besides report: TopicReport?) -> Bool {
+        group.raft != nil && group.topic.appliedNextSequence >= report?.next ?? .zero
+    }
+
+    private func replica(on node: NodeID, _ report: TopicReport?) -> StreamInfo.Replica {
+        var replica = StreamInfo.Replica(name: peers.name(of: node))
+        replica.isOffline = !peers.isUp(node)
+        if node != shard.selfID {
+            replica.silence = shard.now.since(peers.liveness[node] ?? shard.startedAt).nanoseconds
+        }
+        guard let all = report?.replicas, let own = all.first(where: { $0.node == node }) else {
+            return replica
+        }
+        replica.isCurrent = own.isCurrent
+        replica.lag = (all.map(\.match).max() ?? own.match).rawValue - own.match.rawValue
+        return replica
+    }
+}

@@ -1,0 +1,200 @@
+import WiberBase
+import WiberCluster
+import WiberJSON
+import WiberJetStream
+import WiberMeta
+import WiberReplica
+import WiberShardContext
+
+/// Creates, updates and deletes streams, and removes their peers, through the meta log.
+///
+/// A command is planned from this node's metadata, which may be stale, and the meta leader checks
+/// it again. Any answer that does not follow from a committed command needs a read index first.
+/// After a refusal, the request is validated again to find the error code that fits the cause.
+final class StreamEditor {
+    private struct Job {
+        let request: APIRequest
+        /// The size of the request's payload, which stands for the memory that the job needs.
+        let byteCount: Int
+        var change: StreamPlanner.Change
+        /// The command that the meta leader refused last, and its reason.
+        var refusal: (command: MetaCommand, text: String)?
+        var refusalCount = 0
+        /// Whether a command of this job has been committed.
+        var hasChanged = false
+    }
+
+    private static let bytesMax = 16 << 20
+    /// The number of times that a request may lose against concurrent changes.
+    private static let refusalsMax = 16
+
+    private let shard: ShardContext
+    private let groups: GroupTable
+    private let lookups: TopicLookups
+    private let commands: CommandRouter
+    private let responder: Responder
+    private let describer: StreamDescriber
+    private let planner: StreamPlanner
+    private let queue: CommandThrottle
+
+    /// The total size of the jobs in progress.
+    private var byteCount = 0
+
+    init(
+        _ lower: StreamsDependencies,
+        _ responder: Responder,
+        _ describer: StreamDescriber,
+        _ queue: CommandThrottle
+    ) {
+        shard = lower.shard
+        groups = lower.replicas.groups
+        lookups = lower.cluster.lookups
+        commands = lower.cluster.commands
+        self.responder = responder
+        self.describer = describer
+        planner = StreamPlanner(lower)
+        self.queue = queue
+    }
+
+    var queueLimits: [QueueLimit] {
+        [QueueLimit("bytes of stream changes", byteCount, limit: Self.bytesMax)]
+    }
+
+    func begin(_ request: APIRequest, _ payload: [UInt8]) throws(APIError) {
+        guard byteCount + payload.count <= Self.bytesMax else { throw .tooManyRequests }
+        let job = Job(
+            request: request,
+            byteCount: payload.count,
+            change: try change(request, payload)
+        )
+        byteCount += job.byteCount
+        advance(job, isCurrent: false)
+    }
+
+    private func change(
+        _ request: APIRequest,
+        _ payload: [UInt8]
+    ) throws(APIError) -> StreamPlanner.Change {
+        // Validation compares each subject or transform with all others.
+        let size = min(payload.count, 96 << 10)
+        shard.work.charge(bytes: size * min(size / 8, 1_024) / 2)
+        switch request.endpoint {
+        case .streamCreate:
+            let settings = try StreamConfiguration(payload, for: request.stream)
+            let replicas = shard.configuration.jetStream.defaultReplicas
+            return .create(try settings.newTopic(defaultReplicas: replicas))
+        case .streamUpdate: return .update(try StreamConfiguration(payload, for: request.stream))
+        case .streamDelete:
+            try StreamDeleteRequest.check(payload)
+            return .delete
+        case .streamPeerRemove:
+            let peer = try PeerRemoveRequest.table.decodeOptional(payload).peer
+            guard !peer.isEmpty else { throw .badRequest }
+            return .removePeer(peer)
+        case _: throw .badRequest
+        }
+    }
+
+    /// Submits the job's next command, or ends the job if the metadata `isCurrent`.
+    private func advance(_ job: Job, isCurrent: Bool) {
+        let step: StreamPlanner.Step?
+        do {
+            step = try planner.step(for: job.change, of: job.request.stream)
+        } catch {
+            return isCurrent ? fail(job, error) : refresh(job)
+        }
+        guard let step else { return isCurrent ? succeed(job) : refresh(job) }
+        if let refusal = job.refusal,
+            refusal.command == step.command || job.refusalCount > Self.refusalsMax
+        {
+            return fail(job, Self.error(refusal.text, job.change))
+        }
+        // A move has no precondition that the meta leader could check.
+        if case .move = step.command, !isCurrent { return refresh(job) }
+        queue.submit { [commands] token in
+            commands.begin(token, step.command)
+        } completion: { [unowned self] outcome in
+            finish(step, of: job, outcome)
+        }
+    }
+
+    private func finish(_ step: StreamPlanner.Step, of job: Job, _ outcome: CommandThrottle.Outcome)
+    {
+        var job = job
+        switch outcome {
+        case .done:
+            job.hasChanged = true
+            guard let next = step.next else { return succeed(job) }
+            job.change = next
+            advance(job, isCurrent: true)
+        case .refused(let text):
+            job.refusal = (step.command, text)
+            job.refusalCount += 1
+            refresh(job)
+        case .failed(let error): fail(job, error)
+        }
+    }
+
+    private func refresh(_ job: Job) {
+        lookups.lookUp { [unowned self] result in
+            switch result {
+            case .current: advance(job, isCurrent: true)
+            case .busy: fail(job, .tooManyRequests)
+            case .late: fail(job, .unavailable)
+            }
+        }
+    }
+
+    /// Returns the error for a refusal whose cause this node cannot see.
+    private static func error(_ text: String, _ change: StreamPlanner.Change) -> APIError {
+        switch change {
+        case .create, .resize, .removePeer: .noPeers(text)
+        case .update: .streamUpdateFailed(text)
+        case .delete: .streamDeleteFailed(text)
+        }
+    }
+
+    // MARK: Responding
+
+    private func fail(_ job: Job, _ error: APIError) {
+        byteCount -= job.byteCount
+        responder.fail(job.request, error)
+    }
+
+    private func succeed(_ job: Job) {
+        let request = job.request
+        switch job.change {
+        case .create, .update, .resize:
+            // This node is far behind, or another request has already deleted the stream.
+            guard let slot = groups.slotOfName[Array(request.stream.utf8)] else {
+                return fail(job, .unavailable)
+            }
+            let isCreate = request.endpoint == .streamCreate
+            responder.respond(to: request) { json in
+                describer.write(describer.changedInfo(slot), into: &json)
+                if isCreate { json.field("did_create", true) }
+            }
+            if job.hasChanged || !isCreate {
+                announce(isCreate ? .create : .modify, request.stream)
+            }
+        case .delete:
+            responder.respond(to: request) { $0.field("success", true) }
+            announce(.delete, request.stream)
+        case .removePeer: responder.respond(to: request) { $0.field("success", true) }
+        }
+        byteCount -= job.byteCount
+    }
+
+    private func announce(_ action: StreamResponse.Action, _ stream: ByteString) {
+        let json = Advisory.json(
+            type: "advisory.v1.stream_action",
+            id: "\(shard.selfID)-\(shard.token())",
+            time: shard.clock.estimate,
+            domain: shard.configuration.jetStream.domain
+        ) { json in
+            json.field("stream", stream)
+            json.field("action", action.rawValue)
+        }
+        responder.announce(json, on: action.subject(stream: stream))
+    }
+}

@@ -1,0 +1,140 @@
+import WiberBase
+import WiberCluster
+import WiberJetStream
+import WiberMeta
+import WiberReplica
+import WiberShardContext
+import WiberSubject
+import WiberTransport
+
+/// Turns a change of a stream into the next meta command, according to this node's metadata.
+struct StreamPlanner {
+    /// The remaining work of a request.
+    enum Change {
+        case create(TopicConfiguration)
+        case update(StreamConfiguration)
+        /// The second half of an update, which sets the number of replicas.
+        case resize(Int)
+        case delete
+        case removePeer(String)
+    }
+
+    /// A command, and the change that follows once it is applied.
+    struct Step {
+        let command: MetaCommand
+        var next: Change?
+    }
+
+    private let shard: ShardContext
+    private let peers: PeerTable
+    private let groups: GroupTable
+    private let meta: MetaStore
+    private let placement: TopicPlacement
+
+    init(_ lower: StreamsDependencies) {
+        shard = lower.shard
+        peers = lower.transport.peers
+        groups = lower.replicas.groups
+        meta = lower.cluster.meta
+        placement = lower.cluster.placement
+    }
+
+    /// Returns the next step, or `nil` if the stream already is as the request wants it.
+    func step(for change: Change, of stream: ByteString) throws(APIError) -> Step? {
+        let record = groups.slotOfName[Array(stream.utf8)].flatMap {
+            meta.state.topic(groups[$0].id)
+        }
+        switch (change, record) {
+        case (.create(let topic), _): return try create(topic, besides: record)
+        case (_, nil): throw .streamNotFound
+        case (.update(let settings), let record?): return try update(record, settings)
+        case (.resize(let count), let record?): return resize(record, to: count)
+        case (.delete, let record?): return Step(command: .deleteTopic(record.group))
+        case (.removePeer(let name), let record?): return try remove(name, from: record)
+        }
+    }
+
+    private func create(
+        _ requested: TopicConfiguration,
+        besides record: TopicRecord?
+    ) throws(APIError) -> Step? {
+        let topic = try checkOrigins(of: requested)
+        if let record {
+            guard !record.isLost, !record.configuration.isRestoring else { throw .streamOffline }
+            guard StreamConfiguration(record.configuration) == StreamConfiguration(topic) else {
+                throw .streamNameInUse
+            }
+            return nil
+        }
+        guard !meta.state.overlaps(topic.subjects, except: nil) else { throw .subjectsOverlap }
+        try checkPlacement(of: topic)
+        guard placement.refusal(ofAnotherTopic: topic.name) == nil else { throw .tooManyStreams }
+        return Step(command: .createTopic(topic, replicas: []))
+    }
+
+    private func update(
+        _ record: TopicRecord,
+        _ settings: StreamConfiguration
+    ) throws(APIError) -> Step? {
+        let old = record.configuration
+        guard !record.isLost, !old.isRestoring else { throw .streamOffline }
+        var new = try checkOrigins(of: settings.updated(old))
+        let added = Set(new.subjects).subtracting(old.subjects).sorted()
+        guard !meta.state.overlaps(added, except: record.group) else { throw .subjectsOverlap }
+        let count = new.replicas
+        if count != old.replicas || new.placement != old.placement { try checkPlacement(of: new) }
+        new.replicas = old.replicas
+        new.inheritSubjects(of: old)
+        guard new != old else { return resize(record, to: count) }
+        return Step(
+            command: .updateTopic(record.group, from: old, to: new),
+            next: count == old.replicas ? nil : .resize(count)
+        )
+    }
+
+    private func resize(_ record: TopicRecord, to count: Int) -> Step? {
+        guard count != record.configuration.replicas else { return nil }
+        // The meta leader chooses the nodes.
+        return Step(command: .resize(record.group, to: Array(repeating: .zero, count: count)))
+    }
+
+    /// Plans a move that gives a node's replica to another node.
+    private func remove(_ name: String, from record: TopicRecord) throws(APIError) -> Step {
+        guard meta.state.nodes.count > 1 else { throw .clusterRequired }
+        let holders = record.move?.target ?? record.replicas
+        guard let node = meta.state.node(named: name)?.id,
+            holders.contains(where: { $0.node == node })
+        else { throw .peerNotMember }
+        let target = meta.state.place(
+            replicas: holders.count,
+            on: record.configuration.placement,
+            keeping: holders.filter { $0.node != node },
+            avoiding: meta.state.nodes.map(\.id).filter { $0 == node || !peers.isUp($0) }
+        )
+        guard target.count == holders.count, !target.contains(node) else { throw .peerRemapFailed }
+        return Step(command: .move(record.group, to: target))
+    }
+
+    /// Checks a topic against its origins, and returns it with the `mirror_direct` that they imply.
+    private func checkOrigins(
+        of requested: TopicConfiguration
+    ) throws(APIError) -> TopicConfiguration {
+        var topic = requested
+        for name in requested.stream.copying.origins.map(\.name) {
+            guard let slot = groups.slotOfName[Array(name.utf8)] else { continue }
+            let origin = groups[slot].configuration
+            try topic.stream.copying.validate(sizeMax: topic.stream.messageSizeMax, origin: origin)
+            if topic.isMirror {
+                topic.stream.copying.isMirrorDirect = origin.stream.allowsDirectGet
+            }
+        }
+        guard !meta.state.formsCycle(topic) else { throw .invalidStream("detected cycle") }
+        return topic
+    }
+
+    private func checkPlacement(of topic: TopicConfiguration) throws(APIError) {
+        guard topic.replicas == 1 || meta.state.nodes.count != 1 else { throw .replicasNeedCluster }
+        let nodes = meta.state.place(replicas: topic.replicas, on: topic.placement)
+        guard nodes.count == topic.replicas else { throw .noPeers }
+    }
+}

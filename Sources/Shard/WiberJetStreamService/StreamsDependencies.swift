@@ -1,0 +1,19 @@
+import WiberBroker
+import WiberCluster
+import WiberDelivery
+import WiberReplica
+import WiberShardContext
+import WiberStorage
+import WiberTransport
+
+/// The lower layers, from which each component takes the parts that it uses.
+struct StreamsDependencies {
+    let shard: ShardContext
+    let storage: Storage
+    let transport: Transport
+    let replicas: Replicas
+    let cluster: Cluster
+    let broker: Broker
+    let consumers: ConsumerService
+    let output: ClientOutput
+}

@@ -1,0 +1,404 @@
+package import WiberBase
+import WiberBroker
+package import WiberClientProtocols
+import WiberCluster
+package import WiberConsumer
+import WiberDelivery
+import WiberFrontend
+package import WiberLog
+package import WiberMeta
+package import WiberRaft
+import WiberRepair
+package import WiberReplica
+package import WiberShardContext
+import WiberStorage
+import WiberJetStreamService
+package import WiberTime
+import WiberTopic
+import WiberTransport
+
+/// A read-only view of a shard, for the simulator's checkers and for tests.
+package final class ShardInspector {
+    private let shard: ShardContext
+    private let storage: Storage
+    private let transport: Transport
+    private let replicas: Replicas
+    private let repair: Repair
+    private let cluster: Cluster
+    private let broker: Broker
+    private let consumers: ConsumerService
+    private let copies: CopyService
+    private let jetStream: JetStreamService
+    private let frontend: Frontend
+
+    init(_ lower: NodeDependencies) {
+        shard = lower.shard
+        storage = lower.storage
+        transport = lower.transport
+        replicas = lower.replicas
+        repair = lower.repair
+        cluster = lower.cluster
+        broker = lower.broker
+        consumers = lower.consumers
+        copies = lower.copies
+        jetStream = lower.jetStream
+        frontend = lower.frontend
+    }
+
+    // MARK: Consumers
+
+    /// The consumers in a replica's applied log, or `nil` while they are not loaded.
+    package func loggedConsumers(of group: GroupID) -> ConsumerState? {
+        replicas.groups.slotOfGroup[group].flatMap(broker.consumerLog.consumers)
+    }
+
+    /// The fixed part of a replica's last applied state entry, or `nil` while it is not loaded.
+    package func lastStateEntry(of group: GroupID) -> StateEntry? {
+        replicas.groups.slotOfGroup[group].flatMap(broker.consumerLog.lastEntry)
+    }
+
+    /// The number of consumers that this node runs for a topic, or `nil` if it does not run them.
+    package func runningConsumerCount(of group: GroupID) -> Int? {
+        replicas.groups.slotOfGroup[group].flatMap { consumers[$0]?.count }
+    }
+
+    /// A consumer that this node runs, including the changes that are not logged yet.
+    package func runningConsumer(
+        _ name: ByteString,
+        of group: GroupID
+    ) -> (id: UInt64, progress: ConsumerProgress)? {
+        let consumer = replicas.groups.slotOfGroup[group].flatMap { consumers[$0]?[name] }
+        return consumer.map { ($0.definition.id, $0.progress) }
+    }
+
+    /// The memory that is charged to `consumer_memory`, in bytes.
+    package var consumerBytes: Int { consumers.memoryBytes }
+
+    // MARK: This node
+
+    /// This node's number.
+    package var nodeNumber: NodeID { shard.selfID }
+
+    /// The identity of this node's data directory.
+    package var storeID: UniqueID { storage.log.store.superblock.storeID }
+
+    /// The number of this process among all that have used the data directory.
+    package var incarnation: UInt64 { storage.log.store.superblock.incarnation }
+
+    /// Whether this node belongs to a cluster.
+    package var isFormed: Bool { storage.log.store.superblock.clusterID != .zero }
+
+    /// Whether the disk makes this node refuse publishes and give up leadership.
+    package var isDiskFull: Bool { storage.disk.fullDisk != nil }
+
+    /// Whether an admin command is in progress.
+    package var hasCommands: Bool { cluster.commands.taskCount > 0 }
+
+    /// Whether a NATS client of this node is waiting for a publish's outcome.
+    package var owesNATSReplies: Bool { frontend.owesNATSReplies }
+
+    /// Describes a queue that exceeds its limit; `nil` if none does.
+    package var queueOverLimit: String? {
+        let queues =
+            transport.clients.queueLimits + repair.queueLimits + cluster.queueLimits
+            + broker.queueLimits + jetStream.queueLimits + copies.queueLimits
+            + consumers.directGets.queueLimits
+        let queue = queues.first { $0.count > $0.limit }
+        return queue.map { "\($0.name): \($0.count) exceeds the limit of \($0.limit)" }
+    }
+
+    /// Describes the last turn if its work and its `effects` together exceed the limit of a turn.
+    package func turnOverLimit(_ effects: [ShardEffect]) -> String? {
+        let (written, turn) = (effects.reduce(0) { $0 + $1.writtenBytes }, shard.work.lastTurn)
+        guard written + (turn?.total ?? 0) > WorkMeter.turnLimit else { return nil }
+        return "one turn wrote \(written) bytes, and did \(turn?.total ?? 0) units of work, most"
+            + " for \(turn?.busiest.rawValue ?? "nothing")"
+    }
+
+    // MARK: Membership
+
+    /// Each node's store in this node's meta log, including uncommitted entries.
+    ///
+    /// The value is `nil` if the log has not formed a cluster.
+    package var storesInLog: [NodeID: UniqueID]? {
+        let state = cluster.meta.stateInLog
+        guard state.isFormed else { return nil }
+        return Dictionary(uniqueKeysWithValues: state.nodes.map { ($0.id, $0.storeID) })
+    }
+
+    /// Whether a node belongs to the cluster, as far as this one has applied the meta log.
+    package func hasNode(_ node: NodeID) -> Bool { cluster.meta.state.node(node) != nil }
+
+    /// Whether a data directory is registered in the cluster.
+    package func hasStore(_ store: UniqueID) -> Bool {
+        cluster.meta.state.nodes.contains { $0.storeID == store }
+    }
+
+    /// Whether any node has been added but has not joined yet.
+    package var expectsNode: Bool { cluster.meta.state.nodes.contains { $0.storeID == .zero } }
+
+    /// Whether a node with this name has been added but has not joined yet.
+    package func expects(_ name: String) -> Bool {
+        cluster.meta.state.nodes.contains { $0.name == name && $0.storeID == .zero }
+    }
+
+    /// Whether any node is joining or leaving.
+    package var areNodesChanging: Bool {
+        cluster.meta.state.nodes.contains { $0.isLeaving || $0.storeID == .zero }
+    }
+
+    /// Whether any node is leaving.
+    package var hasLeavingNode: Bool { cluster.meta.state.nodes.contains(where: \.isLeaving) }
+
+    /// Whether any node is drained.
+    package var hasDrainedNode: Bool { cluster.meta.state.nodes.contains(where: \.isDrained) }
+
+    /// Whether a node has joined and is not leaving.
+    package func isStaying(_ node: NodeID) -> Bool {
+        cluster.meta.state.stayingNodes.contains { $0.id == node && $0.storeID != .zero }
+    }
+
+    /// A description of the nodes, for failure messages.
+    package var nodesText: String {
+        cluster.meta.state.nodes.map { node in
+            "\(node.name)#\(node.id)\(node.isLeaving ? " leaves" : "")"
+                + "\(node.storeID == .zero ? " did not come" : "")"
+                + "\(cluster.meta.state.isInUse(node.id) ? " holds topics" : "")"
+        }.joined(separator: ", ")
+    }
+
+    // MARK: Feature levels
+
+    /// The feature level of the formats that this node writes.
+    package var levelInForce: FeatureLevel { cluster.meta.level }
+
+    /// This node's view of the feature level.
+    package var levels: LevelView {
+        LevelView(
+            applied: cluster.meta.state.level,
+            onDisk: storage.log.store.superblock.level,
+            nodes: cluster.meta.state.nodes.map { node in
+                LevelView.Node(
+                    id: node.id,
+                    announcedMax: node.levels?.max,
+                    hasJoined: node.storeID != .zero,
+                    isLeaving: node.isLeaving
+                )
+            }
+        )
+    }
+
+    /// The level that is needed to read all of the meta log, committed or not.
+    package var levelOfLog: FeatureLevel {
+        let last = replicas.groups.meta.raft?.lastIndex ?? .zero
+        let chunks = (try? entries(.meta, through: last)) ?? []
+        return chunks.compactMap { MetaCommand($0)?.level }.max() ?? .base
+    }
+
+    // MARK: Metadata
+
+    /// The metadata and the last entry that it reflects; `nil` while a checkpoint is incomplete.
+    package var metadata: (state: MetaState, index: LogIndex)? {
+        cluster.meta.cursor.awaitsCheckpoint ? nil : (cluster.meta.state, cluster.meta.cursor.index)
+    }
+
+    /// The groups that have a replica on this node's disk, and are not being removed.
+    package var storedGroups: [GroupID] {
+        storage.log.store.registeredGroups.filter { !replicas.lifecycle.isRemoving($0) }
+    }
+
+    /// The settings and members of the topics in the group table.
+    package var openTopics: [GroupID: (configuration: TopicConfiguration, replicas: [NodeID])] {
+        replicas.groups.slotOfGroup.filter { $0.key != .meta }.mapValues {
+            (replicas.groups[$0].configuration, replicas.groups[$0].replicas)
+        }
+    }
+
+    // MARK: Topics
+
+    /// Whether a topic exists, as far as this node has applied the meta log.
+    package func knows(_ group: GroupID) -> Bool {
+        group == .meta || cluster.meta.state.topic(group) != nil
+    }
+
+    /// Whether a topic's replicas are moving to other nodes.
+    package func isMoving(_ group: GroupID) -> Bool { cluster.meta.state.topic(group)?.move != nil }
+
+    /// Whether this node is the meta leader and finds no nodes for a new topic.
+    package func isUnplaced(_ topic: String) -> Bool {
+        replicas.groups.meta.isLeader
+            && cluster.placement.unplacedTopics.contains(ByteString(topic))
+    }
+
+    /// A topic that violates its placement constraints although suitable nodes exist, if any.
+    package var needlesslyMisplaced: String? {
+        let topic = cluster.meta.state.misplacedTopics.first { topic in
+            let count = topic.configuration.replicas
+            let placement = topic.configuration.placement
+            return cluster.meta.state.place(replicas: count, on: placement).count == count
+        }
+        return topic?.configuration.name.text
+    }
+
+    /// Whether this node has applied the deletion of a message inside the log.
+    package func isRemoved(_ topic: String, _ sequence: Sequence) -> Bool {
+        guard let slot = replicas.groups.slotOfName[Array(topic.utf8)] else { return false }
+        return replicas.groups[slot].topic.isRemoved(sequence)
+    }
+
+    /// The encoded body of a message, as a reader would find it; `nil` if it would find none.
+    ///
+    /// - Throws: `LogError` if its entry cannot be read.
+    package func body(_ topic: String, _ sequence: Sequence) throws(LogError) -> [UInt8]? {
+        guard let slot = replicas.groups.slotOfName[Array(topic.utf8)] else { return nil }
+        let chunk: Chunk? =
+            switch replicas.groups.locate(of: sequence, slot, byteBudget: 1) {
+            case .chunk(let chunk): chunk
+            case .plan(let plan): try storage.log.readBlocking(plan).first
+            case .gap, .end: nil
+            }
+        var body: [UInt8] = []
+        chunk?.forEachMessage(from: sequence) { message in
+            if message.sequence == sequence { message.body.encode(into: &body) }
+            return false
+        }
+        return body.isEmpty ? nil : body
+    }
+
+    /// A topic's retention hold, as far as this node has applied the meta log.
+    package func keepFrom(_ topic: String) -> UInt64? {
+        replicas.groups.slotOfName[Array(topic.utf8)].flatMap {
+            replicas.groups[$0].configuration.keepFrom
+        }
+    }
+
+    // MARK: Raft groups
+
+    /// The number of slots in the group table.
+    package var groupCount: Int { replicas.groups.count }
+
+    /// The state of the group in a slot; `nil` if this node has no replica of it.
+    package func view(_ slot: Int) -> GroupView? {
+        guard let raft = replicas.groups[slot].raft else { return nil }
+        return GroupView(
+            id: replicas.groups[slot].id,
+            name: replicas.groups[slot].configuration.name.text,
+            isArchived: replicas.groups[slot].configuration.isArchived,
+            configuration: raft.configuration,
+            role: raft.role,
+            term: raft.currentTerm,
+            leader: raft.leader,
+            last: raft.lastEntry,
+            durable: raft.durableIndex,
+            commit: raft.commitIndex,
+            applied: replicas.groups[slot].applied,
+            firstSequence: replicas.groups[slot].topic.firstSequence,
+            nextSequence: replicas.groups[slot].topic.appliedNextSequence,
+            messages: replicas.groups[slot].topic.liveMessages,
+            bytes: replicas.groups[slot].topic.liveBytes
+        )
+    }
+
+    /// The state of a topic's group; `nil` if this node has no replica of it.
+    package func view(of topic: String) -> GroupView? {
+        replicas.groups.slotOfName[Array(topic.utf8)].flatMap { view($0) }
+    }
+
+    /// The leader's match index for one incarnation of a follower.
+    ///
+    /// - Returns: `nil` if this node does not lead the group, or knows another incarnation.
+    package func match(_ id: GroupID, of node: NodeID, incarnation: UInt64) -> LogIndex? {
+        guard let slot = replicas.groups.slotOfGroup[id], replicas.groups[slot].isLeader,
+            let peerIndex = transport.peers.index(of: node),
+            transport.peers[peerIndex].incarnation == incarnation
+        else { return nil }
+        return replicas.groups[slot].raft?.progress(of: node)?.match
+    }
+
+    /// The number of Raft steps of a group, whose Raft state changes only in a step.
+    package func stepCount(_ slot: Int) -> UInt64 { replicas.groups[slot].stepCount }
+
+    /// The number of Raft steps of all groups.
+    package var totalStepCount: UInt64 { replicas.groups.reduce(0) { $0 &+ $1.stepCount } }
+
+    /// The term and vote that were recovered from disk for a group; `nil` if there were none.
+    package func recoveredHardState(_ group: GroupID) -> HardState? {
+        replicas.lifecycle.recoveredGroups[group].map {
+            HardState(term: $0.term, votedFor: $0.votedFor)
+        }
+    }
+
+    /// The term of an entry; `nil` outside of this node's log.
+    package func term(_ slot: Int, at index: LogIndex) -> Term? {
+        replicas.groups[slot].raft?.log.term(at: index)
+    }
+
+    /// An entry of a group; `nil` if it is not in memory.
+    package func chunk(_ group: GroupID, at index: LogIndex) -> Chunk? {
+        storage.log.withStore { $0.chunk(group, at: index) }
+    }
+
+    /// Reads a group's retained entries up to `end`, from memory and from disk.
+    ///
+    /// - Throws: `LogError` if an entry cannot be read.
+    package func entries(
+        _ group: GroupID,
+        through end: LogIndex
+    ) throws(LogError) -> [Chunk] {
+        guard var index = storage.log.store.firstIndex(group) else { return [] }
+        var found: [Chunk] = []
+        while index <= end {
+            if let chunk = storage.log.store.chunk(group, at: index) {
+                found.append(chunk)
+            } else if let plan = storage.log.store.plan(group, from: index, byteBudget: 1 << 20) {
+                let read = try storage.log.readBlocking(plan).filter {
+                    $0.header.index >= index && $0.header.index <= end
+                }
+                guard !read.isEmpty else { break }
+                found += read
+            } else {
+                break
+            }
+            index = (found.last?.header.index ?? index).next
+        }
+        return found
+    }
+
+    /// Calls `watcher` after each step of each Raft group, before the step's effects run.
+    package func watchRaft(_ watcher: @escaping (RaftStep) -> Void) {
+        replicas.consensus.watcher = watcher
+    }
+
+    // MARK: Repair
+
+    /// The reason why a repair keeps the node from serving; `nil` if none does.
+    package var recoveryProblem: String? {
+        cluster.readiness.recoveryProblem(ignoringSoleReplicas: false)
+    }
+
+    /// Whether a replica on this node is fetching closed segments.
+    package var isCatchingUp: Bool { repair.fetcher.isFetching }
+
+    /// Whether this node has found corruption that is not yet repaired.
+    package var isRepairing: Bool { repair.segmentRepair.isRepairing }
+
+    /// The number of erasures that are pending on this node's disk.
+    package var erasures: Int { repair.eraser.totalPendingCount }
+
+    // MARK: Clocks
+
+    /// The monotonic time and the cluster time of the last event.
+    package var clocks: (now: Instant, time: Timestamp) { (shard.now, shard.clock.estimate) }
+
+    /// The state of the cluster clock.
+    package var timeStatus: TimeStatus { replicas.clocks.timeStatus }
+
+    /// Whether a majority has confirmed cluster time since this node started.
+    package var isClockConfirmed: Bool { shard.clock.isConfirmed }
+
+    /// The range that contains the true time; `nil` until a majority has been measured.
+    package var clusterTimeBounds: ClosedRange<Timestamp>? { shard.clock.bounds }
+
+    /// The measurement of a node's system clock; `nil` without a recent probe.
+    package func clockReading(of node: NodeID) -> ClockReading? { shard.clock.reading(of: node) }
+}

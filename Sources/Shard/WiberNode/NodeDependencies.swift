@@ -1,0 +1,25 @@
+import WiberBroker
+import WiberCluster
+import WiberDelivery
+import WiberFrontend
+import WiberRepair
+import WiberReplica
+import WiberShardContext
+import WiberStorage
+import WiberJetStreamService
+import WiberTransport
+
+/// The lower layers, from which each component takes the parts that it uses.
+struct NodeDependencies {
+    let shard: ShardContext
+    let storage: Storage
+    let transport: Transport
+    let replicas: Replicas
+    let repair: Repair
+    let cluster: Cluster
+    let broker: Broker
+    let consumers: ConsumerService
+    let copies: CopyService
+    let jetStream: JetStreamService
+    let frontend: Frontend
+}

@@ -1,0 +1,98 @@
+import WiberBase
+import WiberLog
+import WiberMeta
+import WiberShardContext
+
+/// The topics that a salvaged meta log describes, including its uncommitted tail.
+struct TopicCatalog {
+    /// The cluster's state up to the first lost entry that no checkpoint replaces.
+    private(set) var state = MetaState()
+    private var cursor = MetaCursor()
+    /// Whether entries are missing before the last readable one, and no checkpoint replaces them.
+    var hasGap: Bool { cursor.awaitsCheckpoint }
+    /// Whether entries after the last readable one are lost, or may be.
+    private(set) var isEndLost = false
+    private var configurations: [GroupID: TopicConfiguration] = [:]
+    private var deletedGroups: Set<GroupID> = []
+    private var deletedNames: Set<ByteString> = []
+    /// The names of the topics that have a replica in the data directory.
+    private var localNames: [GroupID: ByteString] = [:]
+
+    init(_ log: LogSalvage) throws {
+        for group in log.groups where group.id != .meta {
+            localNames[group.id] = ByteString(group.name ?? "topic-\(group.id)")
+        }
+        guard let meta = log.groups.first(where: { $0.id == .meta }) else { return }
+        let end = try meta.forEachChunk { chunk in
+            for change in cursor.apply(chunk, to: &state) ?? [] { apply(change) }
+            guard hasGap else { return }
+            if let command = MetaCommand(chunk) {
+                applyAfterGap(command, as: GroupID(chunk.header.index.rawValue))
+            } else if let piece = CheckpointPiece(chunk) {
+                for topic in piece.topics { configurations[topic.group] = topic.configuration }
+                deletedNames.formUnion(piece.deletedNames)
+            }
+        }
+        isEndLost = end.isLost
+    }
+
+    /// The topics by name; `isGuessed` marks a replica whose configuration is lost.
+    var topics: [(group: GroupID, configuration: TopicConfiguration, isGuessed: Bool)] {
+        var byName: [ByteString: (GroupID, TopicConfiguration, Bool)] = [:]
+        // Of two topics with one name, the older one was deleted by an entry that is lost.
+        for group in Set(configurations.keys).union(localNames.keys).sorted()
+        where !deletedGroups.contains(group) {
+            let topic =
+                configurations[group]
+                ?? TopicConfiguration(name: localNames[group] ?? "", replicas: 1)
+            byName[topic.name] = (group, topic, configurations[group] == nil)
+        }
+        return byName.keys.sorted().compactMap { byName[$0] }.map { ($0.0, $0.1, $0.2) }
+    }
+
+    /// The names of deleted topics that were not created again, in order.
+    var deleted: [ByteString] {
+        deletedNames.subtracting(topics.map { $0.configuration.name }).sorted()
+    }
+
+    private mutating func apply(_ change: MetaChange) {
+        switch change {
+        case .topicCreated(let group), .topicUpdated(let group, _), .topicMoved(let group):
+            configurations[group] = state.topic(group)?.configuration
+        case .topicDeleted(let record): delete(record.group)
+        case .checkpointLoaded(let names):
+            deletedNames.formUnion(names)
+            for group in Set(configurations.keys).union(localNames.keys).sorted()
+            where group.rawValue <= cursor.index.rawValue && state.topic(group) == nil {
+                delete(group)
+            }
+            for topic in state.allTopics { configurations[topic.group] = topic.configuration }
+        case _: break
+        }
+    }
+
+    /// Applies a command that follows a lost entry, without the checks of `MetaState`.
+    ///
+    /// The command may depend on the lost one, so those checks could reject it although it is
+    /// valid.
+    private mutating func applyAfterGap(_ command: MetaCommand, as group: GroupID) {
+        switch command {
+        case .createTopic(let topic, _), .lostTopic(let topic):
+            // A repeated command creates nothing, and must not hide the topic that has the data.
+            let isRepeated =
+                localNames[group] == nil
+                && localNames.contains { $0.value == topic.name && !deletedGroups.contains($0.key) }
+            if !isRepeated { configurations[group] = topic }
+        case .updateTopic(let updated, _, let topic): configurations[updated] = topic
+        case .restored(let restored): configurations[restored]?.isRestoring = false
+        case .deleteTopic(let deleted): delete(deleted)
+        case .expireTopic(let expired, _): if localNames[expired] == nil { delete(expired) }
+        case _: break
+        }
+    }
+
+    private mutating func delete(_ group: GroupID) {
+        deletedGroups.insert(group)
+        if let topic = configurations.removeValue(forKey: group) { deletedNames.insert(topic.name) }
+    }
+}

@@ -1,0 +1,224 @@
+import WiberBase
+import WiberBroker
+import WiberCluster
+import WiberDelivery
+import WiberFrontend
+import WiberLog
+import WiberMeta
+import WiberRaft
+import WiberReplica
+import WiberShardContext
+import WiberStorage
+import WiberJetStreamService
+import WiberTopic
+import WiberTransport
+
+/// Passes each committed metadata change to the components.
+///
+/// The order of the calls is behaviour.
+final class MetaApplier {
+    private let shard: ShardContext
+    private let storage: Storage
+    private let transport: Transport
+    private let replicas: Replicas
+    private let cluster: Cluster
+    private let broker: Broker
+    private let consumers: ConsumerService
+    private let copies: CopyService
+    private let jetStream: JetStreamService
+    private let frontend: Frontend
+
+    init(_ lower: NodeDependencies) {
+        shard = lower.shard
+        storage = lower.storage
+        transport = lower.transport
+        replicas = lower.replicas
+        cluster = lower.cluster
+        broker = lower.broker
+        consumers = lower.consumers
+        copies = lower.copies
+        jetStream = lower.jetStream
+        frontend = lower.frontend
+    }
+
+    /// Applies a committed entry of the meta log.
+    func apply(_ chunk: Chunk) {
+        for change in cluster.meta.apply(chunk) { perform(change, at: chunk.header.index) }
+    }
+
+    /// Applies the committed entries that an activation of the meta group has read.
+    func replay(_ chunks: [Chunk]) {
+        for chunk in chunks { apply(chunk) }
+        cluster.membership.nodesChanged()  // The uncommitted entries may name more nodes.
+    }
+
+    private func perform(_ change: MetaChange, at index: LogIndex) {
+        switch change {
+        case .formed(let id): cluster.formation.formed(id)
+        case .storeBound(let node, let store):
+            if node == shard.selfID, store == storage.log.store.superblock.storeID,
+                let id = cluster.meta.state.clusterID
+            {
+                cluster.formation.bind(id)
+                for slot in replicas.groups.indices { replicas.lifecycle.openReplica(slot) }
+            }
+            cluster.membership.nodesChanged()
+        case .topicCreated(let group): openTopic(group)
+        case .topicDeleted(let record): closeTopic(record, at: index)
+        case .topicUpdated(let group, let before): topicUpdated(group, before)
+        case .topicMoved(let group): topicMoved(group, at: index)
+        case .topicClaimed(let group):
+            if let slot = replicas.groups.slotOfGroup[group] { replicas.groups.markDirty(slot) }
+        case .nodeAdded(let node), .nodeMoved(let node), .nodeLeaving(let node):
+            cluster.membership.nodesChanged()
+            cluster.membership.logNodeChange(node)
+        case .nodeForgotten(let record): cluster.membership.nodeForgotten(record)
+        case .nodeTagged(let node): cluster.membership.logTags(of: node)
+        case .nodeAnnounced: break
+        case .checkpointLoaded(let deletedNames):
+            for name in deletedNames { cluster.topicSync.noteDeleted(name) }
+            removeUnlistedReplicas(at: index)
+        case .levelRaised(let level): cluster.levels.activate(level)
+        case .drained(let node):
+            replicas.groups.markAllActive()
+            shard.trace(
+                .info,
+                "node drain state changed",
+                [
+                    ("node", transport.peers.name(of: node)),
+                    ("drained", "\(cluster.meta.state.node(node)?.isDrained ?? false)"),
+                ]
+            )
+        }
+    }
+
+    /// Adds a new topic to the group table, and opens its replica if this node has one.
+    private func openTopic(_ id: GroupID) {
+        guard let record = cluster.meta.state.topic(id), replicas.groups.slotOfGroup[id] == nil
+        else { return }
+        let isReplica = record.replicas.contains { $0.node == shard.selfID }
+        let slot = replicas.lifecycle.addGroup(
+            id,
+            record.configuration,
+            replicas: record.replicas,
+            first: record.firstReplicas
+        )
+        replicas.lifecycle.openReplica(slot)
+        frontend.router.capture(id, record.configuration.subjects)
+        cluster.firstElection.begin(slot, record)
+        shard.trace(
+            .info,
+            "topic opened",
+            [("topic", record.configuration.name), ("group", "\(id)"), ("replica", "\(isReplica)")]
+        )
+        replicas.groups.invalidateNameCaches()
+        frontend.startWaitingSubscriptions(slot)
+        broker.autoCreation.topicCreated(replicas.groups[slot].nameBytes, slot)
+    }
+
+    private func topicUpdated(_ id: GroupID, _ before: TopicConfiguration) {
+        guard let slot = replicas.groups.slotOfGroup[id], let record = cluster.meta.state.topic(id)
+        else { return }
+        replicas.groups[slot].configuration = record.configuration
+        replicas.groups[slot].topic.configure(
+            replicas.lifecycle.withLongestWindow(record.configuration, id)
+        )
+        replicas.groups.markActive(slot)
+        consumers.didUpdate(slot)
+        copies.didUpdate(slot)
+        if before.isRestoring, !record.configuration.isRestoring {
+            // The restored messages may be old, so idle time counts from now.
+            broker.idle.markUsed(slot)
+            shard.trace(.info, "topic restored", [("topic", record.configuration.name)])
+        }
+        if before.subjects != record.configuration.subjects {
+            frontend.router.endCapture(id)
+            frontend.router.capture(id, record.configuration.subjects)
+            replicas.groups.invalidateNameCaches()
+        }
+        frontend.topicsChanged()
+        shard.trace(.info, "topic updated", [("topic", record.configuration.name)])
+    }
+
+    /// Applies the placement that the meta log records at `index`.
+    private func topicMoved(_ id: GroupID, at index: LogIndex) {
+        guard let slot = replicas.groups.slotOfGroup[id], let record = cluster.meta.state.topic(id)
+        else { return }
+        replicas.groups.markActive(slot)
+        replicas.groups[slot].replicas = record.replicas
+        replicas.groups[slot].configuration.replicas = record.configuration.replicas
+        let nodes = (record.move?.target ?? record.replicas).map { transport.peers.name(of: $0) }
+            .sorted()
+        shard.trace(
+            .info,
+            record.move == nil ? "topic move ended" : "topic move started",
+            [("topic", record.configuration.name), ("to", nodes.joined(separator: ","))]
+        )
+        releaseIfMoved(slot, record, at: index)
+        replicas.lifecycle.openReplica(slot)
+        cluster.reassigner.placementChanged(slot)
+    }
+
+    /// Removes the replicas on disk that the checkpoint ending at `index` does not place here.
+    ///
+    /// A group's ID is the index of its creation. A checkpoint that lacks an older group is
+    /// therefore committed proof of its deletion (docs/invariants.md, "Explicit deletion").
+    private func removeUnlistedReplicas(at index: LogIndex) {
+        if Mutant.unlistedReplicaKept.isOn { return }
+        var known = index.rawValue
+        if Mutant.newerReplicaRemoved.isOn { known = .max }
+        for id in storage.log.store.registeredGroups where id != .meta && id.rawValue <= known {
+            guard let record = cluster.meta.state.topic(id) else {
+                replicas.lifecycle.removeDeletedReplica(id, at: max(index, LogIndex(id.rawValue)))
+                continue
+            }
+            if let slot = replicas.groups.slotOfGroup[id] {
+                releaseIfMoved(slot, record, at: index)
+            }
+        }
+        shard.trace(.info, "metadata loaded from checkpoint", [("index", "\(index)")])
+    }
+
+    /// Removes the local replica if it is no longer a member, and lets its readers continue
+    /// elsewhere.
+    ///
+    /// A restarting node replays old placements. These must not remove a replica that a later
+    /// placement has brought back.
+    private func releaseIfMoved(_ slot: Int, _ record: TopicRecord, at index: LogIndex) {
+        let id = record.group
+        var isCurrent = storage.log.store.placement(of: id) <= index
+        if Mutant.oldDecisionCarriedOut.isOn { isCurrent = true }
+        guard storage.log.store.isRegistered(id), isCurrent,
+            !record.replicas.contains(replicas.lifecycle.ownMember(of: id))
+        else { return }
+        // A checkpoint may show that the topic has left and returned. The removal then dates from
+        // before the return, or it would prevent the new replica.
+        let returned = record.replicas.first { $0.node == shard.selfID && $0.since > .zero }
+        frontend.proxyReads(slot)
+        broker.messages.redirectReads(slot)
+        let text = "The topic moved to other nodes. Run the backup again."
+        broker.backups.failWaiting(of: replicas.groups[slot].id, text)
+        replicas.readIndex.dropReads(slot)
+        replicas.lifecycle.removeMovedReplica(slot, at: returned?.since.previous ?? index)
+    }
+
+    /// Removes a deleted topic, and fails all requests that are waiting for it.
+    private func closeTopic(_ record: TopicRecord, at index: LogIndex) {
+        let id = record.group
+        let name = record.configuration.name
+        cluster.topicSync.noteDeleted(name)
+        guard let slot = replicas.groups.slotOfGroup[id] else { return }
+        let text = "Topic '\(name)' was deleted. List the topics with TOPICS."
+        replicas.lifecycle.retire(slot)
+        broker.publisher.refuseQueued(slot, text)
+        broker.publisher.failForwards(of: id, exceptTo: .zero)
+        replicas.readIndex.cancelReads(slot)
+        broker.messages.endReads(of: id, .missing(text))
+        broker.backups.failWaiting(of: id, text)
+        jetStream.pulls.topicDeleted(slot)
+        frontend.topicDeleted(slot, text)
+        replicas.groups.invalidateNameCaches()
+        replicas.lifecycle.deleteGroup(slot, at: index)
+        shard.trace(.info, "topic deleted", [("topic", name), ("group", "\(id)")])
+    }
+}

@@ -1,0 +1,103 @@
+public import WiberBase
+import WiberClientProtocols
+import WiberCluster
+public import WiberFrontend
+public import WiberLog
+import WiberReplica
+public import WiberShardContext
+import WiberStorage
+import WiberTransport
+
+extension ShardCore {
+    /// The limits that are in force.
+    public var clientLimits: ClientLimits { shard.limits.clients }
+
+    /// Whether the host should return free memory to the operating system; asked once a second.
+    public func shouldReleaseMemory() -> Bool { frontend.sessions.clientMemory.shouldRelease() }
+
+    /// Reserves `client_memory` for an HTTP request or response, and returns whether it fits.
+    public func reserveHTTPBody(_ bytes: Int) -> Bool {
+        frontend.sessions.clientMemory.reserveForHTTP(bytes)
+    }
+
+    /// Ends a reservation of ``reserveHTTPBody(_:)``.
+    public func releaseHTTPBody(_ bytes: Int) {
+        frontend.sessions.clientMemory.releaseForHTTP(bytes)
+    }
+
+    /// Records how long the last turn took, for the metrics and the log.
+    public func record(_ timing: TurnTiming) { status.turns.record(timing) }
+
+    /// The JSON of `/timez`.
+    public func timeJSON() -> [UInt8] { replicas.clocks.timeStatus.json }
+
+    /// The job to run instead of a flush that met a full disk.
+    ///
+    /// It first deletes expired files.
+    public func renew(_ job: FlushJob) -> FlushJob { storage.log.renew(job) }
+
+    /// The connection to the peer port that has been open longest without a valid handshake.
+    public var oldestUnidentifiedPeer: ConnectionID? { transport.links.oldestUnidentifiedPeer }
+
+    /// The bytes for a client that exceeds the connection limit, as nats-server sends them.
+    public func refusalOfClient() -> [UInt8] { frontend.announcer.refusalOfClient() }
+
+    /// The reason why the node wants no more clients, or `nil` if it is not stopping.
+    public var reasonForLeaving: String? { cluster.readiness.reasonForLeaving }
+
+    /// The reason why the node does not serve yet, or `nil` if it is ready.
+    public func readiness() -> String? { cluster.readiness.problem() }
+
+    /// All metrics of this shard.
+    ///
+    /// The series of one name are adjacent.
+    public func metrics() -> [Metric] { status.metrics }
+
+    /// The addresses of the cluster's current nodes, including this node.
+    public func nodeAddresses() -> [NodeAddress] { transport.peers.present.map(\.address) }
+
+    /// The JSON of `/api/cluster`.
+    public func clusterJSON() -> [UInt8] { status.clusterJSON() }
+
+    /// The JSON of `/api/stats`.
+    public func statsJSON() -> [UInt8] { status.statsJSON() }
+
+    /// The JSON of `/api/topics`.
+    public func topicsJSON() -> [UInt8] { frontend.listing.topicsJSON() }
+
+    /// The JSON of `/api/topics/<name>`; `nil` if there is no such topic.
+    public func topicJSON(_ name: String) -> [UInt8]? { frontend.listing.topicJSON(name) }
+
+    /// One page of the topics whose names contain `search`, and the total number of matches.
+    public func topicsPage(search: String, offset: Int, limit: Int) -> (json: [UInt8], total: Int) {
+        frontend.listing.topicsPage(search: search, offset: offset, limit: limit)
+    }
+
+    /// The topic that stores NATS publishes to a literal subject; `nil` if no topic captures it.
+    public func topicName(capturing subject: String) -> ByteString? {
+        frontend.listing.topicName(capturing: subject)
+    }
+
+    /// A literal subject that the topic captures; `nil` if it has none or does not exist.
+    public func defaultSubject(ofTopic name: String) -> ByteString? {
+        frontend.listing.defaultSubject(ofTopic: name)
+    }
+
+    /// The JSON of `/varz`.
+    public func varzJSON(_ process: ProcessFacts) -> [UInt8] { frontend.monitor.varzJSON(process) }
+
+    /// The totals of `/jsz`, over the topics of which this node has a replica.
+    public func jetStreamSummary() -> JetStreamSummary { frontend.jetStreamMonitor.summary() }
+
+    /// The topics of the cluster that have consumers, in no particular order.
+    public func consumerCounts() -> [ConsumerCount] { frontend.jetStreamMonitor.consumerCounts() }
+
+    /// The JSON of `/connz`.
+    public func connzJSON(_ query: MonitoringQuery) -> [UInt8] { frontend.monitor.connzJSON(query) }
+
+    /// The JSON of `/subsz`.
+    public func subszJSON(_ query: MonitoringQuery) -> [UInt8] { frontend.monitor.subszJSON(query) }
+
+    /// The JSON of `/routez`.
+    public func routezJSON() -> [UInt8] { frontend.monitor.routezJSON() }
+}

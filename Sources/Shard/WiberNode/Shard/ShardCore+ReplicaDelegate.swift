@@ -1,0 +1,138 @@
+package import WiberBase
+import WiberBroker
+import WiberCluster
+import WiberDelivery
+import WiberFrontend
+package import WiberRaft
+import WiberRepair
+package import WiberReplica
+import WiberJetStreamService
+
+extension ShardCore: ReplicaDelegate {
+    package var mayCampaign: Bool { cluster.formation.mayCampaign }
+
+    package func mayVote(for node: NodeID) -> Bool { cluster.formation.mayVote(for: node) }
+
+    package func countsVote(of node: NodeID) -> Bool { cluster.formation.countsVote(of: node) }
+
+    package func isAwaited(_ slot: Int) -> Bool {
+        broker.publisher.hasQueued(slot) || replicas.readIndex.hasReads(slot)
+    }
+
+    package func didStepWithoutLeading(_ slot: Int) {
+        broker.didStepWithoutLeading(slot)
+        copies.stopLeading(slot)
+        consumers.stopLeading(slot)
+    }
+
+    package func roleChanged(_ change: RoleChange, in slot: Int) {
+        if change.role != .leader { stopLeading(slot) }
+        jetStream.pulls.checkTerm(slot)
+        if let leader = change.leader {
+            broker.publisher.failForwards(of: replicas.groups[slot].id, exceptTo: leader)
+            replicas.readIndex.leaderChanged(slot)
+        }
+        if change.role == .leader { cluster.reports.didBecomeLeader(slot) }
+        if slot == GroupTable.metaSlot, change.role == .leader {
+            cluster.formation.didBecomeLeader()
+        }
+    }
+
+    package func willTransfer(_ slot: Int) { consumers.willHandOver(slot) }
+
+    package func transferEnded(in slot: Int) {
+        // The meta leader decides nothing during a transfer.
+        if slot == GroupTable.metaSlot { cluster.meta.requestDecision() }
+    }
+
+    package func didProposeMessages(at index: LogIndex, in slot: Int) {
+        repair.catchUp.appended(index, of: replicas.groups[slot].id)
+    }
+
+    package func didAcceptMessages(at index: LogIndex, in slot: Int) {
+        repair.didAcceptMessages(at: index, of: replicas.groups[slot].id)
+    }
+
+    package func willCommit(through index: LogIndex, in slot: Int) {
+        repair.catchUp.committed(through: index, of: replicas.groups[slot].id)
+    }
+
+    package func didApply(_ chunk: Chunk, in slot: Int) {
+        // Idle time is also measured on the monotonic clock, because log time can jump.
+        if chunk.header.count > 0 { broker.idle.markUsed(slot) }
+        if slot == GroupTable.metaSlot { applier.apply(chunk) }
+        broker.consumerLog.didApply(chunk, in: slot)
+        consumers.didApply(chunk, in: slot)
+        copies.didApply(chunk, in: slot)
+        if chunk.header.kind == .trim { broker.retention.applyTrim(slot, chunk) }
+    }
+
+    package func didCommit(in slot: Int) {
+        broker.didCommit(in: slot)
+        consumers.didCommit(in: slot)
+        copies.didCommit(in: slot)
+        replicas.readIndex.answer(slot)
+    }
+
+    package func readIndexConfirmed(_ index: LogIndex, context: UInt64, in slot: Int) {
+        replicas.readIndex.confirmed(slot, context, index)
+    }
+
+    package func readIndexFailed(context: UInt64, in slot: Int) {
+        replicas.readIndex.failed(slot, context)
+    }
+
+    package func needsSnapshot(_ node: NodeID, in slot: Int) {
+        repair.snapshots.send(slot, to: node)
+    }
+
+    package func offersSegments(for replication: Replication, in slot: Int) -> Bool {
+        repair.catchUp.offersSegments(slot, replication)
+    }
+
+    package var isStoreRegistered: Bool { cluster.meta.isStoreRegistered }
+
+    package var areTopicsKnown: Bool { cluster.topicSync.areTopicsKnown }
+
+    package func dedupWindowAtStart(of group: GroupID) -> UInt64 {
+        cluster.topicSync.windowAtStart(of: group)
+    }
+
+    package func firstMetaConfiguration(_ log: [Chunk]) -> Configuration {
+        cluster.formation.firstMetaConfiguration(log)
+    }
+
+    package func didLoadMetaLog(committed: [Chunk], uncommitted: [Chunk]) {
+        cluster.topicSync.noteWindows(committed + uncommitted)
+        applier.replay(committed)
+    }
+
+    package func slotWasReset(_ slot: Int) {
+        replicas.readIndex.reset(slot)
+        repair.eraser.reset(slot)
+        cluster.reset(slot)
+        broker.reset(slot)
+        copies.stopLeading(slot)
+        consumers.reset(slot)
+        frontend.subscriptions.reset(slot)
+    }
+
+    package func activationFailed(_ group: GroupID) { repair.segmentRepair.retryLater(group) }
+
+    package func willRetire(_ slot: Int) { stopLeading(slot) }
+
+    package func didRetire(_ slot: Int) {
+        cluster.meta.invalidateCache()
+        repair.eraser.didRetire(slot)
+        broker.didRetire(slot)
+    }
+
+    package func willRemoveReplica(of group: GroupID) { repair.forget(group) }
+
+    private func stopLeading(_ slot: Int) {
+        broker.stopLeading(slot)
+        copies.stopLeading(slot)
+        consumers.stopLeading(slot)
+        jetStream.leader.stopLeading(slot)
+    }
+}

@@ -1,0 +1,132 @@
+package import WiberBase
+import WiberBroker
+import WiberCluster
+import WiberDelivery
+import WiberFrontend
+package import WiberPeerProtocol
+import WiberRaft
+import WiberRepair
+import WiberReplica
+package import WiberShardContext
+import WiberJetStreamService
+package import WiberTransport
+
+extension ShardCore: TransportDelegate {
+    package var formationStage: Heartbeat.Formation { cluster.formation.stage }
+
+    package var featureLevel: FeatureLevel { cluster.meta.level }
+
+    package func hello(to peerIndex: Int) -> Hello { cluster.handshake.hello(to: peerIndex) }
+
+    package func received(_ hello: Hello, on connection: ConnectionID) {
+        cluster.handshake.receive(hello, connection)
+    }
+
+    package func received(_ reply: HelloReply, on connection: ConnectionID) {
+        cluster.handshake.receive(reply, connection)
+    }
+
+    package func received(_ frame: Frame, from node: NodeID) {
+        switch frame {
+        case .hello, .helloReply: break
+        case .goodbye:
+            transport.links.receiveGoodbye(from: node)
+            frontend.announcer.nodesChanged()
+        case .heartbeat(let heartbeat): transport.detector.receive(heartbeat, from: node)
+        case .raft(let group, let body):
+            body.withUnsafeBytes { replicas.consensus.receive(group, $0, from: node) }
+        case .forwardPublish(let forward): broker.publisher.receive(forward, from: node)
+        case .forwardReply(let reply): broker.publisher.receive(reply, from: node)
+        case .readIndexRequest(let request): replicas.readIndex.receive(request, from: node)
+        case .readIndexReply(let reply):
+            if !repair.walRepair.receive(reply) {
+                replicas.readIndex.receive(reply, from: node)
+            }
+        case .createTopic(let topic): cluster.controller.receiveCreateTopic(topic)
+        case .topicReport(let report): cluster.reports.receive(report, from: node)
+        case .repairRequest(let request): repair.repairServer.receive(request, from: node)
+        case .lostEntriesRequest(let request): repair.repairServer.receive(request, from: node)
+        case .repairReply(let reply): repair.receive(reply, from: node)
+        case .installSnapshot(let snapshot):
+            if cluster.membership.joining == nil { repair.snapshots.receive(snapshot, from: node) }
+        case .transferLeadership(let request): cluster.leadership.receive(request)
+        case .commandRequest(let request): cluster.commands.receive(request, from: node)
+        case .commandReply(let reply):
+            if !cluster.barrier.receive(reply, from: node) {
+                cluster.commands.receive(reply, from: node)
+            }
+        case .appliedRequest(let request, let index):
+            cluster.barrier.receive(request: request, for: index, from: node)
+        case .topicUse(let group): broker.idle.noteUse(of: group)
+        case .catchUpOffer(let offer): repair.fetcher.receive(offer, from: node)
+        case .interest(let changes): frontend.router.receiveInterest(changes, from: node)
+        case .consumerCopies(let copies): consumers.receive(copies)
+        case .originRequest(let request): copies.receive(request, from: node)
+        case .originReply(let reply): copies.receive(reply)
+        case .gatewayResponse(let response): jetStream.gateway.receive(response)
+        case .tunnel(let frame): transport.tunnels.receive(frame, from: node)
+        case .routed(let messages): frontend.router.receiveRouted(messages, from: node)
+        case .routingBacklog(let isBehind):
+            frontend.router.receiveBacklog(isBehind: isBehind, from: node)
+            if !isBehind { consumers.connectionBecameWritable() }
+        }
+    }
+
+    package func peerTableGrew(to count: Int) { frontend.router.growPeers(to: count) }
+
+    package func outgoingLinkReset(_ peerIndex: Int) {
+        replicas.consensus.dropHeldReplications(to: peerIndex)
+        repair.catchUp.dropOffers(to: peerIndex)
+        frontend.announcer.nodesChanged()
+    }
+
+    package func outgoingLinkEnded(_ node: NodeID) {
+        broker.publisher.failForwards(to: node)
+        jetStream.pulls.linkEnded(node)
+        copies.linkEnded(node)
+        transport.tunnels.linkEnded(node)
+    }
+
+    package func incomingLinkEnded(_ node: NodeID) {
+        broker.publisher.failForwards(to: node)
+        jetStream.pulls.linkEnded(node)
+        copies.linkEnded(node)
+        transport.tunnels.linkEnded(node)
+        frontend.router.forgetInterest(of: node)
+    }
+
+    package func linksDropped(_ peerIndex: Int) {
+        broker.publisher.failForwards(to: transport.peers[peerIndex].id)
+        jetStream.pulls.linkEnded(transport.peers[peerIndex].id)
+        copies.linkEnded(transport.peers[peerIndex].id)
+        transport.tunnels.linkEnded(transport.peers[peerIndex].id)
+        frontend.router.forgetPeer(peerIndex)
+    }
+
+    package func peerLeft(_ node: NodeID) {
+        // The peer has handed its leaderships over, so followers start no election.
+        replicas.consensus.stepLeaders(.linkEnded(node))
+    }
+
+    package func peerLost(_ node: NodeID) { replicas.consensus.stepAll(.linkEnded(node)) }
+
+    package func peerRefusedConnection(_ node: NodeID) {
+        // This starts elections at once, which a node with an outlier clock leaves to the others.
+        if !shard.clock.isUnfitToLead(shard.selfID) {
+            replicas.consensus.stepAll(.linkRefused(node))
+        }
+    }
+
+    package func peerHealthChanged(to health: PeerHealth) {
+        replicas.groups.markAllActive()  // Topic reports state which replicas are healthy.
+        // Topics that wait for a node can now be placed on it, or must go elsewhere.
+        if health != .suspect { cluster.meta.decideSoon() }
+    }
+
+    package func peerEligibilityChanged() { cluster.meta.decideSoon() }
+
+    package func peerAnnounced(_ level: FeatureLevel, by peerIndex: Int) {
+        guard let connection = transport.peers[peerIndex].incoming else { return }
+        cluster.levels.activate(level, announcedOn: connection)
+    }
+}

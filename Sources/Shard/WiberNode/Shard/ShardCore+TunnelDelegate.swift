@@ -1,0 +1,24 @@
+import WiberFrontend
+package import WiberShardContext
+import WiberTransport
+
+extension ShardCore: TunnelDelegate {
+    package func acceptTunnel(_ connection: ConnectionID, from address: String) -> Bool {
+        frontend.sessions.openRelayed(connection, address: address)
+    }
+
+    package func tunnel(_ connection: ConnectionID, received bytes: UnsafeRawBufferPointer) {
+        guard !frontend.receive(bytes, on: connection) else { return }
+        frontend.receiveProxied(bytes, on: connection)
+    }
+
+    package func tunnel(_ connection: ConnectionID, hasBacklog bytes: Int) {
+        frontend.sessions.chargeRelayed(connection, backlog: bytes)
+    }
+
+    package func tunnel(_ connection: ConnectionID, isWritable: Bool) {
+        frontend.writable(connection, isWritable)
+    }
+
+    package func tunnelClosed(_ connection: ConnectionID) { _ = frontend.closed(connection) }
+}

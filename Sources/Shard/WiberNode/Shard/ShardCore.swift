@@ -1,0 +1,268 @@
+import WiberAuth
+public import WiberBase
+import WiberBroker
+import WiberCluster
+import WiberDelivery
+import WiberFrontend
+public import WiberLog
+import WiberRepair
+import WiberReplica
+public import WiberShardContext
+import WiberStorage
+import WiberJetStreamService
+public import WiberTopic
+import WiberTransport
+
+/// A shard: a state machine that takes events and returns effects.
+///
+/// It runs on one thread without I/O, so that the simulator can run it too. The host only moves
+/// bytes and runs jobs (docs/invariants.md, "Pure core"). A turn is a burst of events followed by
+/// one call of ``endTurn(at:effects:isPartial:)``, which seals chunks, builds frames and submits jobs.
+///
+/// This class has no logic of its own. It builds the components, dispatches events to them, and is
+/// the delegate of each. The order of its calls is behaviour.
+public final class ShardCore {
+    let shard: ShardContext
+    let storage: Storage
+    let transport: Transport
+    let replicas: Replicas
+    let repair: Repair
+    let cluster: Cluster
+    let broker: Broker
+    let consumers: ConsumerService
+    let copies: CopyService
+    let jetStream: JetStreamService
+    let frontend: Frontend
+    let applier: MetaApplier
+    let shutdown: Shutdown
+    private let sweeper: Sweeper
+    let status: NodeStatus
+    /// A read-only view of the shard, for the simulator and for tests.
+    package let inspector: ShardInspector
+
+    /// The limit on passes over dirty groups and touched clients in one turn.
+    private static let roundsPerTurn = 8
+
+    /// The number of turns that have ended.
+    private(set) var turnCount: UInt64 = 0
+
+    /// Starts a node from the state that was recovered from its disk.
+    ///
+    /// `reader` performs blocking reads during the start. All random choices derive from `seed`.
+    ///
+    /// - Precondition: `recovery` was returned together with `store`.
+    public init(
+        configuration: NodeConfiguration,
+        limits: NodeLimits = NodeLimits(),
+        store: LogStore,
+        recovery: Recovery,
+        reader: @escaping (ReadPlan) throws(LogError) -> [Chunk],
+        digester: @escaping Digester,
+        seed: UInt64,
+        time: ShardTime
+    ) {
+        shard = ShardContext(
+            configuration: configuration,
+            limits: limits,
+            superblock: store.superblock,
+            digester: digester,
+            seed: seed,
+            time: time
+        )
+        storage = Storage(shard, store: store, reader: reader)
+        transport = Transport(shard, storage)
+        replicas = Replicas(shard, storage, transport, seed: seed)
+        repair = Repair(shard, storage, transport, replicas)
+        cluster = Cluster(shard, storage, transport, replicas)
+        broker = Broker(shard, storage, transport, replicas, repair, cluster)
+        consumers = ConsumerService(shard, storage, transport, replicas, cluster, broker)
+        copies = CopyService(consumers)
+        jetStream = JetStreamService(
+            shard,
+            storage,
+            transport,
+            replicas,
+            cluster,
+            broker,
+            consumers
+        )
+        frontend = Frontend(
+            shard,
+            storage,
+            transport,
+            replicas,
+            repair,
+            cluster,
+            broker,
+            consumers,
+            jetStream,
+            seed: seed
+        )
+        let lower = NodeDependencies(
+            shard: shard,
+            storage: storage,
+            transport: transport,
+            replicas: replicas,
+            repair: repair,
+            cluster: cluster,
+            broker: broker,
+            consumers: consumers,
+            copies: copies,
+            jetStream: jetStream,
+            frontend: frontend
+        )
+        applier = MetaApplier(lower)
+        shutdown = Shutdown(lower)
+        sweeper = Sweeper(lower, shutdown)
+        status = NodeStatus(lower)
+        inspector = ShardInspector(lower)
+        start(recovery)
+    }
+
+    /// Handles one event.
+    ///
+    /// Its effects are returned by ``endTurn(at:effects:isPartial:)``.
+    public func handle(_ event: ShardEvent, at time: ShardTime) {
+        shard.setTime(time)
+        shard.markPendingWork()
+        switch event {
+        case .identified(let connection, .node(let name)):
+            transport.links.certify(connection, as: name)
+        case .clientOpened(let connection, let address, let nonce):
+            frontend.openSession(connection, address, nonce: nonce)
+        case .identified(let connection, let identity): frontend.identified(connection, identity)
+        case .authenticated(let connection, let verdict):
+            frontend.authenticated(connection, verdict)
+        case .accessReloaded(let policy): frontend.reload(policy)
+        case .peerAccepted(let connection, let address):
+            transport.links.accept(connection, from: address)
+        case .dialed(let connection): transport.links.connected(connection)
+        case .dialFailed(let connection, let reason): transport.links.dialFailed(connection, reason)
+        case .closed(let connection, let wasReset):
+            if !frontend.closed(connection) {
+                transport.links.closed(connection, wasReset: wasReset)
+            }
+        case .inputEnded(let connection): frontend.inputEnded(connection)
+        case .writable(let connection, let isWritable): writable(connection, isWritable)
+        case .backlog(let connection, let backlog): frontend.charge(backlog, to: connection)
+        case .limitsReloaded(let limits): frontend.reload(limits)
+        case .certificatesLoaded(let first): transport.detector.announce(first)
+        case .tick: break
+        case .logCompleted(let job): logCompleted(job)
+        case .flushCompleted(let job): flushCompleted(job)
+        case .markCompleted: storage.log.completeMark()
+        case .diskFull(let job, let path): storage.disk.jobBlocked(job, path)
+        case .diskSpace(let free, let size, let emergency):
+            storage.disk.updateDiskSpace(free: free, size: size, emergency: emergency)
+        case .diskResponds: storage.disk.jobSucceeded(.hung)
+        case .clockError(let error): shard.clock.setKernelError(error)
+        case .readCompleted(let token, let result): storage.diskReads.readCompleted(token, result)
+        case .recoveryCompleted(let token, let result):
+            repair.segmentRepair.recoveryCompleted(token, result)
+        case .archiveCompleted(let token, let result): broker.archiveCompleted(token, result)
+        case .admin(let token, let command): jetStream.commands.submit(token, command)
+        case .lameDuck: shutdown.beginLameDuck()
+        case .shutdown: shutdown.begin()
+        }
+    }
+
+    /// Handles bytes from a client or a peer, which are borrowed only for this call.
+    ///
+    /// Afterwards, the host must end the turn if ``awaitsTurn`` is `true`.
+    public func receive(
+        _ connection: ConnectionID,
+        _ bytes: UnsafeRawBufferPointer,
+        at time: ShardTime
+    ) {
+        shard.setTime(time)
+        if shard.work.perform(.clients, { frontend.receive(bytes, on: connection) }) {
+            shard.markPendingWork()
+        } else {
+            transport.links.receive(bytes, on: connection)
+        }
+    }
+
+    /// Whether the host must call ``endTurn(at:effects:isPartial:)``.
+    ///
+    /// Heartbeats alone do not require it.
+    public var awaitsTurn: Bool {
+        shard.hasPendingWork || shard.hasEffects || hasUnfinishedTurn
+    }
+
+    /// Whether so much output is waiting that the turn should end before more input is taken.
+    public var hasMuchToSend: Bool { frontend.hasMuchToSend }
+
+    /// Ends a turn, and replaces the contents of `effects` with everything that the host must do.
+    ///
+    /// A turn `isPartial` if the host ends it early for ``hasMuchToSend``, and polls no sockets
+    /// afterwards. Such a turn does not renew the budgets for work.
+    public func endTurn(at time: ShardTime, effects: inout [ShardEffect], isPartial: Bool = false) {
+        shard.setTime(time)
+        shard.clearPendingWork()
+        shard.work.perform(.sweep) { sweeper.runTimers() }
+        if !isPartial {
+            frontend.resumeLeftovers()
+            jetStream.resumeLeftovers()
+        }
+        consumers.beginTurn()
+        var rounds = 0
+        while hasUnfinishedTurn, rounds < Self.roundsPerTurn {
+            rounds += 1
+            shard.work.perform(.topics) {
+                for slot in replicas.groups.takeDirty() { endTurn(of: slot) }
+            }
+            shard.work.perform(.deliveries) { consumers.run() }
+            broker.internalPublisher.flush()
+            shard.work.perform(.clients) { frontend.flushSessions() }
+        }
+        consumers.endTurn()
+        frontend.endTurn()
+        transport.tunnels.flush()
+        if !shutdown.isOver { storage.log.submitJobs() }
+        transport.links.flush()
+        storage.log.updateSealDeadline()
+        turnCount += 1
+        if !isPartial { shard.work.renew() }
+        shard.takeEffects(into: &effects)
+    }
+
+    /// The time at which ``ShardEvent/tick`` is due, if nothing else happens.
+    public var nextDeadline: Instant {
+        guard !hasUnfinishedTurn, !frontend.hasLeftovers, !jetStream.hasLeftovers else {
+            return shard.now
+        }
+        let network = min(transport.detector.nextHeartbeat, transport.links.nextDial)
+        return min(
+            min(network, shard.nextSweep, consumers.nextDeadline),
+            min(replicas.consensus.nextDeadline, storage.log.sealAt)
+        )
+    }
+
+    private func start(_ recovery: Recovery) {
+        storage.connect(to: self)
+        transport.connect(to: self)
+        replicas.connect(to: self)
+        repair.connect(to: self)
+        cluster.connect(to: self)
+        transport.peers.addConfiguredPeers()
+        replicas.lifecycle.load(recovery)
+        repair.begin(impaired: recovery.impaired)
+        replicas.lifecycle.openMetaGroup(recovery)
+        cluster.membership.nodesChanged()
+        replicas.clocks.updateClock()
+    }
+
+    private func endTurn(of slot: Int) {
+        replicas.groups[slot].isDirty = false
+        cluster.endTurn(of: slot)
+        consumers.endTurn(of: slot)
+        copies.endTurn(of: slot)
+        broker.endTurn(of: slot)
+        jetStream.leader.endTurn(of: slot)
+        frontend.subscriptions.deliver(slot)
+    }
+
+    private var hasUnfinishedTurn: Bool {
+        replicas.groups.hasDirty || transport.clients.hasTouched || consumers.hasWork
+    }
+}

@@ -1,0 +1,156 @@
+import WiberBase
+import WiberBroker
+import WiberCluster
+import WiberDelivery
+import WiberFrontend
+import WiberRepair
+import WiberReplica
+import WiberShardContext
+import WiberStorage
+import WiberJetStreamService
+import WiberTopic
+import WiberTransport
+
+/// Runs the work that depends on time and not on an event: heartbeats, retries and timeouts.
+///
+/// The order of the calls is behaviour.
+final class Sweeper {
+    private let shard: ShardContext
+    private let storage: Storage
+    private let transport: Transport
+    private let replicas: Replicas
+    private let repair: Repair
+    private let cluster: Cluster
+    private let broker: Broker
+    private let consumers: ConsumerService
+    private let copies: CopyService
+    private let jetStream: JetStreamService
+    private let frontend: Frontend
+    private let shutdown: Shutdown
+
+    init(_ lower: NodeDependencies, _ shutdown: Shutdown) {
+        shard = lower.shard
+        storage = lower.storage
+        transport = lower.transport
+        replicas = lower.replicas
+        repair = lower.repair
+        cluster = lower.cluster
+        broker = lower.broker
+        consumers = lower.consumers
+        copies = lower.copies
+        jetStream = lower.jetStream
+        frontend = lower.frontend
+        self.shutdown = shutdown
+    }
+
+    /// Runs everything that is due, at the end of a turn.
+    func runTimers() {
+        let now = shard.now
+        if transport.detector.takeDueRound() {
+            replicas.clocks.updateClock()
+            transport.detector.runRound()
+            // An idle node should not wake up twice for work that can be done at once.
+            if shard.nextSweep <= now + .milliseconds(25) { shard.requestSweep() }
+        }
+        if shard.nextSweep <= now {
+            shard.scheduleSweep(after: .milliseconds(hasWork ? 20 : 100))
+            transport.links.dialPeers()
+            sweep()
+        } else if transport.links.nextDial <= now {
+            transport.links.dialPeers()
+        }
+        storage.log.sealIfDue()
+        if replicas.consensus.nextDeadline <= now { replicas.consensus.runDeadlines() }
+    }
+
+    /// Whether a retry or a timeout is pending, which shortens the interval between sweeps.
+    private var hasWork: Bool {
+        replicas.groups.hasRetries || replicas.readIndex.hasRetries || frontend.proxy.hasRetries
+            || repair.hasWork
+            || broker.autoCreation.isWaiting || broker.messages.isReading || jetStream.isBusy
+            || cluster.membership.joining != nil || shard.isStopping
+            || cluster.topicSync.holdsRequests
+    }
+
+    /// Advances the work that a client or a peer is waiting for, and background work if it is due.
+    private func sweep() {
+        replicas.groups.retryNow()
+        broker.publisher.resumePostponed()
+        cluster.topicSync.releaseRequests()
+        frontend.router.resumeStalled()
+        frontend.router.sweepRoutes()
+        replicas.readIndex.retry()
+        frontend.proxy.retry()
+        repair.sweep()
+        broker.publisher.expireForwards()
+        broker.autoCreation.sweep()
+        broker.publisher.retryActive()
+        broker.indexer.sweep()
+        broker.messages.sweep()
+        jetStream.sweep()
+        if shard.takeDueTopicSweep(interval: .milliseconds(100)) { sweepBackground() }
+        cluster.leadership.handOver()
+        cluster.leadership.handOverAsOutlier()
+        cluster.membership.finishJoining()
+        shutdown.advanceLameDuck()
+        shutdown.advance()
+    }
+
+    /// Advances background work, about ten times a second.
+    private func sweepBackground() {
+        storage.log.flushIfOverBudget()
+        cluster.topicSync.requestConfirmation()
+        repair.scrubber.sweep()
+        cluster.commands.sweep()
+        cluster.barrier.sweep()
+        copies.sweep()
+        broker.backups.sweep()
+        broker.archive.expireReads()
+        broker.archiver.sweep()
+        replicas.lifecycle.sweepRemovals()
+        cluster.checkpoints.sweep()
+        replicas.groups.forEachDue(sweepTopic)
+        cluster.reassigner.sweepMembers()
+        cluster.controller.sweepTags()
+        frontend.sweepSessions()
+        transport.links.expireHandshakes()
+        storage.disk.checkQuota()
+        cluster.membership.warnOfUnknownNodes()
+    }
+
+    /// Advances the timeouts, retention and moves of one topic.
+    private func sweepTopic(_ slot: Int) {
+        broker.publisher.expireQueued(slot)
+        replicas.readIndex.expire(slot)
+        broker.retention.deleteExpiredFiles(slot)
+        broker.consumerLog.load(slot)
+        consumers.sweep(slot)
+        copies.sweep(slot)
+        broker.purger.advance(slot)
+        broker.indexer.sweepRollups(slot)
+        broker.retention.sweep(slot)
+        broker.relocator.sweep(slot)
+        broker.timeEntries.sweep(slot)
+        cluster.reassigner.sweepMove(slot)
+        broker.idle.sweep(
+            slot,
+            hasSubscribers: !frontend.subscriptions.subscribers(slot).isEmpty
+                || consumers[slot]?.count ?? 0 > 0,
+            hasQueuedPublishes: broker.publisher.hasQueued(slot)
+        )
+        replicas.lifecycle.openReplica(slot)
+        cluster.reports.sendIfDue(slot)
+        if isBusy(slot) { replicas.groups.markActive(slot) }
+    }
+
+    /// Whether a topic must stay active, because it has work at every sweep even without traffic.
+    private func isBusy(_ slot: Int) -> Bool {
+        let isAwaited =
+            broker.hasWaitingRequests(slot) || replicas.readIndex.hasReads(slot)
+            || repair.eraser.isErasing(slot)
+        return isAwaited || replicas.groups[slot].configuration.deleteAfterIdle != nil
+            || replicas.groups[slot].configuration.isArchived
+            || replicas.groups[slot].isLeader
+                && replicas.groups.withTopic(slot) { $0.isBusy || $0.tail.awaitsTimeEntry }
+    }
+}

@@ -1,0 +1,278 @@
+import WiberAuth
+import WiberBase
+import WiberBroker
+import WiberClientProtocols
+import WiberCluster
+import WiberDelivery
+import WiberFrontend
+import WiberJSON
+import WiberLog
+import WiberMeta
+import WiberPeerProtocol
+import WiberRaft
+import WiberRepair
+import WiberReplica
+import WiberShardContext
+import WiberStorage
+import WiberJetStreamService
+import WiberTime
+import WiberTopic
+import WiberTransport
+
+/// Assembles the status documents and metrics that span several components.
+final class NodeStatus {
+    private let shard: ShardContext
+    private let storage: Storage
+    private let transport: Transport
+    private let replicas: Replicas
+    private let repair: Repair
+    private let cluster: Cluster
+    private let broker: Broker
+    private let consumers: ConsumerService
+    private let copies: CopyService
+    private let jetStream: JetStreamService
+    private let frontend: Frontend
+    let turns: TurnMonitor
+
+    init(_ lower: NodeDependencies) {
+        shard = lower.shard
+        storage = lower.storage
+        transport = lower.transport
+        replicas = lower.replicas
+        repair = lower.repair
+        cluster = lower.cluster
+        broker = lower.broker
+        consumers = lower.consumers
+        copies = lower.copies
+        jetStream = lower.jetStream
+        frontend = lower.frontend
+        turns = TurnMonitor(shard, frontend)
+    }
+
+    /// The JSON of `/api/stats`.
+    ///
+    /// Traffic counts only this node's own clients, so that a sum over all nodes counts nothing
+    /// twice. The topic figures cover the whole cluster.
+    func statsJSON() -> [UInt8] {
+        let totals = topicTotals()
+        var json = JSONWriter()
+        json.object { json in
+            json.field("node", shard.configuration.nodeName)
+            json.field(
+                "uptime_seconds",
+                shard.now.since(shard.startedAt).nanoseconds / 1_000_000_000
+            )
+            frontend.monitor.writeOwnTraffic(into: &json)
+            json.field("topics", totals.topics)
+            json.field("messages", totals.messages)
+            json.field("bytes", totals.bytes)
+            json.field("under_replicated_topics", totals.underReplicated)
+            json.field("leaderless_topics", totals.leaderless)
+            json.field("stopped_copies", totals.stoppedCopies)
+            json.object("lag_entries") { json in
+                for (peer, lag) in zip(transport.peers, totals.lagEntries)
+                where lag > 0 || transport.peers.isUp(peer.id) {
+                    if peer.isPresent, !peer.isGuess { json.field(peer.address.name, lag) }
+                }
+            }
+            json.object("latency") { json in
+                json.object("publish", transport.clients.publishLatency.write)
+                json.object("commit", replicas.consensus.commitLatency.histogram.write)
+                json.object("fsync", storage.log.syncLatency.write)
+            }
+        }
+        return json.bytes
+    }
+
+    /// The JSON of `/api/cluster`.
+    func clusterJSON() -> [UInt8] {
+        let nodes = transport.peers.present.map { peer in
+            var node = ClusterStatus.Node(
+                id: peer.address.name,
+                host: peer.address.host,
+                port: peer.address.port,
+                httpPort: peer.address.httpPort,
+                state: peer.id == shard.selfID ? "alive" : peer.health.rawValue,
+                isDrained: cluster.meta.state.node(peer.id)?.isDrained ?? false,
+                isLeaving: cluster.meta.state.node(peer.id)?.isLeaving ?? false,
+                metaRole: metaRole(of: peer.id),
+                tags: cluster.meta.state.node(peer.id)?.tags ?? [],
+                replicas: replicaCount(peer.id),
+                leaders: replicas.groups.count { $0.id != .meta && $0.leader == peer.id },
+                since: peer.healthSince,
+                roundTrip: peer.id == shard.selfID ? nil : peer.roundTrip,
+                levels: peer.id == shard.selfID
+                    ? shard.configuration.levels
+                    : peer.levels ?? cluster.meta.state.node(peer.id)?.levels,
+                wire: peer.id == shard.selfID ? shard.configuration.wire : peer.wire,
+                software: software(of: peer)
+            )
+            let status = shard.clock.status(of: peer.id, named: node.id)
+            node.advertised = peer.address.advertised
+            node.clock = status.state
+            node.clockOffset = status.reading?.clusterOffset
+            node.certificate = transport.detector.certificate(of: peer.id).map {
+                ($0, $0.state(at: shard.time.wall))
+            }
+            return node
+        }
+        return ClusterStatus(
+            cluster: shard.configuration.cluster,
+            clusterID: storage.log.store.superblock.clusterID,
+            node: shard.configuration.nodeName,
+            metaLeader: replicas.groups.meta.leader.map { transport.peers.name(of: $0) },
+            level: cluster.meta.level,
+            levelWaitsFor: cluster.levels.obstacle,
+            nodes: nodes
+        ).json
+    }
+
+    /// The release that a node has reported, or else the one that the meta log records.
+    private func software(of peer: Peer) -> String? {
+        if peer.id == shard.selfID { return shard.configuration.version }
+        return peer.software.isEmpty ? cluster.meta.state.node(peer.id)?.software : peer.software
+    }
+
+    /// A node's role in the meta group.
+    private func metaRole(of node: NodeID) -> String {
+        guard let configuration = replicas.groups.meta.raft?.configuration else {
+            return "unknown"
+        }
+        if configuration.isVoter(node) { return "voter" }
+        return configuration.learners.contains(node) ? "learner" : "none"
+    }
+
+    /// The number of topics that have a replica on a node.
+    private func replicaCount(_ node: NodeID) -> Int {
+        replicas.groups.count { $0.id != .meta && $0.replicas.contains { $0.node == node } }
+    }
+
+    /// Sums up all topics.
+    ///
+    /// Takes O(topics) time, and allocates only for active topics that this node leads.
+    private func topicTotals() -> TopicTotals {
+        let down = transport.peers.present.filter { $0.id != shard.selfID && $0.health != .alive }
+        var totals = TopicTotals(
+            nodeCount: transport.peers.count,
+            downNodes: down.map(\.id),
+            defaultReplicas: cluster.meta.defaultReplicas
+        )
+        for (slot, group) in replicas.groups.enumerated() where group.id != .meta && !group.isVacant
+        {
+            totals.add(
+                group,
+                report: cluster.reports.received(slot),
+                replicas: replicaProgress(slot)
+            )
+            if cluster.reports.isCopyingStopped(slot) { totals.stoppedCopies += 1 }
+        }
+        return totals
+    }
+
+    /// The leader's view of a topic's replicas; `nil` if the leader has not reported it.
+    private func replicaProgress(_ slot: Int) -> [TopicReport.Replica]? {
+        guard replicas.groups[slot].isLeader else {
+            return cluster.reports.received(slot)?.replicas
+        }
+        guard transport.peers.count > 1 else { return [] }
+        // A message from a replica or a change of a node's health activates the topic, and an
+        // active topic is reported. So the last report of a quiescent topic is still accurate.
+        if !replicas.groups.isActive(slot), let last = cluster.reports.lastSent(slot) {
+            return last.replicas
+        }
+        return cluster.reports.current(slot)?.replicas
+    }
+
+    // MARK: Metrics
+
+    /// All metrics of the shard.
+    var metrics: [Metric] {
+        let layers = [
+            frontend.metrics, jetStream.metrics, consumers.metrics, copies.metrics, broker.metrics,
+            cluster.metrics,
+            repair.metrics, replicas.metrics,
+            transport.metrics, storage.metrics, turns.metrics,
+        ]
+        return layers.flatMap { $0 } + topicMetrics() + healthMetrics()
+    }
+
+    private func topicMetrics() -> [Metric] {
+        var metrics: [Metric] = []
+        for (slot, group) in replicas.groups.enumerated() where group.raft != nil {
+            // No topic can have this name.
+            let labels = [("topic", group.id == .meta ? "$meta" : group.configuration.name.text)]
+            func add(_ name: String, _ help: String, _ value: UInt64) {
+                metrics.append(
+                    Metric(
+                        name: name,
+                        help: help,
+                        kind: .gauge,
+                        labels: labels,
+                        value: Double(value)
+                    )
+                )
+            }
+            let term = group.raft?.currentTerm.rawValue ?? 0
+            add("wiber_raft_term", "Current Raft term of the group.", term)
+            add(
+                "wiber_raft_is_leader",
+                "1 if this node leads the group, otherwise 0.",
+                group.isLeader ? 1 : 0
+            )
+            add(
+                "wiber_raft_commit_index",
+                "Index of the last committed entry.",
+                group.applied.rawValue
+            )
+            guard group.id != .meta else { continue }
+            add("wiber_stream_messages", "Messages in the topic.", group.topic.liveMessages)
+            add("wiber_stream_bytes", "Bytes of messages in the topic.", group.topic.countedBytes)
+            add(
+                "wiber_topic_subscribers",
+                "Connections on this node that are subscribed to the topic.",
+                UInt64(frontend.subscriptions.subscribers(slot).count)
+            )
+        }
+        return metrics.sorted { $0.name < $1.name }
+    }
+
+    private func healthMetrics() -> [Metric] {
+        let totals = topicTotals()
+        let peersUp = transport.peers.present.filter { $0.id != shard.selfID }.map { peer in
+            Metric(
+                name: "wiber_peer_up",
+                help: "1 if this node hears the other node's heartbeats, otherwise 0.",
+                kind: .gauge,
+                labels: [("node", peer.address.name)],
+                value: peer.health == .alive ? 1 : 0
+            )
+        }
+        let diverged = Metric(
+            name: "wiber_replicas_diverged",
+            help: "Replicas on this node with committed entries that their leader has lost.",
+            kind: .gauge,
+            labels: [],
+            value: Double(storage.log.store.divergences.count)
+        )
+        return peersUp + totals.metrics + [diverged] + replicas.groups.flatMap(lagMetrics)
+    }
+
+    private func lagMetrics(of group: Group) -> [Metric] {
+        guard group.isLeader, group.id != .meta else { return [] }
+        return group.members.filter { $0.node != shard.selfID }.compactMap { member in
+            let match = min(group.raft?.progress(of: member)?.match ?? .zero, group.applied)
+            // The position of a replica that has been down since the election is unknown.
+            guard match > .zero || transport.peers.isUp(member) else { return nil }
+            return Metric(
+                name: "wiber_replica_lag_entries",
+                help: "Committed log entries that a follower has not confirmed to the leader.",
+                kind: .gauge,
+                labels: [
+                    ("topic", group.configuration.name.text),
+                    ("node", transport.peers.name(of: member)),
+                ],
+                value: Double(group.applied.rawValue - match.rawValue)
+            )
+        }
+    }
+}

@@ -1,0 +1,218 @@
+import WiberBase
+import WiberLog
+import WiberReplica
+import WiberShardContext
+import WiberStorage
+import WiberTopic
+
+/// Overwrites erased messages on this node's disk (decision 15).
+///
+/// Each replica erases on its own once it has applied the entry. It first flushes the entries in
+/// memory to segments. ``Compactor`` then rewrites the affected segments, and the old files and the
+/// write-ahead log are overwritten.
+///
+/// The work survives a restart: the log records the erasures, and each segment records the last
+/// erasure that it reflects.
+package final class Eraser {
+    private let shard: ShardContext
+    private let log: LogScheduler
+    private let groups: GroupTable
+
+    private var overwrite = WALOverwrite()
+    /// The state of each group, by slot.
+    private var states: ContiguousArray<State> = []
+    private var counters = Counters()
+
+    private final class State {
+        /// The ranges that the replica has yet to erase, oldest first.
+        var erasures: [PendingErasure] = []
+    }
+
+    private struct Counters {
+        var erasures: UInt64 = 0
+    }
+
+    init(_ lower: RepairDependencies) {
+        shard = lower.shard
+        log = lower.storage.log
+        groups = lower.replicas.groups
+    }
+
+    // MARK: Pending erasures
+
+    /// Whether an erasure or an overwrite is in progress.
+    var isErasing: Bool { log.store.hasOverwrites || overwrite.isPending }
+
+    /// Whether a replica has erasures in progress.
+    package func isErasing(_ slot: Int) -> Bool { !states[slot].erasures.isEmpty }
+
+    /// The ranges of messages that a replica has yet to erase, oldest first.
+    func erasures(_ slot: Int) -> [PendingErasure] { states[slot].erasures }
+
+    /// The number of ranges left to erase, including any that the next sweep will collect.
+    package func pendingCount(_ slot: Int) -> Int {
+        states[slot].erasures.count + (groups[slot].topic.hasErasures ? 1 : 0)
+    }
+
+    /// The number of message ranges that all replicas on this node have yet to erase.
+    package var totalPendingCount: Int {
+        groups.indices.reduce(0) { $0 + pendingCount($1) }
+    }
+
+    /// The last entry whose erasures a compaction of `segment` may carry out now.
+    ///
+    /// Messages in the deduplication window must wait, because a restart reloads their IDs from the
+    /// bodies.
+    func erasableIndex(_ segment: SegmentSummary, _ slot: Int) -> LogIndex {
+        var through = groups[slot].applied
+        for pending in states[slot].erasures {
+            let first = max(pending.erasure.first, segment.baseSequence)
+            let end = min(pending.erasure.end, segment.nextSequence)
+            guard first < end, groups[slot].topic.remembersIDs(from: first, to: end) else {
+                continue
+            }
+            through = min(through, pending.erasure.entry.previous)
+        }
+        return through
+    }
+
+    /// The closed segments that may hold the messages of an erasure, or relocated copies of them.
+    func segments(holding erasure: Erasure, _ slot: Int) -> [SegmentSummary] {
+        let group = groups[slot].id
+        var segments = log.store.closedSegments(group, from: erasure.first, to: erasure.end)
+        if Mutant.relocatedNotErased.isOn { return segments }
+        for index in groups[slot].topic.relocations.indices(from: erasure.first, to: erasure.end)
+        where index < erasure.entry && segments.last?.indices.contains(index) != true {
+            if let segment = log.store.closedSegment(group, holding: index) {
+                segments.append(segment)
+            }
+        }
+        return segments
+    }
+
+    // MARK: Events
+
+    /// Advances all erasures, and starts overwriting the write-ahead log if one needs it.
+    func sweep() {
+        allowOverwriting()
+        finishPass()
+        overwrite.isPending = false
+        for slot in groups.activeSlots {
+            takeErasures(slot)
+            guard !states[slot].erasures.isEmpty else { continue }
+            overwrite.isPending = true
+            advance(slot)
+        }
+        guard overwrite.isRequested, overwrite.passesBegun == overwrite.passesDone,
+            overwrite.due <= shard.now
+        else {
+            return
+        }
+        overwrite.isRequested = false
+        overwrite.passesBegun += 1
+        overwrite.due = shard.now + shard.limits.erasePause
+        log.store.overwriteLog()
+    }
+
+    /// Collects newly applied erasures from a topic.
+    ///
+    /// Those beyond the limit are merged into the last.
+    func takeErasures(_ slot: Int) {
+        guard groups[slot].topic.hasErasures else { return }
+        for erasure in groups[slot].topic.takeErasures() {
+            if states[slot].erasures.count < PendingErasure.countMax {
+                states[slot].erasures.append(PendingErasure(erasure: erasure))
+            } else {
+                states[slot].erasures[PendingErasure.countMax - 1].erasure.join(erasure)
+                states[slot].erasures[PendingErasure.countMax - 1].pass = nil
+            }
+        }
+    }
+
+    /// Prepares a trim, so that deleted files are overwritten if they may hold erased messages.
+    package func willTrim(_ slot: Int) {
+        takeErasures(slot)
+        guard let entry = states[slot].erasures.map(\.erasure.entry).max() else { return }
+        _ = log.store.flushForErasure(groups[slot].id, through: entry)
+    }
+
+    /// Schedules an overwrite of the write-ahead log for a retired replica.
+    ///
+    /// The log that replaces it may start after erasures that this replica never saw.
+    package func didRetire(_ slot: Int) { states[slot].erasures = [PendingErasure.walOnly] }
+
+    /// Forgets the state of a slot, which now holds another group or none.
+    package func reset(_ slot: Int) { states.store(State(), at: slot) }
+
+    // MARK: Helpers
+
+    /// Grants the log store the bytes that the rate limit has accrued since the last sweep.
+    private func allowOverwriting() {
+        guard log.store.hasOverwrites, shard.limits.compactionBytesPerSecond > 0 else {
+            overwrite.allowedAt = shard.now
+            return log.store.allowOverwriting(0)
+        }
+        let elapsed = min(shard.now.since(overwrite.allowedAt).nanoseconds, 1_000_000_000)
+        overwrite.allowedAt = shard.now
+        let bytes = UInt64(shard.limits.compactionBytesPerSecond) * elapsed / 1_000_000_000
+        log.store.allowOverwriting(max(4_096, Int(bytes)))
+    }
+
+    private func finishPass() {
+        guard overwrite.passesBegun > overwrite.passesDone, !log.store.isOverwritingLog else {
+            return
+        }
+        overwrite.passesDone = overwrite.passesBegun
+    }
+
+    /// Advances the erasures of a topic, and drops the completed ones.
+    private func advance(_ slot: Int) {
+        let group = groups[slot].id
+        let scanCount = min(states[slot].erasures.count, PendingErasure.scanMax)
+        var done: [Int] = []
+        for index in 0..<scanCount {
+            let pending = states[slot].erasures[index]
+            guard log.store.flushForErasure(group, through: pending.erasure.entry) else { continue }
+            if let pass = pending.pass {
+                if overwrite.passesDone >= pass, isErased(pending.erasure, slot) {
+                    done.append(index)
+                }
+            } else {
+                states[slot].erasures[index].pass = overwrite.passesBegun + 1
+                overwrite.isRequested = true
+            }
+        }
+        guard !done.isEmpty, !log.store.isOverwriting(group) else { return }
+        for index in done.reversed() { states[slot].erasures.remove(at: index) }
+        counters.erasures += UInt64(done.count)
+        shard.trace(
+            .info,
+            "messages erased from disk",
+            [
+                ("topic", groups[slot].configuration.name), ("runs", "\(done.count)"),
+                ("left", "\(states[slot].erasures.count)"),
+            ]
+        )
+    }
+
+    private func isErased(_ erasure: Erasure, _ slot: Int) -> Bool {
+        segments(holding: erasure, slot).allSatisfy {
+            log.store.isErased($0, through: erasure.entry)
+        }
+    }
+
+    var metrics: [Metric] {
+        [
+            .gauge(
+                "wiber_erasures_pending",
+                "Message ranges waiting to be erased from this node's disk.",
+                totalPendingCount
+            ),
+            .counter(
+                "wiber_erasures_total",
+                "Message ranges erased from this node's disk.",
+                counters.erasures
+            ),
+        ]
+    }
+}

@@ -1,0 +1,345 @@
+package import WiberBase
+import WiberLog
+import WiberRaft
+package import WiberShardContext
+import WiberStorage
+public import WiberTopic
+import WiberTransport
+
+/// All Raft groups that this node knows, indexed by slot.
+///
+/// The slot of a deleted topic is reused, so work that outlives an event-loop turn must keep the
+/// group's ID instead.
+///
+/// Idle topics cost almost nothing. A sweep visits the groups that were active within the last
+/// second, and a tenth of the others (decision 19).
+@usableFromInline
+package final class GroupTable {
+    private let shard: ShardContext
+    private let log: LogScheduler
+    private let peers: PeerTable
+
+    /// How long a group stays active after ``markActive(_:)``.
+    private static let activeSpan = Instant.Span.seconds(1)
+    /// The slot of the meta group.
+    package static let metaSlot = 0
+
+    /// Groups are references, so no access to this array can overlap another.
+    @usableFromInline @exclusivity(unchecked)
+    private(set) var groups: ContiguousArray<Group> = []
+    /// The slot of each group, including the meta group.
+    package private(set) var slotOfGroup: [GroupID: Int] = [:]
+    /// The slot of each topic, by its name in UTF-8.
+    package private(set) var slotOfName: [[UInt8]: Int] = [:]
+    /// The slots of deleted topics, available for reuse.
+    private var freeSlots: [Int] = []
+    /// The memory limit for message IDs, shared by all topics.
+    let dedupBudget: DedupBudget
+    /// The memory limit for subject indexes, shared by all topics.
+    package let subjectBudget: SubjectBudget
+    /// The memory limit for per-message TTLs, shared by all topics.
+    let deadlineBudget: DeadlineBudget
+    /// The number of sweeps so far, which selects the quiescent groups to visit.
+    private var sweepCount = 0
+    /// The time until which every sweep visits a group, by slot.
+    private var activeUntil: ContiguousArray<Instant> = []
+    private var dirtySlots: [Int] = []
+    /// Groups whose forwarded publishes were refused.
+    ///
+    /// The next sweep retries them.
+    private var retrySlots: Set<Int> = []
+    /// A counter that grows whenever a name or a subject may resolve to a different topic.
+    package private(set) var topicsVersion: UInt64 = 1
+    private var counters = Counters()
+
+    private struct Counters {
+        var topicsDeleted: UInt64 = 0
+    }
+
+    init(_ lower: ReplicaDependencies, seed: UInt64) {
+        shard = lower.shard
+        log = lower.storage.log
+        peers = lower.transport.peers
+        let memory = shard.configuration.memory
+        dedupBudget = DedupBudget(limit: memory.ids, seed: seed)
+        subjectBudget = SubjectBudget(limit: memory.subjects, seed: seed)
+        deadlineBudget = DeadlineBudget(limit: memory.timesToLive)
+    }
+
+    // MARK: Groups
+
+    /// The meta group.
+    package var meta: Group { groups[Self.metaSlot] }
+
+    /// Adds a group in a free slot, and returns the slot.
+    func insert(_ group: Group) -> Int {
+        let slot = freeSlots.popLast() ?? groups.count
+        if slot == groups.count {
+            groups.append(group)
+            activeUntil.append(shard.now)
+        } else {
+            group.stepCount = groups[slot].stepCount &+ 1
+            groups[slot] = group
+        }
+        slotOfGroup[group.id] = slot
+        if group.id != .meta { slotOfName[group.nameBytes] = slot }
+        return slot
+    }
+
+    /// Frees the slot of a deleted topic.
+    func remove(at slot: Int) {
+        let group = groups[slot]
+        slotOfGroup[group.id] = nil
+        if slotOfName[group.nameBytes] == slot { slotOfName[group.nameBytes] = nil }
+        groups[slot] = .vacant(dedupBudget)
+        groups[slot].stepCount = group.stepCount &+ 1
+        freeSlots.append(slot)
+        counters.topicsDeleted += 1
+    }
+
+    /// Invalidates the topic lookups that connections have cached, by changing ``topicsVersion``.
+    package func invalidateNameCaches() { topicsVersion &+= 1 }
+
+    /// Lends a topic's state to `body` without copying it.
+    ///
+    /// `body` must not call another component, because it holds exclusive access.
+    @inlinable
+    package func withTopic<Value>(_ slot: Int, _ body: (inout TopicState) -> Value) -> Value {
+        body(&groups[slot].topic)
+    }
+
+    /// Finds the committed message with a sequence.
+    ///
+    /// A read plan covers at most `byteBudget` bytes, but at least one chunk. A caller that needs
+    /// messages which have been deleted since passes the `relocations` of that time.
+    package func locate(
+        of sequence: Sequence,
+        _ slot: Int,
+        byteBudget: Int = 1 << 20,
+        relocations: RelocationTable? = nil
+    ) -> SequenceLocation {
+        let id = groups[slot].id
+        switch (relocations ?? withTopic(slot) { $0.relocations }).place(of: sequence) {
+        case .entry(let index): return locate(sequence, relocatedTo: index, of: id, byteBudget)
+        case .gap(let next): return .gap(next: next)
+        case nil where sequence < groups[slot].missingBefore:
+            let kept = withTopic(slot) { $0.firstKept(from: sequence) }
+            return kept > sequence ? .gap(next: kept) : .end
+        case nil: break
+        }
+        switch log.withStore({ $0.index(id, of: sequence, byteBudget: byteBudget) }) {
+        case .memory(let index):
+            if Mutant.deliveredBeforeCommit.isOn {
+                return log.withStore { $0.chunk(id, at: index) }.map { .chunk($0) } ?? .end
+            }
+            guard index <= groups[slot].applied,
+                let chunk = log.withStore({ $0.chunk(id, at: index) })
+            else {
+                return .end
+            }
+            return .chunk(chunk)
+        case .segment(let plan): return .plan(plan)
+        case .belowStart:
+            // Later messages before the log's start may be relocated.
+            return .gap(next: withTopic(slot) { $0.firstKept(from: sequence.next) })
+        case .beyondEnd: return .end
+        }
+    }
+
+    private func locate(
+        _ sequence: Sequence,
+        relocatedTo index: LogIndex,
+        of id: GroupID,
+        _ byteBudget: Int
+    ) -> SequenceLocation {
+        if let chunk = log.withStore({ $0.chunk(id, at: index) }) {
+            let run = Relocation(chunk)?.chunks(from: sequence, byteBudget: 1).first
+            return run.map { .chunk($0) } ?? .end
+        }
+        guard var plan = log.withStore({ $0.plan(id, from: index, byteBudget: 1) }) else {
+            return .end
+        }
+        plan.relocated = (sequence, byteBudget)
+        return .plan(plan)
+    }
+
+    // MARK: Activity
+
+    /// Makes every sweep visit a group for the next second.
+    package func markActive(_ slot: Int) { activeUntil[slot] = shard.now + Self.activeSpan }
+
+    /// Marks every group as active, after an event that may affect any topic.
+    package func markAllActive() { for slot in groups.indices { markActive(slot) } }
+
+    /// Whether a group was marked as active within the last second.
+    package func isActive(_ slot: Int) -> Bool { activeUntil[slot] >= shard.now }
+
+    /// The slots of the groups that are active.
+    package var activeSlots: [Int] {
+        let (now, until) = (shard.now, activeUntil)
+        return until.indices.filter { until[$0] >= now }
+    }
+
+    /// The slots of the active groups, and of a tenth of the quiescent ones in rotation.
+    package var dueSlots: [Int] {
+        let (now, until, turn) = (shard.now, activeUntil, sweepCount)
+        return until.indices.filter { until[$0] >= now || ($0 &+ turn).isMultiple(of: 10) }
+    }
+
+    /// Advances the rotation, and calls `body` for each of the ``dueSlots``.
+    package func forEachDue(_ body: (_ slot: Int) -> Void) {
+        sweepCount &+= 1
+        for slot in dueSlots { body(slot) }
+    }
+
+    /// Requests a topic's subject index, which the next sweep starts to build.
+    package func askForIndex(_ slot: Int) {
+        groups[slot].topic.askForIndex()
+        markActive(slot)
+    }
+
+    // MARK: Pending work
+
+    /// Marks a group as active, and as having work to do before the turn ends.
+    package func markDirty(_ slot: Int) {
+        markActive(slot)
+        let group = groups[slot]
+        guard !group.isDirty else { return }
+        group.isDirty = true
+        dirtySlots.append(slot)
+    }
+
+    /// Marks every group as having work to do before the turn ends.
+    package func markAllDirty() { for slot in groups.indices { markDirty(slot) } }
+
+    /// Whether any group has work to do before the turn ends.
+    package var hasDirty: Bool { !dirtySlots.isEmpty }
+
+    /// Empties the list of groups with work to do.
+    ///
+    /// The caller resets ``Group/isDirty``.
+    package func takeDirty() -> [Int] {
+        let slots = dirtySlots
+        dirtySlots.removeAll(keepingCapacity: true)
+        return slots
+    }
+
+    /// Marks a group as dirty at the next sweep.
+    package func retryLater(_ slot: Int) { retrySlots.insert(slot) }
+
+    /// Whether a group is waiting for ``retryNow()``.
+    package var hasRetries: Bool { !retrySlots.isEmpty }
+
+    /// Marks the groups of ``retryLater(_:)`` as dirty.
+    package func retryNow() {
+        for slot in retrySlots.sorted() { markDirty(slot) }
+        retrySlots.removeAll(keepingCapacity: true)
+    }
+
+    // MARK: Unavailable topics
+
+    /// Redirects a request to a node with a replica, preferring connected nodes and the leader.
+    ///
+    /// - Returns: A refusal if the topic is lost, or `nil` if no member's address is known.
+    package func redirect(_ slot: Int) -> AdminOutcome? {
+        guard !groups[slot].isLost else { return .refused(groups[slot].lostText) }
+        let nodes = [groups[slot].leader].compactMap { $0 } + groups[slot].members
+        let peerIndices = nodes.compactMap { peers.index(of: $0) }
+        guard
+            let peerIndex = peerIndices.first(where: { peers[$0].openLink != nil })
+                ?? peerIndices.first
+        else {
+            return nil
+        }
+        let address = peers[peerIndex].address.forHTTPClients
+        return .elsewhere(host: address.host, httpPort: address.port)
+    }
+
+    /// Whether a commit in this node's group needs a replica that has no space for messages.
+    ///
+    /// The leader must then admit none, because a purge could not commit behind them.
+    package func needsExhaustedReplica(_ slot: Int) -> Bool {
+        guard peers.isAnyShortOfSpace, groups[slot].members.contains(where: peers.isExhausted)
+        else { return false }
+        let isStorable = groups[slot].raft?.configuration.isQuorum {
+            peers.isUp($0) && !peers.isExhausted($0)
+        }
+        return isStorable == false
+    }
+
+    /// The error message for a publish while ``needsExhaustedReplica(_:)`` holds.
+    package func exhaustedText(_ slot: Int) -> String {
+        let nodes = groups[slot].members.filter(peers.isExhausted).map { peers.name(of: $0) }
+        let subject =
+            slot == Self.metaSlot ? "The cluster" : "Topic \(self[slot].configuration.name)"
+        return "\(subject) has no majority with disk space: the disk is full on"
+            + " \(nodes.joined(separator: " and ")). The message was not stored. To resume"
+            + " publishing, free disk space there."
+    }
+
+    /// The error message for a publish or a command that finds no leader.
+    package func noLeaderText(_ slot: Int) -> String {
+        leaderlessText(slot, outcome: " The request was not stored.")
+    }
+
+    /// The error message for a read that finds no leader.
+    package func unreadableText(_ slot: Int) -> String { leaderlessText(slot) }
+
+    private func leaderlessText(_ slot: Int, outcome: String = "") -> String {
+        groups[slot].leaderlessText(
+            down: groups[slot].members.filter { !peers.isUp($0) }.map { peers.name(of: $0) },
+            isDamaged: groups[slot].raft == nil && log.store.isRegistered(groups[slot].id),
+            outcome: outcome
+        )
+    }
+
+    // MARK: Metrics
+
+    var metrics: [Metric] {
+        [
+            .gauge(
+                "wiber_removals_waiting",
+                "Message deletions inside topics that are not yet written to the log.",
+                groups.reduce(0) { $0 + $1.topic.removalQueueCount }
+            ),
+            .gauge(
+                "wiber_removals_bytes",
+                "Memory used to track deleted messages, in bytes.",
+                groups.reduce(0) { $0 + $1.topic.removalByteCount }
+            ),
+            .gauge(
+                "wiber_subjects_bytes",
+                "Memory used by subject indexes, in bytes.",
+                subjectBudget.used
+            ),
+            .gauge(
+                "wiber_subjects_bytes_limit",
+                "Maximum memory for subject indexes, in bytes.",
+                subjectBudget.limit
+            ),
+            .gauge(
+                "wiber_ttl_messages",
+                "Messages with a TTL tracked by this node.",
+                groups.reduce(0) { $0 + $1.topic.deadlineCount }
+            ),
+            .gauge(
+                "wiber_ttl_bytes",
+                "Memory used by the TTL table, in bytes.",
+                deadlineBudget.used
+            ),
+            .gauge(
+                "wiber_ttl_bytes_limit",
+                "Maximum size of the TTL table, in bytes.",
+                deadlineBudget.limit
+            ),
+            .counter("wiber_topics_deleted_total", "Topics deleted.", counters.topicsDeleted),
+        ]
+    }
+}
+
+extension GroupTable: RandomAccessCollection {
+    @inlinable package var startIndex: Int { 0 }
+    @inlinable package var endIndex: Int { groups.count }
+
+    @inlinable package subscript(slot: Int) -> Group { groups[slot] }
+}

@@ -1,0 +1,114 @@
+package import WiberBase
+import WiberLog
+import WiberShardContext
+import WiberStorage
+import WiberTopic
+
+// Only a committed meta entry removes a replica. Missing data never does.
+extension ReplicaLifecycle {
+    /// The most deleted topics whose files are kept for the whole delay.
+    private static let trashMax = 256
+
+    /// Deactivates a replica, and leaves its files in place.
+    ///
+    /// The node behaves as if it had no replica until ``activate(_:)`` is called.
+    package func retire(_ slot: Int) {
+        delegate?.willRetire(slot)
+        let leader = groups[slot].leader
+        groups[slot].raft = nil
+        consensus.clearDeadline(slot)
+        groups[slot].leaderHint =
+            leader ?? groups[slot].replicas.first { $0.node != shard.selfID }?.node
+        groups[slot].stepCount &+= 1
+        groups[slot].topic.truncated(from: LogIndex(1), last: nil)
+        groups[slot].topic = emptyTopic(groups[slot].id, groups[slot].configuration)
+        groups[slot].applied = .zero
+        groups[slot].skippedTo = .zero
+        groups[slot].missingBefore = .zero
+        recoveredGroups[groups[slot].id] = nil
+        delegate?.didRetire(slot)
+    }
+
+    /// Frees the slot of a deleted topic, and schedules the removal of its files.
+    ///
+    /// - Precondition: The replica is retired. `index` is the meta entry that deleted the topic.
+    package func deleteGroup(_ slot: Int, at index: LogIndex) {
+        let id = groups[slot].id
+        groups.remove(at: slot)
+        delegate?.slotWasReset(slot)
+        removeDeletedReplica(id, at: index)
+    }
+
+    /// Schedules the removal of the files of a deleted topic, which has no slot.
+    package func removeDeletedReplica(_ id: GroupID, at index: LogIndex) {
+        let hasFiles =
+            log.store.openSegment(id) != nil || log.store.closedSpan(id, from: .zero) != nil
+            || log.store.isImpaired(id)
+        let delay = hasFiles ? shard.configuration.cleanup.trashDelay : .seconds(0)
+        removeReplica(id, at: index, keepingFilesFor: delay)
+    }
+
+    /// Deletes the segments that the leader has deleted, before the entries that allow it arrive.
+    ///
+    /// A follower without disk space can take neither those entries nor a snapshot. Like a replica
+    /// that has installed a snapshot, it serves no reads until it has caught up.
+    package func followTrim(through trimmed: LogIndex, _ slot: Int) {
+        let (id, isActive) = (groups[slot].id, groups[slot].raft != nil)
+        guard isActive || log.store.isInstalling(id) && log.store.recovery(of: id) == nil else {
+            return
+        }
+        let limit = isActive ? min(trimmed, groups[slot].applied) : trimmed
+        log.store.trim(id, below: Sequence(.max), index: limit.next)
+        if isActive { findMissingMessages(slot) }
+    }
+
+    /// Retires and removes a replica that the meta entry `index` has moved to another node.
+    package func removeMovedReplica(_ slot: Int, at index: LogIndex) {
+        groups[slot].wasActivated = false
+        retire(slot)
+        removeReplica(groups[slot].id, at: index, keepingFilesFor: .seconds(0))
+    }
+
+    /// Schedules the deletion of a replica's files, now that its removal is durable.
+    package func didRemove(_ id: GroupID) {
+        guard let removal = removals[id] else { return log.store.discard(id) }
+        removals[id]?.discardAt = shard.now + removal.delay
+        shard.trace(.info, "replica removed from this node", [("group", "\(id)")])
+    }
+
+    /// Whether the removal of a replica has been requested, and its files are not discarded yet.
+    package func isRemoving(_ id: GroupID) -> Bool { removals[id] != nil }
+
+    /// Retries removals that could not start, and deletes the files whose delay has passed.
+    ///
+    /// Beyond ``trashMax``, the files that have been kept the longest are deleted early.
+    package func sweepRemovals() {
+        let ends = removals.values.compactMap(\.discardAt).filter { $0 > shard.now }.sorted()
+        let due = ends.dropLast(Self.trashMax).last ?? shard.now
+        for id in removals.keys.sorted() {
+            guard let removal = removals[id] else { continue }
+            if !removal.hasBegun {
+                removals[id]?.hasBegun = log.store.remove(id, since: removal.cause)
+            } else if let end = removal.discardAt, end <= due || disk.lacksSpace {
+                log.store.discard(id)
+                removals[id] = nil
+            }
+        }
+    }
+
+    /// Starts removing a retired replica from the disk.
+    private func removeReplica(
+        _ id: GroupID,
+        at cause: LogIndex,
+        keepingFilesFor delay: Instant.Span
+    ) {
+        recoveredGroups[id] = nil
+        delegate?.willRemoveReplica(of: id)
+        guard log.store.isRegistered(id) else { return }
+        removals[id] = ReplicaRemoval(
+            delay: disk.lacksSpace ? .seconds(0) : delay,
+            cause: cause,
+            hasBegun: log.store.remove(id, since: cause)
+        )
+    }
+}

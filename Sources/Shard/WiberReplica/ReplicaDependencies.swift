@@ -1,0 +1,10 @@
+import WiberShardContext
+import WiberStorage
+import WiberTransport
+
+/// The lower layers, from which each component takes the parts that it uses.
+struct ReplicaDependencies {
+    let shard: ShardContext
+    let storage: Storage
+    let transport: Transport
+}

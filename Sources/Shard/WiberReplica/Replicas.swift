@@ -1,0 +1,36 @@
+package import WiberShardContext
+package import WiberStorage
+package import WiberTransport
+
+/// The components that run the Raft groups of this shard.
+package final class Replicas {
+    package let groups: GroupTable
+    package let clocks: TopicClocks
+    package let consensus: RaftDriver
+    package let lifecycle: ReplicaLifecycle
+    package let readIndex: ReadIndex
+
+    package init(_ shard: ShardContext, _ storage: Storage, _ transport: Transport, seed: UInt64) {
+        let lower = ReplicaDependencies(shard: shard, storage: storage, transport: transport)
+        groups = GroupTable(lower, seed: seed)
+        clocks = TopicClocks(lower, groups)
+        consensus = RaftDriver(lower, groups, clocks)
+        lifecycle = ReplicaLifecycle(lower, groups, clocks, consensus)
+        readIndex = ReadIndex(lower, groups, consensus)
+    }
+
+    /// Sets the receiver of events.
+    ///
+    /// Call this once, before any other method.
+    package func connect(to delegate: any ReplicaDelegate) {
+        consensus.delegate = delegate
+        lifecycle.delegate = delegate
+    }
+
+    /// The metrics of all components.
+    package var metrics: [Metric] {
+        [
+            groups.metrics, clocks.metrics, consensus.metrics, lifecycle.metrics, readIndex.metrics,
+        ].flatMap { $0 }
+    }
+}

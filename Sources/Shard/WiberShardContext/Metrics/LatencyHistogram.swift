@@ -1,0 +1,63 @@
+package import WiberBase
+package import WiberJSON
+
+/// Counts durations in fixed buckets from 100 µs to 10 s.
+package struct LatencyHistogram {
+    /// The inclusive upper bound of each bucket, in microseconds.
+    ///
+    /// One more bucket counts all longer durations.
+    static let bounds: [UInt64] = [
+        100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000,
+        1_000_000, 2_500_000, 5_000_000, 10_000_000,
+    ]
+
+    /// The observations in each bucket, which unlike in Prometheus are not cumulative.
+    private(set) var counts = [UInt64](repeating: 0, count: bounds.count + 1)
+    /// The sum of all observations.
+    ///
+    /// In nanoseconds, a million messages per second that wait 10 ms would overflow it in 21 days.
+    private(set) var sumMicroseconds: UInt64 = 0
+
+    package init() {}
+
+    /// Records `count` observations of the same duration.
+    package mutating func record(_ duration: Instant.Span, count: UInt32 = 1) {
+        let microseconds = duration.nanoseconds / 1_000
+        let bucket = Self.bounds.firstIndex { microseconds <= $0 } ?? Self.bounds.count
+        counts[bucket] &+= UInt64(count)
+        sumMicroseconds &+= microseconds &* UInt64(count)
+    }
+
+    /// The `_bucket`, `_sum` and `_count` series of a Prometheus histogram, in seconds.
+    package func metrics(name: String, help: String) -> [Metric] {
+        func series(_ suffix: String, _ value: Double, _ labels: [(String, String)]) -> Metric {
+            var metric = Metric(name: name, help: help, kind: .histogram, labels: labels, value: 0)
+            (metric.suffix, metric.value) = (suffix, value)
+            return metric
+        }
+        var total: UInt64 = 0
+        let buckets = zip(Self.boundLabels, counts).map { bound, count in
+            total &+= count
+            return series("_bucket", Double(total), [("le", bound)])
+        }
+        let sum = Double(sumMicroseconds) / 1e6
+        return buckets + [series("_sum", sum, []), series("_count", Double(total), [])]
+    }
+
+    /// Writes the fields `bounds`, `counts` and `sum`, with durations in seconds.
+    package func write(into json: inout JSONWriter) {
+        json.array("bounds", Self.bounds) { $0.seconds(microseconds: $1) }
+        json.array("counts", counts) { $0.number($1) }
+        json.key("sum")
+        json.seconds(microseconds: sumMicroseconds)
+    }
+
+    private static var boundLabels: [String] {
+        let finite = bounds.map { bound in
+            var json = JSONWriter()
+            json.seconds(microseconds: bound)
+            return String(decoding: json.bytes, as: UTF8.self)
+        }
+        return finite + ["+Inf"]
+    }
+}

@@ -1,0 +1,205 @@
+import WiberBase
+import WiberLog
+package import WiberShardContext
+
+/// Tracks whether the disk is full, near its quota or hung.
+///
+/// In any of these states, the node refuses publishes and hands leadership to other replicas if it
+/// can. Reads continue, and publishing resumes when the cause is gone (docs/invariants.md, "Write
+/// errors").
+///
+/// A part of the quota is reserved for writes in progress. Near its quota, a node still replicates
+/// the topics that other nodes lead, as long as the disk has space.
+package final class DiskHealth {
+    private let shard: ShardContext
+    private let log: LogScheduler
+    unowned var delegate: (any StorageDelegate)?
+
+    /// The minimum time between two measurements of the data directory.
+    private static let usageIntervalMin = Instant.Span.milliseconds(100)
+    /// The age at which a measurement is repeated, even far from the quota.
+    private static let usageIntervalMax = Instant.Span.seconds(1)
+
+    /// The free space below which log jobs create no files, in WAL files.
+    private static let ampleFileCount = 16
+
+    /// The reasons why publishes are refused; `nil` while the disk is healthy.
+    package private(set) var fullDisk: FullDisk?
+    /// The file system's free and total bytes, as last reported by the host.
+    private var diskSpace: (free: UInt64, size: UInt64)?
+    private var emergency = EmergencySpace()
+    private var usage = Usage()
+
+    /// A measurement of the data directory.
+    private struct Usage {
+        var measuredAt = Instant.zero
+        /// The size of the files, plus the entries that have yet to be flushed to one.
+        var bytes: UInt64 = 0
+        /// The store's `appendedBytes` at that time.
+        var appendedBytes: UInt64 = 0
+    }
+
+    init(_ shard: ShardContext, _ log: LogScheduler) {
+        self.shard = shard
+        self.log = log
+    }
+
+    /// Whether the disk is full or a write is overdue, which heartbeats report to the peers.
+    package var isStalled: Bool { fullDisk != nil || log.isLogJobOverdue }
+
+    /// Whether the reserve, the quota or the file system's space is used up.
+    package var lacksSpace: Bool { fullDisk?.lacksSpace ?? false }
+
+    /// Whether the file system has no free space left for messages.
+    package var isExhausted: Bool { fullDisk?.isExhausted ?? false }
+
+    /// Whether work may write `bytes` in order to free more than that.
+    package func hasSpace(toFreeWith bytes: UInt64) -> Bool {
+        guard let fullDisk, !fullDisk.isQuota else { return true }
+        let usable = (diskSpace?.free ?? 0) &+ emergency.held
+        return fullDisk.isOnlyLow && usable > bytes &+ UInt64(log.withStore { $0.backlogBytes })
+    }
+
+    /// The error text for publishers; empty while the disk is healthy.
+    package var refusalText: String {
+        fullDisk?.refusal(shard.configuration, reserve: diskReserve) ?? ""
+    }
+
+    /// Records that a job or a limit blocks writes to `path`.
+    package func jobBlocked(_ job: DiskJob, _ path: String) {
+        if job == .flush { log.store.flushMetFullDisk() }
+        if fullDisk == nil || job == .hung { shard.trace(.error, job.alarm, [("file", path)]) }
+        guard fullDisk == nil else {
+            fullDisk?.waiting.insert(job)
+            return
+        }
+        fullDisk = FullDisk(path: path, since: shard.now, waiting: [job])
+        delegate?.diskBecameFull()
+    }
+
+    /// Records that a job or a limit no longer blocks writes.
+    ///
+    /// Does nothing if it did not block them.
+    package func jobSucceeded(_ job: DiskJob) {
+        guard var disk = fullDisk, disk.waiting.remove(job) != nil else { return }
+        fullDisk = disk.waiting.isEmpty ? nil : disk
+        delegate?.blockedDiskJobSucceeded()
+        guard fullDisk == nil else { return }
+        let seconds = shard.now.since(disk.since).nanoseconds / 1_000_000_000
+        let text: StaticString = job == .hung ? "disk responds again" : "disk space available again"
+        shard.trace(.info, text, [("after_seconds", "\(seconds)")])
+        delegate?.diskRecovered()
+    }
+
+    /// Compares the file system's free bytes with the reserve.
+    ///
+    /// Publishes resume only at a quarter more than the reserve, to avoid flapping.
+    package func updateDiskSpace(free: UInt64, size: UInt64, emergency: EmergencySpace) {
+        diskSpace = (free, size)
+        self.emergency = emergency
+        let reserve = diskReserve
+        if free < reserve {
+            jobBlocked(.reserve, "the data directory")
+        }
+        checkBacklog()
+        if free >= reserve, free - reserve >= reserve / 4 { jobSucceeded(.reserve) }
+    }
+
+    /// Blocks publishes while the free space could not take the unflushed entries.
+    ///
+    /// A purge frees nothing until the entries before it are written. To avoid flapping, publishes
+    /// resume only with space for the next WAL file, and a quarter of one to spare.
+    package func checkBacklog() {
+        guard let free = diskSpace?.free else { return }
+        let (backlog, fileSize, hasSpare) = log.withStore {
+            (UInt64($0.backlogBytes), UInt64($0.options.walFileSize), $0.hasSpareFile)
+        }
+        if emergency.isInUse || free < backlog {
+            jobBlocked(.emergency, "the data directory")
+        } else if free - backlog >= fileSize / 4 + (hasSpare ? 0 : fileSize) {
+            jobSucceeded(.emergency)
+        }
+        let isAmple = free / fileSize >= Self.ampleFileCount
+        let isExhausted = fullDisk?.waiting.contains(.emergency) ?? false
+        log.store.setSpace(isExhausted ? .exhausted : isAmple ? .ample : .short)
+    }
+
+    /// Measures the data directory if due, and blocks or unblocks publishes by the quota.
+    ///
+    /// Publishes resume only a quarter of the margin below the threshold, to avoid flapping.
+    package func checkQuota() {
+        guard let quota = shard.configuration.diskQuota,
+            usage.measuredAt + Self.usageIntervalMin <= shard.now
+        else { return }
+        let margin = Self.quotaMargin(quota)
+        let threshold = quota - margin
+        let isBlocked = fullDisk?.waiting.contains(.quota) ?? false
+        // At worst, everything appended since the last measurement has gone into new files.
+        let estimate = usage.bytes &+ (log.store.appendedBytes &- usage.appendedBytes)
+        let isStale = usage.measuredAt + Self.usageIntervalMax <= shard.now
+        guard isBlocked || isStale || estimate > threshold else { return }
+        let statistics = log.store.statistics
+        // Write-ahead log files that await reuse count as free space.
+        let usedBytes = statistics.fileBytes - statistics.walFreeBytes
+        usage = Usage(
+            measuredAt: shard.now,
+            bytes: UInt64(clamping: usedBytes) &+ UInt64(clamping: statistics.memtableBytes),
+            appendedBytes: log.store.appendedBytes
+        )
+        if usage.bytes > threshold {
+            jobBlocked(.quota, "disk_quota")
+        } else if threshold - usage.bytes >= margin / 4 {
+            jobSucceeded(.quota)
+        }
+    }
+
+    /// The free space below which publishes are refused, in bytes.
+    private var diskReserve: UInt64 {
+        shard.configuration.diskReserve ?? min(256 << 20, (diskSpace?.size ?? 0) / 20)
+    }
+
+    /// The part of a quota that is reserved for writes in progress, in bytes.
+    private static func quotaMargin(_ quota: UInt64) -> UInt64 { min(128 << 20, quota / 4) }
+
+    var metrics: [Metric] {
+        [
+            .gauge(
+                "wiber_disk_full",
+                "1 while publishes are refused because the disk is full, nearly full or hung.",
+                fullDisk == nil ? 0 : 1
+            ),
+            .gauge(
+                "wiber_disk_free_bytes",
+                "Free space on the file system of the data directory, in bytes.",
+                diskSpace?.free ?? 0
+            ),
+            .gauge(
+                "wiber_disk_reserve_bytes",
+                "Free space below which publishes are refused, in bytes.",
+                diskReserve
+            ),
+            .gauge(
+                "wiber_disk_emergency_bytes",
+                "Space that is set aside for deletions on a full disk, in bytes.",
+                emergency.held
+            ),
+            .gauge(
+                "wiber_disk_quota_bytes",
+                "Maximum size of the data directory, in bytes. 0 means no limit.",
+                shard.configuration.diskQuota ?? 0
+            ),
+        ]
+    }
+}
+
+extension DiskJob {
+    /// The log line when this makes the node refuse publishes.
+    fileprivate var alarm: StaticString {
+        switch self {
+        case .reserve: "disk nearly full; refusing publishes"
+        case .quota: "disk quota reached; refusing publishes"
+        case .log, .flush, .emergency: "disk full; refusing publishes"
+        case .hung: "disk not responding; refusing publishes"
+        }
+    }
+}

@@ -1,0 +1,173 @@
+package import WiberBase
+public import WiberLog
+package import WiberShardContext
+
+/// Owns the node's ``LogStore``, and hands its jobs to the host's disk threads.
+@usableFromInline
+package final class LogScheduler {
+    private let shard: ShardContext
+    /// Reads from disk on the calling thread.
+    ///
+    /// Use this only at startup, or in simulations.
+    package let readBlocking: (ReadPlan) throws(LogError) -> [Chunk]
+
+    /// The logs of all groups on this node.
+    @usableFromInline package var store: LogStore
+    /// The time at which the next seal or durable mark is due, as of the end of the last turn.
+    package private(set) var sealAt = Instant.distantFuture
+    /// Whether the log thread is writing a batch.
+    package private(set) var hasLogJob = false
+    /// Whether the flush thread is writing segments.
+    package private(set) var hasFlushJob = false
+    /// The time at which the last log job started or finished.
+    package private(set) var logJobSince = Instant.zero
+    /// The time to write and sync one batch of the write-ahead log.
+    package private(set) var syncLatency = LatencyHistogram()
+    /// The closed segments whose subject summaries are due, each with one of its entries.
+    private var summaries = RingBuffer<(group: GroupID, index: LogIndex)>()
+    private var counters = Counters()
+
+    private struct Counters {
+        var flushNanoseconds: UInt64 = 0
+        var slowFlushes: UInt64 = 0
+    }
+
+    init(
+        _ shard: ShardContext,
+        store: LogStore,
+        reader: @escaping (ReadPlan) throws(LogError) -> [Chunk]
+    ) {
+        self.shard = shard
+        self.store = store
+        readBlocking = reader
+    }
+
+    /// Lends the store to `body` in place, because a call on the property can copy all of it.
+    @inlinable
+    package func withStore<Value>(_ body: (inout LogStore) -> Value) -> Value { body(&store) }
+
+    /// Whether the current log job has taken longer than `diskStall`.
+    package var isLogJobOverdue: Bool {
+        hasLogJob && shard.now.since(logJobSince) > shard.limits.diskStall
+    }
+
+    /// Whether the disk is not keeping up with writes, so that background work should yield.
+    package var isBusy: Bool {
+        store.isOverBudget || hasLogJob && shard.now.since(logJobSince) > shard.limits.sealAfter
+    }
+
+    // MARK: Jobs
+
+    /// Emits the next log, flush and mark jobs, with at most one of each kind in progress.
+    package func submitJobs() {
+        if !hasLogJob, let job = store.nextJob() {
+            hasLogJob = true
+            logJobSince = shard.now
+            shard.emit(.runLog(job))
+        }
+        if !hasFlushJob, let job = store.nextFlush(summarizing: takeSummary()) {
+            hasFlushJob = true
+            shard.emit(.runFlush(job))
+        }
+        if let job = store.durableMark.nextJob(at: shard.now) { shard.emit(.runMark(job)) }
+    }
+
+    /// Records a finished batch of the write-ahead log, and returns everything that is durable now.
+    package func complete(_ job: LogJob) -> [LogCompletion] {
+        hasLogJob = false
+        let took = shard.now.since(logJobSince)
+        logJobSince = shard.now
+        counters.flushNanoseconds &+= took.nanoseconds
+        syncLatency.record(took)
+        if took > shard.limits.diskStall { shard.diskPace.noteFinished(after: took, at: shard.now) }
+        if took > shard.limits.slowFlush {
+            counters.slowFlushes += 1
+            let milliseconds = took.nanoseconds / 1_000_000
+            shard.trace(.warning, "slow log flush", [("ms", "\(milliseconds)")])
+        }
+        return store.complete(job)
+    }
+
+    /// Records a finished flush to segments.
+    package func complete(_ job: FlushJob) {
+        hasFlushJob = false
+        store.complete(job)
+    }
+
+    /// Records a finished write of the durable mark.
+    package func completeMark() { store.durableMark.completeJob() }
+
+    /// Returns the job to run instead of a flush that found the disk full.
+    ///
+    /// The new job first deletes the files that have expired in the meantime.
+    package func renew(_ job: FlushJob) -> FlushJob { store.renew(job) }
+
+    /// Flushes to segments if memory is over budget.
+    ///
+    /// After a start, one WAL file may hold more than the budget and then never fill up.
+    package func flushIfOverBudget() {
+        if store.isOverBudget, !hasFlushJob { store.flushAll() }
+    }
+
+    // MARK: Subject summaries
+
+    /// Whether a segment waits for its subject summary.
+    package var isSummarizing: Bool { !summaries.isEmpty }
+
+    /// Has the summary of the closed segment that contains `index` checked, and written if needed.
+    package func summarize(_ group: GroupID, at index: LogIndex) {
+        summaries.append((group, index))
+    }
+
+    /// Takes the next segment, which is looked up only now because it may have been replaced.
+    private func takeSummary() -> ReadPlan? {
+        guard let (group, index) = summaries.popFirst(), !store.isRemoved(group),
+            store.closedSegment(group, holding: index) != nil
+        else { return nil }
+        return store.plan(group, from: index, byteBudget: 0)
+    }
+
+    // MARK: Sealing
+
+    /// Seals the write-ahead log if it has been idle for `sealAfter`.
+    package func sealIfDue() {
+        if sealAt <= shard.now, sealDeadline <= shard.now { store.seal() }
+    }
+
+    /// Recomputes ``sealAt`` at the end of a turn.
+    package func updateSealDeadline() {
+        sealAt = min(sealDeadline, withStore { $0.durableMark.deadline })
+    }
+
+    /// The time at which an idle log is sealed, once after its last write.
+    ///
+    /// The seal records where the log ends, so that earlier damage cannot pass for a torn tail
+    /// (docs/invariants.md, "Torn writes").
+    private var sealDeadline: Instant {
+        !hasLogJob && withStore { $0.needsSeal }
+            ? logJobSince + shard.limits.sealAfter : .distantFuture
+    }
+
+    // MARK: Metrics
+
+    var metrics: [Metric] {
+        [
+            .counter(
+                "wiber_log_slow_flushes_total",
+                "Write-ahead log flushes that took more than 200 ms.",
+                counters.slowFlushes
+            ),
+            Metric(
+                name: "wiber_log_flush_seconds_total",
+                help: "Time spent flushing the write-ahead log, in seconds.",
+                kind: .counter,
+                labels: [],
+                value: Double(counters.flushNanoseconds) / 1e9
+            ),
+        ] + store.statistics.metrics
+            + syncLatency.metrics(
+                name: "wiber_fsync_latency_seconds",
+                help: "Time to write and sync one batch of the write-ahead log."
+            )
+    }
+}

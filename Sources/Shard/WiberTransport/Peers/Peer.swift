@@ -1,0 +1,145 @@
+package import WiberBase
+package import WiberMeta
+package import WiberPeerProtocol
+package import WiberShardContext
+
+/// This node's view of another node.
+///
+/// Two nodes are joined by two connections. Each node sends its frames on the one that it dialed.
+@usableFromInline
+package final class Peer {
+    /// The state of the outgoing link.
+    package enum PeerLink: Equatable {
+        /// There is no connection until the next dial.
+        case idle
+        /// The host is connecting.
+        case dialing(ConnectionID)
+        /// The link is connected, and waits for the reply to HELLO.
+        case handshake(ConnectionID, since: Instant)
+        /// The peer has accepted the handshake, so frames can be sent.
+        case open(ConnectionID)
+    }
+
+    /// The state of the attempts to open the outgoing link.
+    struct Dial {
+        /// The time of the next attempt, or of the current one while the link is not idle.
+        var dueAt = Instant.zero
+        /// The number of attempts that have failed since the link was last open.
+        var failures: UInt64 = 0
+        /// Whether an open link has ended without a goodbye, and no attempt has failed since.
+        ///
+        /// A failure then suggests that the process is gone (docs/invariants.md, "Fast failover").
+        var followsLoss = false
+    }
+
+    // MARK: Membership
+
+    package let id: NodeID
+    package private(set) var address: NodeAddress
+    /// Whether the entry is in use, and not a gap in the ``PeerTable``.
+    package var isPresent = true
+    /// Whether the node's number is unknown, so that it is dialed only to learn the list of nodes.
+    package var isGuess = false
+    /// The node's address in the local configuration, if the meta log has a different one.
+    package var otherAddress: NodeAddress?
+    /// The address that the node announced in its handshake.
+    package var announced: NodeRecord?
+    /// Whether the node has refused this node's handshake as coming from another cluster.
+    package var refusedAsForeign = false
+
+    // MARK: Links
+
+    /// The outgoing link.
+    package internal(set) var link = PeerLink.idle
+    var dial = Dial()
+    /// The connection on which the node sends its frames; `nil` until a handshake is accepted.
+    package var incoming: ConnectionID?
+    /// The value of ``incoming`` when the outgoing link last ended without a goodbye.
+    package internal(set) var incomingKept: ConnectionID?
+    /// Whether the node has announced its shutdown since the link opened.
+    package var saidGoodbye = false
+    /// The encoded frames to send at the end of the turn.
+    package internal(set) var out: [UInt8] = []
+    /// The sequence number of the last frame sent.
+    var frameSequence: UInt32 = 0
+    /// Whether the host's buffer for the outgoing link is below its limit.
+    package var isWritable = true
+    /// The protocol version that both nodes use for their frames.
+    package var wireVersion: UInt8
+
+    // MARK: Reported by the node
+
+    /// The protocol versions that the node supports; `nil` before its first handshake.
+    package var wire: WireVersions?
+    /// The feature levels that the node supports; `nil` if it has not reported them.
+    package var levels: LevelRange?
+    /// The release that the node runs; empty if unknown.
+    package var software = ""
+    /// The number of the node's current process (docs/invariants.md, "Incarnations").
+    package var incarnation: UInt64 = 0
+    /// The identity of the node's data directory; zero if unknown.
+    package var storeID = UniqueID.zero
+    /// The node's progress in forming the cluster.
+    package var formation = Heartbeat.Formation.none
+    /// The time since which the node's disk has been full or stalled; `nil` while it is healthy.
+    var stalledSince: Instant?
+
+    // MARK: Health
+
+    package internal(set) var health = PeerHealth.suspect
+    /// The cluster time at which ``health`` last changed.
+    package internal(set) var healthSince: Timestamp
+    /// Whether the disk has been stalled for `stuckAfter`, so that no topic should wait for it.
+    var isStuck = false
+    /// The time at which anything last arrived from the node.
+    package internal(set) var lastHeard: Instant?
+    /// The last heartbeat's send time on the node's clock, and its arrival time on this node's.
+    package internal(set) var lastHeartbeat: (sentAt: UInt64, heardAt: Instant)?
+    /// The smoothed round-trip time; `nil` until it has been measured.
+    package internal(set) var roundTrip: Instant.Span?
+    /// The shortest round trip on the current link, which measures distance regardless of load.
+    package internal(set) var shortestTrip: Instant.Span?
+
+    init(id: NodeID, address: NodeAddress, since: Timestamp, wireVersion: UInt8) {
+        self.id = id
+        self.address = address
+        healthSince = since
+        self.wireVersion = wireVersion
+    }
+
+    /// The connection of the outgoing link; `nil` unless the link is open.
+    package var openLink: ConnectionID? {
+        if case .open(let connection) = link { return connection }
+        return nil
+    }
+
+    /// The connection of the outgoing link in any state; `nil` if the link is idle.
+    package var linkConnection: ConnectionID? {
+        switch link {
+        case .idle: nil
+        case .dialing(let connection), .open(let connection): connection
+        case .handshake(let connection, _): connection
+        }
+    }
+
+    /// The address for the next dial.
+    ///
+    /// Retries alternate between ``address`` and ``otherAddress``.
+    var dialedAddress: NodeAddress {
+        dial.failures.isMultiple(of: 2) ? address : otherAddress ?? address
+    }
+
+    /// Sets the node's address, or with `nil` marks the entry as unused.
+    ///
+    /// The meta log does not record advertised addresses, so the node keeps the known ones.
+    package func take(_ address: NodeAddress?, configured: NodeAddress? = nil) {
+        isPresent = address != nil
+        guard var address else { return }
+        let known = address.name == self.address.name ? self.address : configured
+        if let known { address.advertised = known.advertised }
+        self.address = address
+    }
+
+    /// Takes the addresses from the node's handshake, which override the local configuration.
+    package func advertise(_ addresses: AdvertisedAddresses) { address.advertised = addresses }
+}

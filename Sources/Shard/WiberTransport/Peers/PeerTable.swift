@@ -1,0 +1,181 @@
+package import WiberBase
+import WiberPeerProtocol
+package import WiberRaft
+import WiberShardContext
+
+/// The nodes of the cluster and their health, indexed by node number minus one.
+///
+/// The table includes this node, and has unused entries for nodes that have left.
+@usableFromInline
+package final class PeerTable {
+    private let shard: ShardContext
+    unowned var delegate: (any TransportDelegate)?
+
+    /// Peers are references, so no access to this array can overlap another.
+    @usableFromInline @exclusivity(unchecked)
+    private(set) var peers: [Peer] = []
+    /// The last contact with each node and the state of its disk, which all Raft groups share.
+    package internal(set) var liveness = Liveness()
+    /// The nodes whose last heartbeat reported a lack of disk space, by index.
+    private var shortages: [Int: Heartbeat.Space] = [:]
+
+    init(_ shard: ShardContext) {
+        self.shard = shard
+    }
+
+    // MARK: Entries
+
+    /// The nodes that belong to the cluster, including this one.
+    package var present: [Peer] { peers.filter { $0.isPresent && !$0.isGuess } }
+
+    /// The index of another node; `nil` for this node and for unknown nodes.
+    package func index(of node: NodeID) -> Int? {
+        let index = Int(node.node.rawValue) - 1
+        guard index >= 0, index < peers.count, node.node != shard.selfID, peers[index].isPresent
+        else {
+            return nil
+        }
+        return index
+    }
+
+    /// A node's configured name, or `unknown`.
+    package func name(of node: NodeID) -> String {
+        let number = Int(node.node.rawValue)
+        return number == 0 || number > peers.count ? "unknown" : peers[number - 1].address.name
+    }
+
+    /// Fills the empty table with the nodes of the configuration, when the node starts.
+    package func addConfiguredPeers() {
+        let count = shard.configuration.nodes.count
+        for (index, address) in shard.configuration.nodes.enumerated() {
+            peers.append(
+                Peer(
+                    id: NodeID(UInt64(index + 1)),
+                    address: address,
+                    since: shard.time.wall,
+                    wireVersion: shard.configuration.wire.lowest
+                )
+            )
+        }
+        delegate?.peerTableGrew(to: count)
+        let ownIndex = Int(shard.selfID.rawValue) - 1
+        let listedIndex = Int(shard.configuration.nodeID.rawValue) - 1
+        guard ownIndex >= 0, listedIndex >= 0, ownIndex != listedIndex else { return }
+        // The configured list differs from the one that formed the cluster. The numbers of the
+        // other nodes are only guesses until their handshakes identify them.
+        growPeers(to: Swift.max(ownIndex, count) + 1)
+        if ownIndex < count { peers[count].take(peers[ownIndex].address) }
+        peers[ownIndex].take(peers[listedIndex].address)
+        peers[listedIndex].take(nil)
+    }
+
+    /// Appends unused entries until the table has at least `count`.
+    package func growPeers(to count: Int) {
+        while peers.count < count {
+            let peer = Peer(
+                id: NodeID(UInt64(peers.count + 1)),
+                address: NodeAddress(
+                    name: "unknown",
+                    host: "",
+                    port: 0,
+                    rpcPort: nil,
+                    httpPort: 0,
+                    listen: ""
+                ),
+                since: shard.time.wall,
+                wireVersion: shard.configuration.wire.lowest
+            )
+            peer.isPresent = false
+            peers.append(peer)
+        }
+        delegate?.peerTableGrew(to: peers.count)
+    }
+
+    /// Removes the last entry, which must be a guessed node without connections.
+    package func removeGuess() { peers.removeLast() }
+
+    // MARK: Health
+
+    /// Whether a node is alive and its link is open; `true` for this node and unknown nodes.
+    package func isConnected(_ node: NodeID) -> Bool {
+        guard let index = self.index(of: node) else { return true }
+        return peers[index].health == .alive && peers[index].openLink != nil
+    }
+
+    /// Whether a node is alive; `true` for this node and unknown nodes.
+    package func isUp(_ node: NodeID) -> Bool {
+        index(of: node).map { peers[$0].health == .alive } ?? true
+    }
+
+    /// Whether another node's disk has been full or stalled for `stuckAfter`.
+    package func isStuck(_ node: NodeID) -> Bool {
+        index(of: node).map { peers[$0].isStuck } ?? false
+    }
+
+    /// Whether the last heartbeat of any node reported a lack of disk space.
+    package var isAnyShortOfSpace: Bool { !shortages.isEmpty }
+
+    /// Whether another node is alive, and has used up its reserve, its quota or its disk.
+    package func lacksSpace(_ node: NodeID) -> Bool { space(of: node) != .enough }
+
+    /// Whether another node is alive, and has no free space left for messages.
+    package func isExhausted(_ node: NodeID) -> Bool { space(of: node) == .exhausted }
+
+    private func space(of node: NodeID) -> Heartbeat.Space {
+        guard let index = self.index(of: node), peers[index].health == .alive else {
+            return .enough
+        }
+        return shortages[index] ?? .enough
+    }
+
+    func setSpace(_ space: Heartbeat.Space, _ index: Int) {
+        shortages[index] = space == .enough ? nil : space
+    }
+
+    /// Whether another node is dead or unknown.
+    package func isDead(_ node: NodeID) -> Bool {
+        index(of: node).map { peers[$0].health == .dead } ?? (node.node != shard.selfID)
+    }
+
+    /// Records that data has arrived from a node, which makes it alive.
+    package func heardFrom(_ node: NodeID) {
+        guard let index = self.index(of: node) else { return }
+        peers[index].lastHeard = shard.now
+        liveness[node] = shard.now
+        if peers[index].health != .alive { setHealth(.alive, index) }
+    }
+
+    func setHealth(_ health: PeerHealth, _ index: Int) {
+        guard peers[index].health != health else { return }
+        peers[index].health = health
+        peers[index].healthSince = shard.clock.estimate
+        delegate?.peerHealthChanged(to: health)
+        shard.trace(
+            health == .alive ? .info : .warning,
+            "node health changed",
+            [("node", peers[index].address.name), ("state", health.rawValue)]
+        )
+    }
+
+    // MARK: Timeouts
+
+    /// How long a request waits for a leader, adapted to slow disks and links.
+    package var leaderWait: Instant.Span { adapted(shard.limits.leaderWait) }
+
+    /// Extends a timeout while disks or links are slow (docs/invariants.md, "Slow is not dead").
+    package func adapted(_ wait: Instant.Span) -> Instant.Span {
+        Swift.max(shard.diskPace.extended(wait, at: shard.now), longestRoundTrip.scaled(by: 6))
+    }
+
+    /// The round-trip time to the most distant live node, without any time spent in queues.
+    package var longestRoundTrip: Instant.Span {
+        peers.lazy.filter { $0.health == .alive }.compactMap(\.shortestTrip).max() ?? .seconds(0)
+    }
+}
+
+extension PeerTable: RandomAccessCollection {
+    @inlinable package var startIndex: Int { 0 }
+    @inlinable package var endIndex: Int { peers.count }
+
+    @inlinable package subscript(index: Int) -> Peer { peers[index] }
+}

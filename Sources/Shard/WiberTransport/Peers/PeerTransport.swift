@@ -1,0 +1,434 @@
+package import WiberBase
+package import WiberPeerProtocol
+package import WiberShardContext
+
+/// Opens and closes the links between nodes, and sends and receives their frames.
+///
+/// A link carries frames in one direction. The sender dials it and opens it with HELLO. A link that
+/// ends without a goodbye makes the peer suspect (docs/invariants.md, "Fast failover").
+///
+/// Peers are identified by their index in the ``PeerTable``.
+package final class PeerTransport {
+    private let shard: ShardContext
+    private let peers: PeerTable
+    unowned var delegate: (any TransportDelegate)?
+
+    private static let handshakeTimeout = Instant.Span.seconds(5)
+    /// The longest reply to HELLO, in bytes, which has space for the node list.
+    private static let replyLengthMax = 128 << 10
+
+    /// The node at the other end of each connection that this node has dialed.
+    private var nodeOfOutgoing: [ConnectionID: NodeID] = [:]
+    /// The connections that other nodes have opened to the peer port.
+    private(set) var incoming: [ConnectionID: IncomingLink] = [:]
+    /// The readers of dialed connections, until the reply to HELLO has arrived.
+    private var outgoingReaders: [ConnectionID: FrameReader] = [:]
+    /// A lower bound on the time of the next dial.
+    package private(set) var nextDial = Instant.zero
+    private var counters = Counters()
+
+    private struct Counters {
+        var framesSent: UInt64 = 0
+        var bytesSent: UInt64 = 0
+        var linksOpened: UInt64 = 0
+        var badFrames: UInt64 = 0
+    }
+
+    init(_ shard: ShardContext, _ peers: PeerTable) {
+        self.shard = shard
+        self.peers = peers
+    }
+
+    // MARK: Outgoing links
+
+    /// Dials every node that has no link and whose backoff has passed.
+    package func dialPeers() {
+        nextDial = .distantFuture
+        for index in peers.indices where peers[index].id != shard.selfID && peers[index].isPresent {
+            let address = peers[index].dialedAddress
+            guard peers[index].link == .idle, let port = address.rpcPort, !shard.isStopping else {
+                continue
+            }
+            guard peers[index].dial.dueAt <= shard.now else {
+                nextDial = min(nextDial, peers[index].dial.dueAt)
+                continue
+            }
+            let connection = shard.newDialedConnection()
+            peers[index].link = .dialing(connection)
+            peers[index].dial.dueAt = shard.now
+            nodeOfOutgoing[connection] = peers[index].id
+            outgoingReaders[connection] = FrameReader(firstFrameMax: Self.replyLengthMax)
+            let name = peers[index].address.name
+            shard.emit(.dial(connection, node: name, host: address.host, port: port))
+        }
+    }
+
+    /// Dials a peer that has just connected to this node, and abandons a retry that still hangs.
+    package func dialBack(_ index: Int) {
+        if case .dialing(let old) = peers[index].link, peers[index].dial.failures > 0 {
+            shard.emit(.close(old, reason: "the node connected first"))
+            resetLink(old, index)
+        }
+        if peers[index].link == .idle { scheduleDial(index, after: .milliseconds(0)) }
+    }
+
+    /// Starts the handshake on a connection that this node has dialed.
+    package func connected(_ connection: ConnectionID) {
+        guard let index = indexOfCurrentLink(connection) else {
+            return shard.emit(.close(connection, reason: "the connection is no longer needed"))
+        }
+        peers[index].link = .handshake(connection, since: shard.now)
+        peers[index].out.removeAll(keepingCapacity: true)
+        if let hello = delegate?.hello(to: index) { send(.hello(hello), to: index) }
+    }
+
+    /// Schedules another dial, with exponential backoff of up to one second.
+    package func dialFailed(_ connection: ConnectionID, _ reason: String) {
+        guard let index = indexOfCurrentLink(connection) else { return }
+        resetLink(connection, index)
+        peers[index].dial.failures += 1
+        let backoff = min(UInt64(1_000), UInt64(25) << min(peers[index].dial.failures, 6))
+        scheduleDial(
+            index,
+            after: .milliseconds(UInt64.random(in: backoff / 2...backoff, using: &shard.random))
+        )
+        if peers[index].dial.followsLoss {
+            peers[index].dial.followsLoss = false
+            delegate?.peerRefusedConnection(peers[index].id)
+        }
+        if peers[index].dial.failures == 1 {
+            shard.trace(
+                .info,
+                "node unreachable",
+                [("node", peers[index].address.name), ("reason", reason)]
+            )
+        }
+    }
+
+    /// Marks the link to a peer as open, after the peer has accepted the handshake.
+    package func open(_ index: Int, _ connection: ConnectionID, isSameIncarnation: Bool) {
+        peers[index].link = .open(connection)
+        peers[index].dial.failures = 0
+        peers[index].dial.followsLoss = false
+        peers[index].saidGoodbye = false
+        counters.linksOpened += 1
+        shard.trace(
+            .info,
+            "peer connection opened",
+            [("node", peers[index].address.name), ("same_incarnation", "\(isSameIncarnation)")]
+        )
+        peers.heardFrom(peers[index].id)
+    }
+
+    /// The index of the peer that this node has dialed on a connection; `nil` for any other.
+    package func peerIndex(of connection: ConnectionID) -> Int? {
+        nodeOfOutgoing[connection].flatMap { peers.index(of: $0) }
+    }
+
+    /// The index of the peer whose outgoing link uses a connection; `nil` if it was abandoned.
+    private func indexOfCurrentLink(_ connection: ConnectionID) -> Int? {
+        guard let node = nodeOfOutgoing[connection], let index = peers.index(of: node),
+            peers[index].linkConnection == connection
+        else { return nil }
+        return index
+    }
+
+    /// Sets the time of the next dial, which happens only if the link is idle by then.
+    private func scheduleDial(_ index: Int, after span: Instant.Span) {
+        peers[index].dial.dueAt = shard.now + span
+        nextDial = min(nextDial, peers[index].dial.dueAt)
+    }
+
+    private func resetLink(_ connection: ConnectionID, _ index: Int) {
+        peers[index].link = .idle
+        peers[index].out.removeAll()
+        peers[index].isWritable = true
+        peers[index].shortestTrip = nil
+        nodeOfOutgoing[connection] = nil
+        outgoingReaders[connection] = nil
+        delegate?.outgoingLinkReset(index)
+    }
+
+    // MARK: Incoming links
+
+    /// Registers a connection to the peer port, whose first frame must be HELLO.
+    package func accept(_ connection: ConnectionID, from address: String) {
+        incoming[connection] = IncomingLink(address: address, since: shard.now)
+    }
+
+    /// Records the node ID in the certificate that the host has verified for a connection.
+    package func certify(_ connection: ConnectionID, as name: String) {
+        incoming[connection]?.certifiedName = name
+    }
+
+    /// The node ID in the certificate of an incoming connection; `nil` if it has none.
+    package func certifiedName(of connection: ConnectionID) -> String? {
+        incoming[connection]?.certifiedName
+    }
+
+    /// Attributes all further frames on an incoming connection to a peer.
+    package func identify(_ connection: ConnectionID, as index: Int) {
+        incoming[connection]?.reader.version = peers[index].wireVersion
+        incoming[connection]?.node = peers[index].id
+    }
+
+    /// The connection to the peer port that has been open longest without a valid HELLO.
+    package var oldestUnidentifiedPeer: ConnectionID? {
+        incoming.filter { $0.value.node == nil }.keys.min { $0.rawValue < $1.rawValue }
+    }
+
+    // MARK: Closing
+
+    /// Handles the end of a connection in either direction, and redials an outgoing link.
+    package func closed(_ connection: ConnectionID, wasReset: Bool) {
+        if let link = incoming.removeValue(forKey: connection) {
+            if let node = link.node, let index = peers.index(of: node),
+                peers[index].incoming == connection
+            {
+                peers[index].incoming = nil
+                delegate?.incomingLinkEnded(node)
+            }
+            return
+        }
+        guard let index = indexOfCurrentLink(connection) else { return }
+        let wasOpen = peers[index].openLink != nil
+        resetLink(connection, index)
+        scheduleDial(index, after: .milliseconds(UInt64.random(in: 10...50, using: &shard.random)))
+        delegate?.outgoingLinkEnded(peers[index].id)
+        guard wasOpen else {
+            peers[index].dial.failures += 1
+            scheduleDial(index, after: .milliseconds(500))
+            return
+        }
+        shard.trace(
+            .info,
+            "peer connection closed",
+            [
+                ("node", peers[index].address.name), ("reset", "\(wasReset)"),
+                ("goodbye", "\(peers[index].saidGoodbye)"),
+            ]
+        )
+        guard !peers[index].saidGoodbye else {
+            delegate?.peerLeft(peers[index].id)
+            return
+        }
+        peers[index].dial.followsLoss = true
+        peers[index].incomingKept = peers[index].incoming
+        peers.setHealth(.suspect, index)
+        delegate?.peerLost(peers[index].id)
+    }
+
+    /// Closes the links to and from a peer, after the membership has changed.
+    package func closeLinks(_ index: Int) {
+        let reason = "cluster membership changed"
+        if let connection = peers[index].linkConnection {
+            shard.emit(.close(connection, reason: reason))
+            resetLink(connection, index)
+        }
+        if let connection = peers[index].incoming {
+            shard.emit(.close(connection, reason: reason))
+            incoming[connection] = nil
+            peers[index].incoming = nil
+        }
+        scheduleDial(index, after: .milliseconds(0))
+        delegate?.linksDropped(index)
+    }
+
+    /// Closes the connection on which a peer sends, if there is one.
+    package func closeIncoming(from index: Int, reason: String) {
+        guard let old = peers[index].incoming else { return }
+        incoming[old] = nil
+        peers[index].incoming = nil
+        delegate?.incomingLinkEnded(peers[index].id)
+        shard.emit(.close(old, reason: reason))
+    }
+
+    /// Closes a connection that has violated the protocol, and logs the reason.
+    ///
+    /// Frames that have already arrived on it are ignored.
+    package func drop(_ connection: ConnectionID, _ reason: String) {
+        countBadFrame()
+        incoming[connection]?.isRefused = true
+        outgoingReaders[connection] = nil
+        let node = incoming[connection]?.node ?? nodeOfOutgoing[connection]
+        let peer = node.map(peers.name) ?? incoming[connection]?.address ?? "unknown"
+        shard.trace(
+            .warning,
+            "connection dropped",
+            [("connection", "\(connection)"), ("why", reason), ("peer", peer)]
+        )
+        shard.emit(.close(connection, reason: reason))
+    }
+
+    /// Closes connections whose handshake is overdue, allowing more time after a slow dial.
+    package func expireHandshakes() {
+        for index in peers.indices {
+            if case .handshake(let connection, let since) = peers[index].link,
+                shard.now.since(since)
+                    > max(Self.handshakeTimeout, since.since(peers[index].dial.dueAt).scaled(by: 2))
+            {
+                shard.emit(.close(connection, reason: "no reply to HELLO"))
+            }
+        }
+        for connection in incoming.keys.sorted(by: { $0.rawValue < $1.rawValue }) {
+            guard let link = incoming[connection], link.node == nil,
+                shard.now.since(link.since) > Self.handshakeTimeout
+            else { continue }
+            drop(connection, "no HELLO within 5 s")
+        }
+    }
+
+    // MARK: Sending
+
+    /// Queues a frame for the end of the turn, or drops it if the link is idle.
+    package func send(_ frame: Frame, to index: Int) {
+        guard peers[index].linkConnection != nil else { return }
+        let fits = FrameWriter.write(
+            frame,
+            sequence: peers[index].frameSequence &+ 1,
+            version: peers[index].wireVersion,
+            stamp: shard.clock.tick(),
+            into: &peers[index].out
+        )
+        guard fits else {
+            // Every sender bounds its frames. If one fails to, a lost frame is better than a crash.
+            countBadFrame()
+            let node = ("node", peers[index].address.name)
+            return shard.trace(.warning, "frame dropped: it is too long for a peer link", [node])
+        }
+        peers[index].frameSequence &+= 1
+        counters.framesSent += 1
+    }
+
+    /// Queues a Raft message with its chunks.
+    ///
+    /// The caller must check that the link is open.
+    package func sendRaft(_ group: GroupID, _ message: [UInt8], _ chunks: [Chunk], to index: Int) {
+        peers[index].frameSequence &+= 1
+        FrameWriter.writeRaft(
+            group: group,
+            message: message,
+            chunks: chunks,
+            sequence: peers[index].frameSequence,
+            version: peers[index].wireVersion,
+            stamp: shard.clock.tick(),
+            into: &peers[index].out
+        )
+        counters.framesSent += 1
+    }
+
+    /// Sends a frame on every open link.
+    package func broadcast(_ frame: Frame) {
+        for index in peers.indices where peers[index].openLink != nil {
+            send(frame, to: index)
+        }
+    }
+
+    /// Emits the queued frames, with one write for each peer.
+    package func flush() {
+        for index in peers.indices where !peers[index].out.isEmpty {
+            guard let connection = peers[index].linkConnection else { continue }
+            counters.bytesSent += UInt64(peers[index].out.count)
+            shard.emit(.write(connection, peers[index].out))
+            peers[index].out = []
+        }
+    }
+
+    // MARK: Receiving
+
+    /// Takes bytes from a connection to or from another node, and ignores any other connection.
+    package func receive(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) {
+        guard let link = incoming[connection] else {
+            shard.markPendingWork()
+            return receiveOutgoing(bytes, on: connection)
+        }
+        // Take a stranger's bytes in small pieces, so that little is decoded behind a refused HELLO.
+        var rest = bytes[...]
+        while !rest.isEmpty, !link.isRefused, incoming[connection] === link {
+            let piece = link.node == nil ? rest.prefix(IncomingLink.helloLengthMax) : rest
+            rest = rest.dropFirst(piece.count)
+            receiveIncoming(UnsafeRawBufferPointer(rebasing: piece), link, connection)
+        }
+    }
+
+    /// Records that a node has announced its shutdown, so that closing its link is no failure.
+    package func receiveGoodbye(from node: NodeID) {
+        if let index = peers.index(of: node) { peers[index].saidGoodbye = true }
+    }
+
+    private func receiveIncoming(
+        _ bytes: UnsafeRawBufferPointer,
+        _ link: IncomingLink,
+        _ connection: ConnectionID
+    ) {
+        var frames: [Frame] = []
+        _ = link.reader.read(bytes, into: &frames)
+        for frame in frames {
+            handle(frame, link, connection)
+            guard !link.isRefused, incoming[connection] === link else { return }
+        }
+        // Part of a long frame on a slow link also shows that the sender is alive.
+        if frames.isEmpty, let node = link.node { peers.heardFrom(node) }
+        if let damage = link.reader.damage { drop(connection, "corrupt frame: \(damage)") }
+    }
+
+    /// Handles a frame on an incoming link, which gets one HELLO and then keeps its identity.
+    private func handle(_ frame: Frame, _ link: IncomingLink, _ connection: ConnectionID) {
+        if case .heartbeat = frame {} else { shard.markPendingWork() }
+        guard let node = link.node else {
+            guard case .hello(let hello) = frame else {
+                return drop(connection, "the first frame is not HELLO")
+            }
+            delegate?.received(hello, on: connection)
+            if link.node == nil { link.isRefused = true }
+            return
+        }
+        if case .hello = frame { return drop(connection, "a second HELLO") }
+        if case .helloReply = frame { return drop(connection, "a reply without a HELLO") }
+        peers.heardFrom(node)
+        shard.clock.merge(received: link.reader.stamp)
+        delegate?.received(frame, from: node)
+    }
+
+    /// Reads the reply to HELLO, and ignores everything after it.
+    private func receiveOutgoing(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) {
+        guard var reader = outgoingReaders.removeValue(forKey: connection) else { return }
+        var frames: [Frame] = []
+        _ = reader.read(bytes, into: &frames)
+        if case .helloReply(let reply)? = frames.first {
+            delegate?.received(reply, on: connection)
+        } else if !frames.isEmpty {
+            drop(connection, "the first frame is not a reply to HELLO")
+        } else if let damage = reader.damage {
+            drop(connection, "corrupt frame: \(damage)")
+        } else {
+            outgoingReaders[connection] = reader
+        }
+    }
+
+    // MARK: Metrics
+
+    /// Counts a frame that was dropped because its contents are invalid.
+    package func countBadFrame() { counters.badFrames += 1 }
+
+    var metrics: [Metric] {
+        [
+            .counter("wiber_peer_frames_sent_total", "Frames sent to peers.", counters.framesSent),
+            .counter(
+                "wiber_peer_bytes_sent_total",
+                "Bytes sent to other nodes.",
+                counters.bytesSent
+            ),
+            .counter(
+                "wiber_peer_bad_frames_total",
+                "Invalid peer frames dropped.",
+                counters.badFrames
+            ),
+            .counter(
+                "wiber_peer_lanes_opened_total",
+                "Peer connections opened.",
+                counters.linksOpened
+            ),
+        ]
+    }
+}

@@ -1,0 +1,21 @@
+/// A target of `./dev fuzz`, whose inputs are in `Tests/Simulator/WiberFuzzTests/Corpus/NAME.corpus`.
+package enum FuzzTarget: String, CaseIterable, Sendable {
+    case nats
+    case peer
+    case nkey
+    case permissions
+    case config
+    case node
+
+    /// Passes an input to the target's probe, and traps if a property fails.
+    package func check(_ bytes: UnsafeRawBufferPointer) {
+        switch self {
+        case .nats: Probe.check(bytes)
+        case .peer: PeerFrameProbe.check(bytes)
+        case .nkey: NKeyProbe.check(bytes)
+        case .permissions: PermissionsProbe.check(bytes)
+        case .config: ConfigurationProbe.check(bytes)
+        case .node: NodeProbe.check(bytes)
+        }
+    }
+}

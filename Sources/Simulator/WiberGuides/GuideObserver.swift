@@ -1,0 +1,206 @@
+import WiberBase
+import WiberClientProtocols
+import WiberJSON
+import WiberNode
+import WiberRaft
+import WiberSim
+import WiberTime
+
+/// Watches the nodes of a guide's run, and adds their changes to the timeline.
+final class GuideObserver {
+    /// The most entries of a log that a snapshot has.
+    private static let logLengthMax: UInt64 = 24
+
+    /// The newest snapshot of each node.
+    private(set) var nodes: [GuideNode]
+    private(set) var group: GroupID?
+    private let guide: Guide
+    private let world: World
+    private let timeline: GuideTimeline
+    /// Every entry that any node has had, because nodes drop entries from memory.
+    private var entries: [UInt64: [GuideEntry]] = [:]
+    private var subscribers: [GuideSubscriber] = []
+    /// The highest index that any node has committed.
+    private var committed: UInt64 = 0
+    private var isOutlier: [Bool]
+
+    init(_ guide: Guide, world: World, timeline: GuideTimeline) {
+        self.guide = guide
+        self.world = world
+        self.timeline = timeline
+        nodes = Array(repeating: GuideNode(), count: guide.nodeCount)
+        isOutlier = Array(repeating: false, count: guide.nodeCount)
+        guard guide == .eventTime else { return }
+        // The story's window reads last, so that at a caption all windows have read the same entry.
+        let others = GuideSubscriber.windows.filter { $0 != GuideSubscriber.scriptWindow }
+        subscribers = (others + [GuideSubscriber.scriptWindow]).map {
+            GuideSubscriber(window: $0, timeline: timeline)
+        }
+    }
+
+    /// Records the state of every node, as the start of the timeline.
+    func recordAll() {
+        for nodeIndex in nodes.indices {
+            record(nodes[nodeIndex], nodeIndex)
+            sampleClock(nodeIndex)
+        }
+    }
+
+    /// Records the changes of a node since its last snapshot.
+    func inspect(at nodeIndex: Int) {
+        let (old, new) = (nodes[nodeIndex], snapshot(nodeIndex))
+        sampleClock(nodeIndex)
+        guard new != old else { return }
+        record(new, nodeIndex)
+        for event in new.events(since: old, on: nodeIndex) { timeline.add(event, at: world.now) }
+        if guide == .clocks, new.role == .leader {
+            noteStamps(new.log, since: old.log, on: nodeIndex)
+        }
+        if new.role == .repairing, old.role != .repairing {
+            let text = "\(GuideNode.name(nodeIndex)) finds a wrong checksum in its log"
+            timeline.add(GuideEvent(.damageFound, on: nodeIndex, text), at: world.now)
+        }
+        if new.role.isActive, old.role == .repairing {
+            let text = "\(GuideNode.name(nodeIndex)) has repaired its log"
+            timeline.add(GuideEvent(.repaired, on: nodeIndex, text), at: world.now)
+        }
+        while committed < new.commit {
+            committed += 1
+            if let entry = entry(committed, on: nodeIndex) { store(entry) }
+        }
+    }
+
+    func markCorrupt(_ index: UInt64, on nodeIndex: Int) {
+        var node = nodes[nodeIndex]
+        node.corrupt.append(index)
+        record(node, nodeIndex)
+    }
+
+    private func record(_ node: GuideNode, _ nodeIndex: Int) {
+        nodes[nodeIndex] = node
+        timeline.add(to: .states, at: world.now) { json in
+            json.field("node", GuideNode.name(nodeIndex))
+            node.write(into: &json)
+        }
+    }
+
+    // MARK: Snapshots
+
+    private func snapshot(_ nodeIndex: Int) -> GuideNode {
+        let machine = world.machines[nodeIndex]
+        var node = nodes[nodeIndex]
+        node.skew = machine.clock.offset
+        node.silentSince = nil
+        guard let view = machine.core?.inspector.view(of: Guide.topicName) else {
+            let isRepairing =
+                !node.corrupt.isEmpty && machine.core?.inspector.recoveryProblem != nil
+            node.role = machine.isUp ? (isRepairing ? .repairing : .starting) : .down
+            node.leader = nil
+            node.log.removeAll { [durable = node.durable] in $0.index > durable }
+            return node
+        }
+        group = view.id
+        // Entries stay in the write-ahead log, and a node verifies all of it when it starts.
+        if !node.role.isActive { node.corrupt = [] }
+        node.role = Self.role(view.role)
+        node.term = view.term.rawValue
+        node.leader = world.machines.firstIndex { $0.id == view.leader?.node }
+        node.durable = view.durable.rawValue
+        node.commit = view.commit.rawValue
+        node.firstSequence = view.firstSequence.rawValue
+        let last = view.last.index.rawValue
+        node.log = (last - min(last, Self.logLengthMax)..<last).compactMap {
+            entry($0 + 1, on: nodeIndex)
+        }
+        if let leader = node.leader, node.role == .follower,
+            !world.machines[leader].isUp || world.isBlocked(from: leader, to: nodeIndex)
+        {
+            node.silentSince = machine.heard[leader].map(timeline.time)
+        }
+        return node
+    }
+
+    private static func role(_ role: Role) -> GuideNode.Role {
+        switch role {
+        case .follower: .follower
+        case .preCandidate: .preCandidate
+        case .candidate: .candidate
+        case .leader: .leader
+        }
+    }
+
+    private func entry(_ index: UInt64, on nodeIndex: Int) -> GuideEntry? {
+        guard let core = world.machines[nodeIndex].core, let group,
+            let slot = (0..<core.inspector.groupCount).last(where: {
+                core.inspector.view($0)?.id == group
+            }),
+            let term = core.inspector.term(slot, at: LogIndex(index))
+        else { return nil }
+        if let known = entries[index]?.first(where: { $0.term == term.rawValue }) { return known }
+        guard let entry = core.inspector.chunk(group, at: LogIndex(index)).map(GuideEntry.init)
+        else {
+            return nil
+        }
+        entries[index, default: []].append(entry)
+        return entry
+    }
+
+    // MARK: Time
+
+    private func noteStamps(_ log: [GuideEntry], since old: [GuideEntry], on nodeIndex: Int) {
+        for message in log.filter({ !old.contains($0) }).flatMap(\.messages) {
+            let text = "stamps \(message.label) with the Lamport value \(message.lamport)"
+            var event = GuideEvent(.stamped, on: nodeIndex, "\(GuideNode.name(nodeIndex)) \(text)")
+            event.labels = [message.label]
+            timeline.add(event, at: world.now)
+        }
+    }
+
+    private func store(_ entry: GuideEntry) {
+        for message in entry.messages {
+            let stamp = timeline.time(of: message.time)
+            let eventTime = message.eventTime.map(timeline.time(of:))
+            timeline.add(to: .stored, at: world.now) { json in
+                json.field("sequence", message.sequence)
+                json.field("text", message.label)
+                json.field("timestamp", millisecondsOf: stamp)
+                json.field("lamport", message.lamport)
+                json.field("eventTime", millisecondsOf: eventTime)
+            }
+        }
+        for index in subscribers.indices { subscribers[index].read(entry, at: world.now) }
+    }
+
+    private func sampleClock(_ nodeIndex: Int) {
+        guard timeline.hasBegun, let status = world.machines[nodeIndex].core?.inspector.timeStatus
+        else {
+            return
+        }
+        if guide == .clocks {
+            let hlc = status.latest.hlc > .zero ? timeline.time(of: status.latest.hlc) : nil
+            timeline.add(to: .clocks, at: world.now) { [own = status.own, last = status.latest] in
+                $0.field("node", own.name)
+                $0.field("state", own.state.rawValue)
+                $0.field("offset", millisecondsOf: own.reading?.clusterOffset)
+                $0.field("hlc", millisecondsOf: hlc)
+                $0.field("lamport", last.lamport)
+            }
+        }
+        let state = status.own.state
+        guard isOutlier[nodeIndex] ? state == .ok : state == .outlier else { return }
+        isOutlier[nodeIndex].toggle()
+        let event =
+            isOutlier[nodeIndex]
+            ? GuideEvent(
+                .outlier,
+                on: nodeIndex,
+                "\(status.own.name) finds that its clock is wrong"
+            )
+            : GuideEvent(
+                .clockRecovered,
+                on: nodeIndex,
+                "\(status.own.name) trusts its clock again"
+            )
+        timeline.add(event, at: world.now)
+    }
+}

@@ -1,0 +1,102 @@
+import WiberBase
+import WiberJSON
+import WiberSim
+
+/// Collects what the viewer draws, and writes it as JSON (docs/guides.md, "The timeline").
+///
+/// Times are nanoseconds since ``begin(at:)`` here, and milliseconds in the JSON.
+final class GuideTimeline {
+    /// A list in the JSON, other than the events.
+    enum Track: String, CaseIterable {
+        case states, messages, cuts, clocks, stored, deliveries, watermarks
+    }
+
+    private typealias Record = (inout JSONWriter) -> Void
+
+    /// The events that have not been written yet.
+    private(set) var events: [GuideEvent] = []
+    private var records: [Track: [Record]] = [:]
+    /// The true time at which the timeline begins; `nil` while the cluster forms.
+    private var origin: UInt64?
+    private var latest: Int64 = -1_000
+
+    var hasBegun: Bool { origin != nil }
+
+    func begin(at now: UInt64) { origin = now }
+
+    /// Converts a true time.
+    func time(_ now: UInt64) -> Int64 { Int64(now) - Int64(origin ?? now) }
+
+    /// Converts a reading of a system clock.
+    func time(of stamp: Timestamp) -> Int64 {
+        Int64(bitPattern: stamp.rawValue &- MachineClock.epoch &- (origin ?? 0))
+    }
+
+    /// Adds a record after all events so far, even those of the same instant.
+    func add(to track: Track, at now: UInt64, _ fields: @escaping (inout JSONWriter) -> Void) {
+        guard hasBegun else { return }
+        let time = nextTime(now)
+        records[track, default: []].append { json in
+            json.field("t", millisecondsOf: time)
+            fields(&json)
+        }
+    }
+
+    func add(_ event: GuideEvent, at now: UInt64) {
+        guard hasBegun else { return }
+        var event = event
+        latest = nextTime(now)
+        event.time = latest
+        events.append(event)
+    }
+
+    /// Adds a message in flight.
+    ///
+    /// A `nil` end is the client.
+    func addMessage(
+        _ kind: String,
+        _ label: String?,
+        from: Int?,
+        to: Int?,
+        during flight: ClosedRange<UInt64>
+    ) {
+        let arrival = time(flight.upperBound)
+        add(to: .messages, at: flight.lowerBound) { json in
+            json.field("arrives", millisecondsOf: arrival)
+            json.field("from", from.map(GuideNode.name) ?? "client")
+            json.field("to", to.map(GuideNode.name) ?? "client")
+            json.field("kind", kind)
+            if let label { json.field("label", label) }
+        }
+    }
+
+    func caption(_ event: GuideEvent, _ heading: String, _ text: String) {
+        guard let position = events.firstIndex(where: { $0.time == event.time }) else { return }
+        events[position].caption = (heading, text)
+    }
+
+    /// Writes everything that was added since the last call, and forgets it.
+    func drain(at now: UInt64, into json: inout JSONWriter) {
+        json.field("end", millisecondsOf: nextTime(now))
+        for track in Track.allCases {
+            json.array(track.rawValue, records[track] ?? []) { $0.object($1) }
+        }
+        json.array("events", events) { json, event in json.object { Self.write(event, into: &$0) } }
+        records = [:]
+        events = []
+    }
+
+    /// Events are at least 1 µs apart, so that the viewer can stop between any two of them.
+    private func nextTime(_ now: UInt64) -> Int64 { max(time(now), latest + 1_000) }
+
+    private static func write(_ event: GuideEvent, into json: inout JSONWriter) {
+        json.field("t", millisecondsOf: event.time)
+        json.field("kind", event.kind.rawValue)
+        json.field("node", event.nodeIndex.map(GuideNode.name))
+        json.field("text", event.text)
+        if let window = event.window { json.field("window", window) }
+        guard let caption = event.caption else { return }
+        json.field("heading", caption.heading)
+        json.field("caption", caption.text)
+    }
+}

@@ -1,0 +1,93 @@
+import WiberBase
+import WiberClientProtocols
+import WiberConsumer
+
+/// Checks that a dead message reaches its dead-letter topic once, and is not done before
+/// (docs/invariants.md, "Dead letters").
+final class DeadLetterChecker {
+    /// The dead-letter topic of all simulated consumers.
+    static let topic = "dead"
+
+    private static let check = "dead letters"
+
+    private struct Origin: Hashable {
+        let topic: String
+        let consumer: String
+        let sequence: UInt64
+    }
+
+    /// The messages that were ever dead in a committed state, with their consumer.
+    private var deaths: [Origin: PlannedConsumer] = [:]
+    private var copied: Set<Origin> = []
+    private var ids: Set<[UInt8]> = []
+    /// The payloads in the dead-letter topic, by sequence.
+    private(set) var texts: [UInt64: [UInt8]] = [:]
+
+    /// Checks the change that a state entry makes to a consumer.
+    func advance(
+        _ plan: PlannedConsumer,
+        from before: ConsumerProgress?,
+        to progress: ConsumerProgress,
+        _ messages: MessageLedger,
+        _ world: World
+    ) {
+        func origin(_ sequence: Sequence) -> Origin {
+            Origin(topic: plan.topic, consumer: plan.name, sequence: sequence.rawValue)
+        }
+        for sequence in progress.deadSequences { deaths[origin(sequence)] = plan }
+        for sequence in before?.deadSequences ?? [] where progress.deadLetter(sequence) == nil {
+            world.checker.require(
+                progress.isFinished(sequence)
+                    && (copied.contains(origin(sequence)) || !messages[sequence.rawValue].isLive),
+                Self.check,
+                "message \(sequence) of \(plan.topic) is no longer dead for \(plan.name), but has"
+                    + " no committed copy"
+            )
+        }
+    }
+
+    /// Checks an entry of the dead-letter topic, when the first node applies it.
+    func committed(_ chunk: Chunk, _ world: World) {
+        chunk.forEachMessage { letter in
+            func header(_ name: StaticString) -> String {
+                let value = letter.body.headers.flatMap { NATSHeaders.value(of: name, in: $0) }
+                return value.map { String(decoding: $0, as: UTF8.self) } ?? ""
+            }
+            let origin = Origin(
+                topic: header("Wiber-Dead-Topic"),
+                consumer: header("Wiber-Dead-Consumer"),
+                sequence: UInt64(header("Wiber-Dead-Sequence")) ?? 0
+            )
+            let text = Array(letter.body.payload)
+            let problem: String? =
+                if deaths[origin] == nil {
+                    "was copied before its death was committed"
+                } else if text != world.history.topics[origin.topic]?.texts[origin.sequence] {
+                    "has a copy with another payload"
+                } else if !ids.insert(letter.body.internalID.map(Array.init) ?? []).inserted {
+                    "was copied twice"
+                } else {
+                    nil
+                }
+            world.checker.require(
+                problem == nil,
+                Self.check,
+                "message \(origin.sequence) of \(origin.topic) for \(origin.consumer) \(problem ?? "")"
+            )
+            copied.insert(origin)
+            deaths[origin]?.noteAcknowledged(origin.sequence)
+            texts[letter.sequence.rawValue] = text
+            world.statistics.deadLetters += 1
+            return true
+        }
+    }
+}
+
+extension SafetyChecker {
+    /// Returns the payload of a committed message, which a client or a consumer has published.
+    func text(of sequence: Sequence, in topic: String, _ world: World) -> [UInt8]? {
+        topic == DeadLetterChecker.topic
+            ? consumers.deadLetters.texts[sequence.rawValue]
+            : world.history.topics[topic]?.texts[sequence.rawValue]
+    }
+}

@@ -1,0 +1,277 @@
+import WiberBase
+import WiberLog
+import WiberNode
+import WiberShardContext
+
+/// The mix of faults in a run.
+///
+/// Focused scenarios inject many faults of a few kinds, to find bugs that need a rare order of
+/// events.
+package enum Scenario: String, CaseIterable, Sendable {
+    /// A random mix of all general faults.
+    ///
+    /// `./dev check` runs this scenario.
+    case swarm
+    /// Power cuts, failed syncs, and crashes in the middle of writes.
+    case power
+    /// Disk corruption, either on one node until it is repaired, or in a different entry on each
+    /// replica.
+    case damage
+    /// Leader crashes and partitions, with clocks that differ.
+    case leaders
+    /// Crashes with immediate restarts, under heavy load.
+    case restarts
+    /// Lost disks together with crashes and partitions, often while the cluster forms.
+    case wipes
+    /// Long outages and corruption while retention advances, so that nodes need snapshots.
+    case absences
+    /// Topic moves, creations and deletions, with crashes and network faults.
+    case moves
+    /// Like ``moves``, with corruption on one node at a time.
+    case repairs
+    /// Deletions from the middle of a topic, with crashes, network faults and corruption.
+    case removals
+    /// Nodes join, leave and are replaced, with crashes and network faults.
+    case nodes
+    /// Like ``nodes``, with corruption on one node at a time.
+    case turnover
+    /// Upgrades and downgrades, with membership changes, crashes and network faults.
+    case upgrades
+    /// Occasional use of topics that are deleted when idle, while their leaders are cut off.
+    case idleExpiry = "visits"
+    /// Backups, restores and disk quotas, while NATS clients publish with conditions and rollups.
+    case operations
+    /// A minority of the clocks is wrong and jumps, with crashes and network faults.
+    ///
+    /// Clients use event times, TTLs and causal headers.
+    case clocks
+    /// NATS clients use consumers, with crashes, network faults, moves and deletions.
+    ///
+    /// `./dev check` also runs this scenario.
+    case consumers
+    /// Like ``consumers``, with work-queue or interest retention.
+    case queues
+    /// Mirrors and sources copy topics, with the faults of ``consumers``.
+    case copies
+    /// Topics come, move and go, with long outages and corruption, so that nodes need checkpoints.
+    case metadata
+
+    /// The kinds of fault, weighted by how often each is listed, or `nil` if the seed chooses them.
+    var kinds: [Fault.Kind]? {
+        switch self {
+        case .swarm: nil
+        case .power: [.powerCut, .powerCut, .powerCut, .powerCutAll, .crashAtEffect, .failedSync]
+        case .damage:
+            [
+                .rot, .rot, .rot, .staleSector, .misdirected, .lostEnd, .lostFile, .kill, .kill,
+                .powerCut, .hungDisk, .isolate, .lostPromise, .lostTail, .lostTail, .rotEverywhere,
+                .rotAlone,
+            ]
+        case .leaders:
+            [
+                .kill, .isolate, .oneWay, .pause, .stall, .stall, .clockJump, .crashAtEffect,
+                .transfer,
+            ]
+        case .restarts: [.kill, .kill, .kill, .shutdown, .reset, .slowDisk, .crashLoop]
+        case .wipes: [.wipe, .wipe, .lostFounder, .kill, .isolate, .powerCut, .reset]
+        case .absences:
+            [
+                .kill, .kill, .isolate, .isolate, .pause, .powerCut, .crashAtEffect, .hungDisk,
+                .rot, .rot, .lostEnd, .lostFile, .cutAtInstall,
+            ]
+        case .moves:
+            [
+                .move, .move, .move, .move, .move, .scratch, .drain, .purge, .kill, .kill, .isolate,
+                .pause, .powerCut, .crashAtEffect, .transfer, .reset, .stall, .cutAtInstall,
+                .split,
+            ]
+        case .metadata:
+            [
+                .scratch, .scratch, .scratch, .move, .move, .move, .kill, .kill, .isolate, .isolate,
+                .pause, .powerCut, .powerCutAll, .crashAtEffect, .failedSync, .transfer, .shutdown,
+                .cutAtInstall, .rot, .lostEnd, .lostFile,
+            ]
+        case .repairs:
+            [
+                .move, .move, .move, .move, .scratch, .drain, .purge, .kill, .kill, .isolate,
+                .pause,
+                .powerCut, .crashAtEffect, .transfer, .reset, .cutAtInstall, .rot, .rot, .rot,
+                .staleSector, .misdirected, .lostEnd, .lostFile, .lostFile,
+            ]
+        case .nodes:
+            [
+                .addNode, .addNode, .addNode, .removeNode, .removeNode, .replaceNode,
+                .replaceNode, .loseNode, .kill, .kill, .isolate, .pause, .powerCut, .crashAtEffect,
+                .transfer, .reset, .stall, .split, .shutdown,
+            ]
+        case .turnover:
+            [
+                .addNode, .addNode, .addNode, .removeNode, .removeNode, .replaceNode,
+                .replaceNode, .loseNode, .kill, .kill, .isolate, .pause, .powerCut, .crashAtEffect,
+                .transfer, .reset, .cutAtInstall, .rot, .rot, .rot, .staleSector, .misdirected,
+                .lostEnd, .lostFile, .lostFile,
+            ]
+        case .upgrades:
+            [
+                .upgrade, .upgrade, .upgrade, .upgrade, .downgrade, .downgrade, .kill, .isolate,
+                .pause, .powerCut, .powerCut, .crashAtEffect, .transfer, .reset, .stall, .split,
+                .shutdown, .addNode, .addNode, .replaceNode, .removeNode,
+            ]
+        case .idleExpiry:
+            [
+                .idleExpiry, .idleExpiry, .idleExpiry, .idleExpiry, .idleExpiry, .idleExpiry,
+                .stall, .stall, .isolate, .isolate,
+                .oneWay, .split, .partial, .kill, .pause, .powerCut, .transfer, .reset, .clockJump,
+                .hungDisk,
+            ]
+        case .operations:
+            [
+                .backup, .backup, .backup, .backup, .quota, .quota, .purge, .kill, .kill, .isolate,
+                .pause, .powerCut, .crashAtEffect, .transfer, .reset, .stall, .fullDisk, .rot,
+                .lostFile,
+            ]
+        case .clocks:
+            [
+                .clockJump, .clockJump, .clockJump, .kill, .kill, .powerCut, .powerCutAll, .pause,
+                .isolate, .oneWay, .split, .partial, .stall, .reset, .transfer, .transfer,
+            ]
+        case .consumers, .queues, .copies:
+            [
+                .kill, .kill, .powerCut, .powerCutAll, .crashAtEffect, .shutdown, .pause, .isolate,
+                .isolate, .oneWay, .split, .partial, .reset, .stall, .hungDisk, .fullDisk,
+                .cutAtInstall, .transfer, .transfer, .move, .move, .remove, .remove, .remove,
+                .purge, .purge,
+            ]
+        case .removals:
+            [
+                .remove, .remove, .remove, .remove, .remove, .purge, .kill, .kill, .isolate, .pause,
+                .powerCut, .powerCutAll, .crashAtEffect, .transfer, .reset, .stall, .rot, .rot,
+                .lostFile, .cutAtInstall,
+            ]
+        }
+    }
+
+    /// Whether topics move between a fixed set of nodes.
+    var hasMoves: Bool { [.moves, .repairs, .copies, .metadata].contains(self) || hasConsumers }
+
+    /// Whether NATS clients use consumers.
+    var hasConsumers: Bool { self == .consumers || self == .queues }
+
+    /// Whether the topic `keys` exists, which has several subjects.
+    var hasKeys: Bool {
+        [.removals, .operations, .clocks, .consumers, .queues, .copies].contains(self)
+    }
+
+    /// Whether every second client uses the NATS protocol.
+    var hasNATS: Bool { self == .operations || self == .clocks }
+
+    /// Whether disks are corrupted while topics move.
+    var damagesWhatMoves: Bool { [.repairs, .turnover, .metadata].contains(self) }
+
+    /// The typical interval between faults, in nanoseconds, or `nil` if the seed chooses it.
+    var pace: UInt64? {
+        switch self {
+        case .swarm: nil
+        case .power, .damage, .restarts, .idleExpiry, .metadata: 500_000_000
+        case .moves, .repairs, .removals, .nodes, .turnover, .upgrades, .operations, .clocks:
+            700_000_000
+        case .leaders, .wipes, .absences, .consumers, .queues, .copies: 1_000_000_000
+        }
+    }
+
+    /// The earliest time of the first fault, in nanoseconds of true time.
+    var start: UInt64 { self == .wipes ? 1_010_000_000 : FaultPlan.start }
+
+    /// The typical interval between faults at `time`.
+    ///
+    /// In ``wipes``, it is short while the cluster forms.
+    func pause(at time: UInt64, _ mean: UInt64) -> UInt64 {
+        self == .wipes && time < 2_500_000_000 ? 100_000_000 : mean
+    }
+
+    /// The maximum duration of a fault, in nanoseconds, or `nil` if it is chosen for each fault.
+    var lengthMax: UInt64? {
+        switch self {
+        case .swarm: nil
+        case .power, .damage: 500_000_000
+        case .restarts: 100_000_000
+        case .leaders, .wipes, .moves, .repairs, .removals, .nodes, .turnover, .upgrades,
+            .operations, .clocks:
+            2_000_000_000
+        case .idleExpiry, .consumers, .queues, .copies, .metadata: 4_000_000_000
+        case .absences: 8_000_000_000
+        }
+    }
+
+    /// Adapts the seed's settings to this scenario.
+    func adjust(_ settings: inout Settings, _ random: inout RandomSource) {
+        switch self {
+        case .swarm, .power, .damage, .wipes, .idleExpiry: break
+        case .leaders:
+            for machineIndex in settings.clock.offsets.indices {
+                settings.clock.offsets[machineIndex] = Int64(random.draw(0...10_000_000_000))
+            }
+            settings.workload.pause = 10_000_000...200_000_000
+        case .clocks:
+            settings.clock.drawMinorityWrong(&random)
+            settings.keysTimeToLive = random.pick([1_000_000_000, 3_000_000_000, 8_000_000_000])
+            settings.workload.burst = min(settings.workload.burst, 4)
+        case .restarts:
+            settings.disk.job = 2_000_000...20_000_000
+            settings.workload.pause = 5_000_000...100_000_000
+        case .upgrades:
+            settings.levelsVary = true
+            settings.adaptSegmentsToNetwork()
+            settings.spares = Int(random.draw(1...4))
+            settings.limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
+            settings.workload.pause = 10_000_000...200_000_000
+        case .nodes, .turnover:
+            settings.spares = Int(random.draw(4...7))
+            settings.sparesOnlyJoin = random.chance(perMille: 500)
+            settings.limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
+            settings.workload.pause = 10_000_000...200_000_000
+            settings.hasTags = random.chance(perMille: 400)
+            settings.adaptSegmentsToNetwork()
+        case .repairs, .metadata:
+            // Draining one of three nodes leaves two replicas, which cannot tolerate corruption.
+            settings.mayDrain = settings.nodes > 3
+            settings.adaptSegmentsToNetwork()
+            settings.limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
+            settings.workload.pause = 10_000_000...200_000_000
+        case .moves:
+            settings.limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
+            settings.workload.pause = 10_000_000...200_000_000
+            settings.hasTags = random.chance(perMille: 400)
+            settings.adaptSegmentsToNetwork()
+        case .removals:
+            settings.keysMax = random.pick([1, 1, 2, 5, nil] as [UInt64?]) ?? nil
+            // Small segments close sooner, so that compaction has work to do.
+            if random.chance(perMille: 700) { settings.log.segmentSize = 4 << 10 }
+            settings.limits.compactionPause = .milliseconds(random.draw(50...2_000))
+            settings.limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
+            settings.workload.pause = 10_000_000...200_000_000
+            let timesToLive = [nil, nil, 1_000_000_000, 3_000_000_000, 8_000_000_000] as [UInt64?]
+            settings.keysTimeToLive = random.pick(timesToLive) ?? nil
+            settings.keysHold = random.pick([nil, nil, 20, 100] as [UInt64?]) ?? nil
+            if let most = settings.keysMax, settings.keysHold == nil,
+                random.chance(perMille: 500)
+            {
+                let others = Settings.subjects - 1
+                settings.keysQuota = Settings.subjects * (most - 1) + random.draw(1...others)
+            }
+        case .operations:
+            settings.keysMax = random.pick([1, 2, 5, nil] as [UInt64?]) ?? nil
+            settings.keysTimeToLive = random.pick([nil, nil, 3_000_000_000] as [UInt64?]) ?? nil
+            settings.limits.compactionPause = .milliseconds(random.draw(50...2_000))
+            settings.limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
+            settings.workload.pause = 10_000_000...200_000_000
+        case .absences:
+            settings.limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
+            settings.log.segmentSize = 4 << 10
+            settings.workload.pause = 10_000_000...100_000_000
+            settings.workload.padding = 400
+        case .consumers, .copies: settings.drawForConsumers(&random)
+        case .queues: settings.drawForQueues(&random)
+        }
+    }
+}

@@ -1,0 +1,175 @@
+import WiberBase
+import WiberNode
+import WiberRaft
+import WiberShardContext
+
+/// A cluster that runs in one thread on simulated time.
+///
+/// The seed determines every event.
+///
+/// The nodes run the production code, including ``ShardCore``, the log and recovery. The clock, the
+/// network, the disks and the random source are simulated.
+package final class World {
+    package typealias Action = (World) -> Void
+
+    let settings: Settings
+    var random: RandomSource
+    /// True time, in nanoseconds since the start.
+    package private(set) var now: UInt64 = 1_000_000_000
+    package var machines: [Machine] = []
+    var links: [Link] = []
+    /// The number of partitions that block each direction, at index `from * machines.count + to`.
+    var blocks: [Int] = []
+    var clients: [SimClient] = []
+    let checker = SafetyChecker()
+    var references = ReferenceNodes()
+    let archive = SimArchive()
+    /// A separate random source, so that archiving does not change the other random choices.
+    var archiveRandom: RandomSource
+    let history: ClientHistory
+    var trace: TraceRecorder
+    var statistics = Statistics()
+    /// Whether the fault phase is over.
+    ///
+    /// Faults that are still scheduled then have no effect.
+    var areFaultsOver = false
+    /// The highest sequence before which a purge of the topic `short` was requested.
+    var purged = Sequence(1)
+    /// The fact that must be committed when each admin command succeeds, by token.
+    var promises: [UInt64: CommandPromise] = [:]
+    /// The callbacks of pending admin requests, by token.
+    var pendingRequests: [UInt64: (World, AdminOutcome) -> Void] = [:]
+    var requestCount: UInt64 = 0
+    /// The number of restores in progress.
+    var restoresInProgress = 0
+    /// An empty buffer that each turn reuses for its effects.
+    var usedEffects: [ShardEffect] = []
+    /// Watches the run for an interactive guide, and never changes it.
+    package weak var observer: (any WorldObserver)?
+    private var eventQueue = EventQueue<Action>()
+
+    package init(_ settings: Settings, trace: TraceRecorder = TraceRecorder()) {
+        history = ClientHistory(shortWindow: settings.shortWindow)
+        if let hold = settings.keysHold { history.raiseHold("keys", to: hold) }
+        self.settings = settings
+        self.trace = trace
+        archiveRandom = RandomSource(seed: settings.seed &* 31 &+ 5)
+        random = RandomSource(seed: settings.seed &* 0x9e37_79b9 &+ 17)
+        let count = settings.nodes + settings.spares
+        blocks = Array(repeating: 0, count: count * count)
+        for machineIndex in 0..<count {
+            let machine = Machine(index: machineIndex, seed: random.next())
+            machine.clock = settings.clock.clock(of: machineIndex)
+            if machineIndex >= settings.nodes {
+                machine.isUnusedSpare = true
+                machine.id = .zero
+            }
+            machines.append(machine)
+        }
+        drawLevels()
+    }
+
+    // MARK: Time
+
+    func at(_ time: UInt64, _ action: @escaping Action) {
+        eventQueue.add(action, at: max(time, now))
+    }
+
+    package func after(_ span: UInt64, _ action: @escaping Action) {
+        eventQueue.add(action, at: now &+ span)
+    }
+
+    /// Runs until `end`, or until a check fails.
+    func run(until end: UInt64) {
+        while checker.violation == nil, let next = eventQueue.nextTime, next <= end { runNext() }
+        now = max(now, end)
+    }
+
+    /// Runs until `condition` holds, and returns whether it did within `span` nanoseconds.
+    func run(within span: UInt64, until condition: () -> Bool) -> Bool {
+        let end = now + span
+        var nextCheck = now
+        while checker.violation == nil {
+            if now >= nextCheck {
+                if condition() { return true }
+                nextCheck = now + 10_000_000
+            }
+            guard let next = eventQueue.nextTime, next <= end else {
+                now = end
+                return condition()
+            }
+            runNext()
+        }
+        return false
+    }
+
+    /// Runs the next action that is due by `end`, even after a violation.
+    ///
+    /// Returns `false` if there is none.
+    package func step(until end: UInt64) -> Bool {
+        guard let next = eventQueue.nextTime, next <= end else {
+            now = max(now, end)
+            return false
+        }
+        runNext()
+        return true
+    }
+
+    private func runNext() {
+        guard let (time, action) = eventQueue.popFirst() else { return }
+        now = max(now, time)
+        statistics.events += 1
+        action(self)
+    }
+
+    // MARK: Machines
+
+    /// Schedules an action for the current process.
+    ///
+    /// It is deferred during a pause, and dropped if the process stops.
+    package func onMachine(
+        _ machineIndex: Int,
+        after span: UInt64,
+        _ action: @escaping (World, Machine) -> Void
+    ) {
+        let epoch = machines[machineIndex].epoch
+        after(span) { world in
+            let machine = world.machines[machineIndex]
+            guard machine.epoch == epoch else { return }
+            guard machine.isPaused else {
+                return machine.core == nil ? () : action(world, machine)
+            }
+            machine.waiting.append { world in
+                let machine = world.machines[machineIndex]
+                guard machine.epoch == epoch, machine.core != nil else { return }
+                action(world, machine)
+            }
+        }
+    }
+
+    /// Runs an action now, or when the machine's pause ends.
+    func whenResumed(_ machineIndex: Int, _ action: @escaping Action) {
+        if machines[machineIndex].isPaused {
+            machines[machineIndex].waiting.append(action)
+        } else {
+            action(self)
+        }
+    }
+
+    /// The members that are able to run.
+    ///
+    /// Machines that refuse to start, or are stranded, are left out.
+    var healthyMachines: [Machine] { members.filter { $0.refusal == nil && !isStranded($0) } }
+
+    /// The index of the machine that leads a topic in the newest term, if any.
+    package func leader(of topic: String) -> Int? {
+        var best: (index: Int, term: Term)?
+        for machine in machines {
+            guard let view = machine.core?.inspector.view(of: topic), view.role == .leader,
+                view.term > best?.term ?? .zero
+            else { continue }
+            best = (machine.index, view.term)
+        }
+        return best?.index
+    }
+}

@@ -1,0 +1,61 @@
+import WiberAuth
+import WiberBase
+import WiberShardContext
+
+@testable import WiberNode
+
+/// Users and their connections, where every password is `pw`.
+extension NodeHarness {
+    /// Stands in for the host, whose real checks have tests of their own.
+    func authenticate(_ nodeIndex: Int, _ connection: ConnectionID, _ login: Login) {
+        // The shard compares the proof with that of its current user.
+        let user = User(name: login.user ?? "", proof: .password(login.password ?? Secret("")))
+        after(.milliseconds(5)) {
+            $0.handle(nodeIndex, .authenticated(connection, .accepted(user)))
+        }
+    }
+
+    /// Gives all nodes the unrestricted user `root` and the user `bob`.
+    func restrict(_ permissions: Permissions, password: String = "pw", anonymous: String? = nil) {
+        let users = [
+            User(name: "root", proof: .password(Secret("pw"))),
+            User(name: "bob", proof: .password(Secret(password)), permissions: permissions),
+        ]
+        for index in machines.indices {
+            handle(index, .accessReloaded(AccessPolicy(users: users, anonymousUser: anonymous)))
+        }
+    }
+
+    /// A NATS client that is subscribed to its inbox.
+    func logIn(_ user: String, at nodeIndex: Int = 0) -> TestClient {
+        let client = connect(to: nodeIndex)
+        let json =
+            #"{"verbose":false,"pedantic":false,"headers":true,"user":"\#(user)","pass":"pw"}"#
+        say(client, "CONNECT \(json)\r\nSUB _INBOX.\(client.name) 0")
+        return client
+    }
+
+    /// Sends protocol lines, and returns the replies and payloads that follow.
+    @discardableResult
+    func say(_ client: TestClient, _ text: String) -> String {
+        let count = client.replies.count
+        send(client, Array((text + "\r\n").utf8))
+        run(for: .milliseconds(300))
+        return client.replies[count...].filter { $0 != "PING" }.joined(separator: "\n")
+    }
+
+    /// Sends a request to a subject below `$JS.API.`.
+    @discardableResult
+    func call(_ client: TestClient, _ subject: String, _ json: String = "") -> String {
+        say(client, "PUB $JS.API.\(subject) _INBOX.\(client.name) \(json.utf8.count)\r\n\(json)")
+    }
+}
+
+extension SubjectRules {
+    static func allowing(_ allow: [String]? = nil, denying deny: String...) -> SubjectRules {
+        SubjectRules(
+            allow: allow?.compactMap { SubjectRule($0) },
+            deny: deny.compactMap { SubjectRule($0) }
+        )
+    }
+}

@@ -1,0 +1,39 @@
+import Testing
+import WiberBase
+import WiberLog
+import WiberMeta
+
+@testable import WiberCluster
+@testable import WiberFrontend
+@testable import WiberNode
+@testable import WiberReplica
+@testable import WiberShardContext
+@testable import WiberStorage
+@testable import WiberTransport
+
+/// Short names for the parts of a shard that many tests inspect.
+extension ShardCore {
+    var selfID: NodeID { shard.selfID }
+    var groups: GroupTable { replicas.groups }
+    var slotOfName: [[UInt8]: Int] { replicas.groups.slotOfName }
+    var peers: PeerTable { transport.peers }
+    var meta: MetaState { cluster.meta.state }
+    var decidesMeta: Bool { cluster.meta.mayDecide }
+    var fullDisk: FullDisk? { storage.disk.fullDisk }
+
+    var store: LogStore {
+        get { storage.log.store }
+        set { storage.log.store = newValue }
+    }
+
+    /// The value of a counter or gauge without labels.
+    ///
+    /// An unknown name fails the test.
+    func metric(_ name: String) -> UInt64 {
+        guard let metric = metrics().first(where: { $0.name == name }) else {
+            Issue.record("There is no metric named \(name).")
+            return 0
+        }
+        return UInt64(metric.value)
+    }
+}

@@ -307,6 +307,11 @@ extension Dispatcher {
             time: message.time,
             pending: run.unread + UInt64(tracker.progress.open.heldCount) - (count == 1 ? 1 : 0)
         )
+        if delivery.pending == 0, open?.deliveries == 0, backlog?.scanPosition != nil {
+            // Clients take 0 to mean that they have caught up.
+            run.stop = .scanning
+            return
+        }
         if push == nil, pulls.bytesLeft > 0,
             case let size = host.size(of: message, delivery, notes: notes), size > pulls.bytesLeft
         {

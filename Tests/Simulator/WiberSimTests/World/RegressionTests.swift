@@ -15,6 +15,11 @@ struct RegressionTests {
 
     static let all = [
         Regression(
+            seed: 1_798_444_000_021,
+            scenario: .consumers,
+            name: "a new leader delivered a reserved message with 0 pending during its scan"
+        ),
+        Regression(
             seed: 1_798_397_936_144,
             scenario: .consumers,
             name: "a request for a read index was lost with its link"

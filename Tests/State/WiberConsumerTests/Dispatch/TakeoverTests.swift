@@ -143,6 +143,22 @@ struct TakeoverTests {
         #expect(rig.pull(1) == ["s2/c2/d1/p0"])
     }
 
+    @Test func `a released reservation does not say zero pending during the scan`() throws {
+        rig.commitsAtOnce = false
+        rig.publish("a", "b", "a")
+        rig.create { ($0.ackPendingMax, $0.filterSubject) = (1, "a") }
+        rig.pull(1) { $0.expiry = 1_000_000 }
+        rig.wait(milliseconds: 10)
+        try rig.commit()
+        rig.wait(milliseconds: 5_000)
+        try rig.flush()
+        try rig.failOver(scans: false)
+        rig.commitsAtOnce = true
+        #expect(rig.pull(1).isEmpty)
+        rig.scan()
+        #expect(rig.run() == ["s1/c1/d1/p1"])
+    }
+
     @Test func `the deliveries of one entry share a few runs`() throws {
         for _ in 0..<500 { rig.publish("a") }
         rig.create()

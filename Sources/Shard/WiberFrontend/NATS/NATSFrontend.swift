@@ -3,9 +3,9 @@ import WiberBroker
 import WiberClientProtocols
 import WiberCluster
 import WiberJetStream
+import WiberJetStreamService
 import WiberReplica
 import WiberShardContext
-import WiberJetStreamService
 import WiberSubject
 import WiberTransport
 
@@ -302,6 +302,7 @@ final class NATSFrontend {
             publish.reply.flatMap { router.subscription(of: client, to: $0)?.rawValue }
         } isPrivate: {
             router.isPrivateInbox($0, of: client)
+                || router.isUnusedInbox($0, beside: publish.reply, of: client)
         }
         guard let endpoint else { return false }
         if endpoint.isAdministrative {

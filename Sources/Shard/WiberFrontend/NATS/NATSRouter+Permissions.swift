@@ -96,6 +96,25 @@ extension NATSRouter {
             }
     }
 
+    /// Whether a subject has the prefix of the client's private inbox `reply`, and no subscriber yet.
+    ///
+    /// nats.py creates a push consumer first, and then subscribes to its deliver subject.
+    func isUnusedInbox(
+        _ subject: UnsafeRawBufferPointer,
+        beside reply: UnsafeRawBufferPointer?,
+        of client: NATSClient
+    ) -> Bool {
+        guard let reply, let permissions = client.session.permit?.permissions,
+            let dot = subject.lastIndex(of: UInt8(ascii: ".")), reply.starts(with: subject[...dot]),
+            reply.dropFirst(dot + 1).count(where: { $0 == UInt8(ascii: ".") }) <= 1,
+            permissions.maySubscribe(to: subject, queue: nil),
+            !permissions.deniesPublish(to: subject),
+            isPrivateInbox(reply, of: client)
+        else { return false }
+        let matches = hub.match(subject)
+        return matches.plain.isEmpty && matches.queues.isEmpty
+    }
+
     private func isPermitted(reply: UnsafeRawBufferPointer, by permissions: Permissions) -> Bool {
         // A topic stores none of the node's replies, but it would store those of a responder.
         if permissions.responses != nil, permissions.isOwnInbox(reply), isCaptured(reply) {

@@ -56,6 +56,17 @@ struct InboxPrefixTests {
         #expect(root.deliveries.isEmpty)
     }
 
+    @Test func `a client may create a push consumer before it subscribes to its inbox`() {
+        harness.restrict(Permissions(publish: publish))
+        let bob = logIn()
+        #expect(create(bob, "a", #""deliver_subject":"bob.in.push""#).contains(#""created""#))
+        for subject in ["bob.out.push", "other.push", "push"] {
+            #expect(create(bob, "b", #""deliver_subject":"\#(subject)""#).number(of: "code") == 403)
+        }
+        harness.say(harness.logIn("root"), "SUB bob.in.taken 1")
+        #expect(create(bob, "b", #""deliver_subject":"bob.in.taken""#).number(of: "code") == 403)
+    }
+
     @Test func `a subscribe deny holds for deliveries to the prefix`() {
         let subscribe = SubjectRules.allowing(["bob.in.>"], denying: "s.secret")
         harness.restrict(Permissions(publish: publish, subscribe: subscribe))

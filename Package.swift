@@ -517,6 +517,12 @@ targets += [
         path: "Tests/TestDisk",
         swiftSettings: settings + [quickTests]
     ),
+    // The example is a package of its own, whose build would compile all libraries again.
+    .executableTarget(
+        name: "worker",
+        dependencies: ["WiberClient"],
+        path: "examples/swift-worker/Sources/worker"
+    ),
     tests("TidyTests"),
     tests(
         "EndToEndTests",

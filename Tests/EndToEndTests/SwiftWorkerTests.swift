@@ -7,12 +7,9 @@ extension EndToEnd {
         @Test func `the README's Swift worker prints and acknowledges, also after a restart`()
             throws
         {
-            let program = Settings.projectRoot.appending(path: ".build/swift-worker/debug/worker")
-                .path
-            try #require(
-                FileManager.default.isExecutableFile(atPath: program),
-                "The example package is not built. Run ./dev check."
-            )
+            // The build puts this program beside the tests.
+            let program = URL(filePath: CommandLine.arguments[0]).deletingLastPathComponent()
+                .appending(path: "worker").path
             let cluster = try Cluster.started(nodes: 3)
             for run in 1...2 {
                 let output = cluster.folder.appending(path: "worker-\(run).out")

@@ -35,17 +35,27 @@ struct PureTargetTests {
         PureTarget("WiberConsumer", ["WiberBase", "WiberTime", "WiberSubject"]),
         PureTarget(
             "WiberJetStream",
-            ["WiberBase", "WiberTime", "WiberSubject", "WiberJSON", "WiberPeerProtocol", "WiberClientProtocols", "WiberConsumer"]
+            [
+                "WiberBase", "WiberTime", "WiberSubject", "WiberJSON", "WiberPeerProtocol",
+                "WiberClientProtocols", "WiberConsumer",
+            ]
         ),
-        PureTarget("WiberSim", foundations.union(["WiberShardContext", "WiberReplica", "WiberNode"])),
-        PureTarget("WiberGuides", foundations.union(["WiberShardContext", "WiberNode", "WiberSim"])),
+        PureTarget(
+            "WiberSim",
+            foundations.union(["WiberShardContext", "WiberReplica", "WiberNode"])
+        ),
+        PureTarget(
+            "WiberGuides",
+            foundations.union(["WiberShardContext", "WiberNode", "WiberSim"])
+        ),
         PureTarget("WiberModelCheck", ["WiberBase", "WiberRaft", "WiberSim"]),
     ]
 
     /// The targets below the shard, which every layer of the shard may import.
     static let foundations: Set<String> = [
         "WiberBase", "WiberTime", "WiberRaft", "WiberLog", "WiberSubject", "WiberTopic",
-        "WiberMeta", "WiberBackup", "WiberJSON", "WiberPeerProtocol", "WiberClientProtocols", "WiberConsumer", "WiberJetStream", "WiberAuth",
+        "WiberMeta", "WiberBackup", "WiberJSON", "WiberPeerProtocol", "WiberClientProtocols",
+        "WiberConsumer", "WiberJetStream", "WiberAuth",
     ]
 
     /// The layers of a shard, from the bottom up.

@@ -16,7 +16,6 @@ struct TypeSizeTests {
     ///
     /// Do not raise a figure or add a type. Put new state into a new type.
     static let recordedSizes: [String: Limit] = [
-        "LogStore": (2_134, 47),
         "Machine": (165, 51),
         "World": (2_637, 23),
     ]

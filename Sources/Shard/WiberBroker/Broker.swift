@@ -1,3 +1,4 @@
+package import WiberBase
 package import WiberCluster
 import WiberPeerProtocol
 package import WiberRepair
@@ -13,6 +14,7 @@ package import WiberTransport
 /// order of the calls in each handler determines the order of effects.
 package final class Broker {
     private let groups: GroupTable
+    private let topics: TopicWriter
     private let commands: CommandRouter
     private let admission: PublishAdmission
     private let restorer: Restorer
@@ -54,6 +56,7 @@ package final class Broker {
             cluster: cluster
         )
         groups = replicas.groups
+        topics = lower.topics
         commands = cluster.commands
         commits = CommitQueue(lower)
         consumerLog = ConsumerLog(lower)
@@ -85,7 +88,7 @@ package final class Broker {
 
     /// Appends the requests that a group has collected during the turn, and sends the replies that
     /// are due.
-    package func endTurn(of slot: Int) {
+    package func endTurn(of slot: GroupSlot) {
         consumerLog.load(slot)
         publisher.flush(slot)
         backups.endTurn(of: slot)
@@ -95,21 +98,21 @@ package final class Broker {
     }
 
     /// Continues the work that waited for a commit.
-    package func didCommit(in slot: Int) {
+    package func didCommit(in slot: GroupSlot) {
         if groups[slot].isLeader { retention.loadHead(slot) }
         commits.answerWaiters(slot)
         purger.answerPurges(slot)
     }
 
     /// Fails any requests that this node accepted while it led the group.
-    package func didStepWithoutLeading(_ slot: Int) {
+    package func didStepWithoutLeading(_ slot: GroupSlot) {
         guard commits.hasWaiters(slot) || purger.hasPurges(slot) || restorer.isImporting(slot)
         else { return }
         failAccepted(slot)
     }
 
     /// Fails the accepted requests, and returns forwarded batches to their senders.
-    package func stopLeading(_ slot: Int) {
+    package func stopLeading(_ slot: GroupSlot) {
         failAccepted(slot)
         publisher.returnForwards(slot)
         consumerLog.stopLeading(slot)
@@ -117,7 +120,7 @@ package final class Broker {
     }
 
     /// Abandons the disk reads for a retired replica.
-    package func didRetire(_ slot: Int) {
+    package func didRetire(_ slot: GroupSlot) {
         consumerLog.reset(slot)
         retention.didRetire(slot)
         relocator.reset(slot)
@@ -126,7 +129,7 @@ package final class Broker {
     }
 
     /// Clears the state of a slot that now holds another group, or none.
-    package func reset(_ slot: Int) {
+    package func reset(_ slot: GroupSlot) {
         commits.reset(slot)
         consumerLog.reset(slot)
         idle.reset(slot)
@@ -140,8 +143,8 @@ package final class Broker {
     }
 
     /// Reports an unknown outcome for accepted requests, which the next leader may still commit.
-    private func failAccepted(_ slot: Int) {
-        groups[slot].topic.discardBuilder()
+    private func failAccepted(_ slot: GroupSlot) {
+        topics[slot].discardBuilder()
         purger.failPurges(slot)
         restorer.failImport(slot)
         commits.failWaiters(slot)
@@ -150,7 +153,8 @@ package final class Broker {
     // MARK: - Requests and results
 
     /// Performs an encoded `TopicCommand` as the topic's leader, and replies to `origin`.
-    package func perform(topicCommand bytes: [UInt8], _ slot: Int, for origin: CommandOrigin) {
+    package func perform(topicCommand bytes: [UInt8], _ slot: GroupSlot, for origin: CommandOrigin)
+    {
         guard let command = try? TopicCommand.decode(bytes) else {
             let text =
                 "The leader does not support this command. It may be running an older version."
@@ -171,7 +175,7 @@ package final class Broker {
     }
 
     /// Returns whether the group has queued publishes, a purge or a restore block in progress.
-    package func hasWaitingRequests(_ slot: Int) -> Bool {
+    package func hasWaitingRequests(_ slot: GroupSlot) -> Bool {
         publisher.hasQueued(slot) || purger.hasPurges(slot) || restorer.isImporting(slot)
     }
 

@@ -13,4 +13,6 @@ struct BrokerDependencies {
     let replicas: Replicas
     let repair: Repair
     let cluster: Cluster
+
+    var topics: TopicWriter { replicas.topicWriter }
 }

@@ -1,3 +1,5 @@
+package import WiberBase
+package import WiberLog
 package import WiberReplica
 package import WiberShardContext
 package import WiberStorage
@@ -32,12 +34,14 @@ package final class Cluster {
     package init(
         _ shard: ShardContext,
         _ storage: Storage,
+        _ writer: LogWriter,
         _ transport: Transport,
         _ replicas: Replicas
     ) {
         let lower = ClusterDependencies(
             shard: shard,
             storage: storage,
+            writer: writer,
             transport: transport,
             replicas: replicas
         )
@@ -71,16 +75,16 @@ package final class Cluster {
     }
 
     /// Clears the per-group state of a slot that is being freed or reused.
-    package func reset(_ slot: Int) {
+    package func reset(_ slot: GroupSlot) {
         leadership.reset(slot)
         reports.reset(slot)
         reassigner.reset(slot)
     }
 
     /// Runs the control plane's deferred work, at the end of a group's turn.
-    package func endTurn(of slot: Int) {
+    package func endTurn(of slot: GroupSlot) {
         commands.endTurn(of: slot)
-        guard slot == GroupTable.metaSlot else { return reports.sendFirst(slot) }
+        guard slot == .meta else { return reports.sendFirst(slot) }
         barrier.answerRequests()
         topicSync.requestConfirmation()
         // The leader's own decisions go first, so that a stream of commands cannot starve them.

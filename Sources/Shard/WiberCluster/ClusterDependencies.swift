@@ -1,3 +1,4 @@
+import WiberLog
 import WiberReplica
 import WiberShardContext
 import WiberStorage
@@ -7,6 +8,7 @@ import WiberTransport
 struct ClusterDependencies {
     let shard: ShardContext
     let storage: Storage
+    let writer: LogWriter
     let transport: Transport
     let replicas: Replicas
 }

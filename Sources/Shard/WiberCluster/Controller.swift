@@ -80,7 +80,7 @@ package final class Controller {
     ///
     /// - Returns: `false` if the leader is unreachable, or is this node and cannot queue the topic.
     package func requestTopic(_ topic: TopicConfiguration) -> Bool {
-        let slot = GroupTable.metaSlot
+        let slot = GroupSlot.meta
         if groups[slot].isLeader {
             guard meta.state.isFormed, requestedTopics.count < shard.limits.pendingTopics else {
                 return false
@@ -176,7 +176,7 @@ package final class Controller {
     /// Sends this node's tags to the meta leader if they differ from the metadata.
     package func sweepTags() {
         guard nextTagReport <= shard.now, !shard.isStopping, meta.isCurrent,
-            let own = meta.state.node(shard.selfID), own.storeID == log.store.superblock.storeID,
+            let own = meta.state.node(shard.selfID), own.storeID == log.superblock.storeID,
             own.tags != shard.configuration.tags, !own.isLeaving
         else { return }
         nextTagReport = shard.now + Self.tagReportInterval

@@ -44,14 +44,14 @@ package final class Readiness {
         if let reason = reasonForLeaving ?? disk.fullDisk?.summary { return reason }
         if let refusal = handshake.versionRefusal { return refusal }
         guard membership.joining == nil else { return "this node is joining the cluster" }
-        guard log.store.superblock.clusterID != .zero else {
+        guard log.superblock.clusterID != .zero else {
             if let refusal = handshake.joinRefusal { return refusal }
             if shard.configuration.onlyJoins {
                 return explained("no cluster to join has been found yet")
             }
             return explained(Bootstrap.reason(formation.obstacles))
         }
-        if let divergence = log.store.divergences.first { return "\(divergence)" }
+        if let divergence = log.groups.divergences.first { return "\(divergence)" }
         if let reason = recoveryProblem(ignoringSoleReplicas: meta.state.nodes.count > 1) {
             return reason
         }
@@ -76,13 +76,13 @@ package final class Readiness {
     /// waiting for them would never end.
     package func recoveryProblem(ignoringSoleReplicas: Bool) -> String? {
         let waiting = groups.filter {
-            $0.awaitsActivation(on: shard.selfID) && !log.store.isRemoved($0.id)
+            $0.awaitsActivation(on: shard.selfID) && !log.groups.isRemoved($0.id)
         }
-        let first = (log.store.impairedGroups + waiting.map(\.id)).first { id in
+        let first = (log.groups.impairedGroups + waiting.map(\.id)).first { id in
             !ignoringSoleReplicas || meta.state.topic(id)?.replicas.count != 1
         }
         guard let id = first else { return nil }
-        if log.store.isInstalling(id) {
+        if log.groups.isInstalling(id) {
             return "group \(id) is installing a snapshot from another node"
         }
         return "group \(id) is corrupt on this disk and is waiting for repair from other nodes."
@@ -97,7 +97,7 @@ package final class Readiness {
 
     /// The next step for a client whose request failed for lack of a meta leader.
     package var leaderlessAdvice: String {
-        guard log.store.superblock.clusterID == .zero, let reason = problem() else {
+        guard log.superblock.clusterID == .zero, let reason = problem() else {
             return RecoveryAdvice.lostMajority
         }
         return "This node is not ready: \(reason)."

@@ -15,9 +15,9 @@ package final class TopicReports {
     private let leadership: Leadership
 
     /// Returns the progress of the mirror or the sources of the topic in a slot that this node leads.
-    package var describeOrigins: (Int) -> [OriginStatus] = { _ in [] }
+    package var describeOrigins: (GroupSlot) -> [OriginStatus] = { _ in [] }
     /// The state of each group, by slot.
-    private var states: ContiguousArray<State> = []
+    private var states = TypedArray<GroupSlot, State>()
 
     private final class State {
         /// The leader's last report, on a node that does not lead the topic.
@@ -46,7 +46,7 @@ package final class TopicReports {
     ///
     /// An active topic reports changes at most twice a second. Every topic reports every 10
     /// seconds.
-    package func sendIfDue(_ slot: Int) {
+    package func sendIfDue(_ slot: GroupSlot) {
         guard groups[slot].isLeader, groups[slot].id != .meta, peers.count > 1 else { return }
         let interval = groups.isActive(slot) ? Instant.Span.milliseconds(500) : .seconds(10)
         if let last = states[slot].sent?.at, shard.now.since(last) < interval { return }
@@ -61,12 +61,12 @@ package final class TopicReports {
     }
 
     /// Schedules the report that announces a new leader.
-    package func didBecomeLeader(_ slot: Int) { states[slot].isNewLeader = true }
+    package func didBecomeLeader(_ slot: GroupSlot) { states[slot].isNewLeader = true }
 
     /// Broadcasts a new leader's first report, as soon as an entry of its term is committed.
     ///
     /// Nodes without a replica learn of the leader only from its reports.
-    func sendFirst(_ slot: Int) {
+    func sendFirst(_ slot: GroupSlot) {
         guard states[slot].isNewLeader, groups[slot].isTermCommitted else { return }
         states[slot].isNewLeader = false
         // The slower replicas have not replied yet, so the next sweep reports again.
@@ -78,10 +78,10 @@ package final class TopicReports {
     package func resendAll() { for state in states { state.sent = nil } }
 
     /// The last report that this node has sent as the leader.
-    package func lastSent(_ slot: Int) -> TopicReport? { states[slot].sent?.report }
+    package func lastSent(_ slot: GroupSlot) -> TopicReport? { states[slot].sent?.report }
 
     /// Sets the number of consumers that this node reports as the topic's leader.
-    package func setConsumerCount(_ count: Int, _ slot: Int) {
+    package func setConsumerCount(_ count: Int, _ slot: GroupSlot) {
         states[slot].consumerCount = UInt32(clamping: count)
         // Report the change without delay, also if the topic is quiescent.
         if let sent = states[slot].sent, sent.report.consumers != states[slot].consumerCount {
@@ -90,7 +90,7 @@ package final class TopicReports {
     }
 
     /// Remembers the time of the oldest message, which `chunk` contains.
-    package func noteFirstTime(in chunk: Chunk, _ slot: Int) {
+    package func noteFirstTime(in chunk: Chunk, _ slot: GroupSlot) {
         let first = groups[slot].topic.firstSequence
         chunk.forEachMessage(from: first) { message in
             if message.sequence == first { states[slot].first = (first, message.time) }
@@ -99,7 +99,7 @@ package final class TopicReports {
     }
 
     /// Returns the time of the local replica's oldest message, if it is known without a disk read.
-    package func firstTime(_ slot: Int) -> Timestamp? {
+    package func firstTime(_ slot: GroupSlot) -> Timestamp? {
         guard groups[slot].topic.liveMessages > 0 else { return nil }
         if let time = groups[slot].topic.firstTime { return time }
         let first = groups[slot].topic.firstSequence
@@ -120,26 +120,26 @@ package final class TopicReports {
         else { return }
         states[slot].received = report
         guard groups[slot].raft == nil, groups[slot].leaderHint != node else { return }
-        groups[slot].leaderHint = node
+        groups.setLeaderHint(node, slot)
         groups.markDirty(slot)  // Requests may be waiting for the leader.
     }
 
     /// The last report from the leader, on a node that does not lead the topic.
-    package func received(_ slot: Int) -> TopicReport? { states[slot].received }
+    package func received(_ slot: GroupSlot) -> TopicReport? { states[slot].received }
 
     /// A fresh report if this node leads the topic, or else the last one received, if any.
-    package func current(_ slot: Int) -> TopicReport? {
+    package func current(_ slot: GroupSlot) -> TopicReport? {
         groups[slot].isLeader ? report(slot) : states[slot].received
     }
 
     /// Whether a mirror or a source has an error in ``current(_:)``.
-    package func isCopyingStopped(_ slot: Int) -> Bool {
+    package func isCopyingStopped(_ slot: GroupSlot) -> Bool {
         guard groups[slot].configuration.stream.copying.hasOrigins else { return false }
         return current(slot)?.origins.contains { $0.problem != nil } ?? false
     }
 
     /// The number of consumers in ``current(_:)``, without the cost of a whole report.
-    package func consumerCount(_ slot: Int) -> Int {
+    package func consumerCount(_ slot: GroupSlot) -> Int {
         let state = states[slot]
         return Int(groups[slot].isLeader ? state.consumerCount : state.received?.consumers ?? 0)
     }
@@ -147,9 +147,9 @@ package final class TopicReports {
     // MARK: Helpers
 
     /// Clears the state of a slot that is being freed or reused.
-    func reset(_ slot: Int) { states.store(State(), at: slot) }
+    func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
 
-    private func report(_ slot: Int) -> TopicReport {
+    private func report(_ slot: GroupSlot) -> TopicReport {
         let group = groups[slot]
         // Entries committed in the last second or two may still be in flight to a healthy replica.
         let needed = min(leadership.recentCommit(slot) ?? group.applied, group.applied)

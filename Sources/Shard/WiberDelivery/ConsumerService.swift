@@ -36,9 +36,9 @@ package final class ConsumerService: InterestOracle {
     private typealias Copy = (term: Term, consumers: ConsumerState)
 
     /// The consumers of each topic that this node leads and has taken over, indexed by slot.
-    private var topics: ContiguousArray<TopicConsumers?> = []
+    private var topics = TypedArray<GroupSlot, TopicConsumers?>()
     /// The volatile consumers that each topic's leader last reported, by slot.
-    private var copies: [Int: Copy] = [:]
+    private var copies: [GroupSlot: Copy] = [:]
     /// The copies for topics that this node does not know yet.
     ///
     /// A leader sends them once, as soon as a restarted node connects. That node may not have
@@ -77,12 +77,12 @@ package final class ConsumerService: InterestOracle {
     package var output: ClientOutput { context.output }
 
     /// The consumers of a topic, or `nil` unless this node leads it and has taken them over.
-    package subscript(slot: Int) -> TopicConsumers? { topics[slot] }
+    package subscript(slot: GroupSlot) -> TopicConsumers? { topics[slot] }
 
     // MARK: - Group events
 
     /// Takes over the consumers of a topic, if this node has become ready to.
-    package func endTurn(of slot: Int) {
+    package func endTurn(of slot: GroupSlot) {
         if let topic = topics[slot] { return topic.followPolicy() }
         let group = groups[slot]
         guard group.electedAt != nil, group.id != .meta, group.isTermCommitted,
@@ -95,28 +95,28 @@ package final class ConsumerService: InterestOracle {
     }
 
     /// Follows a change of a topic's settings.
-    package func didUpdate(_ slot: Int) { topics[slot]?.followPolicy() }
+    package func didUpdate(_ slot: GroupSlot) { topics[slot]?.followPolicy() }
 
     package func isWanted(
         _ sequence: Sequence,
         subject: UnsafeRawBufferPointer?,
-        _ slot: Int
+        _ slot: GroupSlot
     ) -> Bool {
         topics[slot]?.reaper?.isWanted(sequence, subject: subject) ?? true
     }
 
-    package func didApply(_ chunk: Chunk, in slot: Int) {
+    package func didApply(_ chunk: Chunk, in slot: GroupSlot) {
         if chunk.header.isErasing { context.cache.drop(groups[slot].id) }
         topics[slot]?.didApply(chunk)
     }
 
-    package func didCommit(in slot: Int) { topics[slot]?.didCommit() }
+    package func didCommit(in slot: GroupSlot) { topics[slot]?.didCommit() }
 
     /// Logs all changes of a topic's consumers, because its leadership is about to move.
-    package func willHandOver(_ slot: Int) { topics[slot]?.handOver() }
+    package func willHandOver(_ slot: GroupSlot) { topics[slot]?.handOver() }
 
     /// Drops a topic's consumers, because this node no longer leads it.
-    package func stopLeading(_ slot: Int) {
+    package func stopLeading(_ slot: GroupSlot) {
         guard let topic = topics[slot] else { return }
         topics[slot] = nil
         context.cache.drop(groups[slot].id)
@@ -125,13 +125,13 @@ package final class ConsumerService: InterestOracle {
     }
 
     /// Continues the background work of a topic.
-    package func sweep(_ slot: Int) {
+    package func sweep(_ slot: GroupSlot) {
         guard let topic = topics[slot] else { return endTurn(of: slot) }
         topic.sweep()
     }
 
     /// Clears the state of a slot that now holds another group, or none.
-    package func reset(_ slot: Int) {
+    package func reset(_ slot: GroupSlot) {
         topics.store(nil, at: slot)
         copies[slot] = earlyCopies.removeValue(forKey: groups[slot].id)
     }

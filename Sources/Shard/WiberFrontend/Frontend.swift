@@ -1,14 +1,14 @@
 package import WiberAuth
-import WiberBase
+package import WiberBase
 package import WiberBroker
 import WiberClientProtocols
 package import WiberCluster
 package import WiberDelivery
+package import WiberJetStreamService
 package import WiberRepair
 package import WiberReplica
 package import WiberShardContext
 package import WiberStorage
-package import WiberJetStreamService
 package import WiberTransport
 
 /// The components that translate client protocols into calls to the broker.
@@ -330,7 +330,7 @@ package final class Frontend {
     // MARK: Topics
 
     /// Starts the subscriptions that waited for a topic to be created.
-    package func startWaitingSubscriptions(_ slot: Int) {
+    package func startWaitingSubscriptions(_ slot: GroupSlot) {
         for (connection, options) in subscriptions.waiting.take(groups[slot].nameBytes) {
             sessions[connection]?.subscribedTopics.insert(groups[slot].id)
             var start = options
@@ -345,7 +345,7 @@ package final class Frontend {
     }
 
     /// Moves all reads of a topic to another node, because the local replica is being removed.
-    package func proxyReads(_ slot: Int) {
+    package func proxyReads(_ slot: GroupSlot) {
         let id = groups[slot].id
         for connection in subscriptions.subscribers(slot) {
             let current = sessions[connection]?.subscriptions.first { $0.group == id }
@@ -359,7 +359,7 @@ package final class Frontend {
     /// Ends all reads of a deleted topic, and stops capturing its subjects.
     ///
     /// Unanswered requests fail with `text`.
-    package func topicDeleted(_ slot: Int, _ text: String) {
+    package func topicDeleted(_ slot: GroupSlot, _ text: String) {
         let (id, name) = (groups[slot].id, groups[slot].configuration.name)
         history.failAll(of: id, text)
         for connection in subscriptions.subscribers(slot) {

@@ -1,10 +1,10 @@
 import WiberBroker
 import WiberCluster
+import WiberJetStreamService
 import WiberRepair
 import WiberReplica
 import WiberShardContext
 import WiberStorage
-import WiberJetStreamService
 import WiberTransport
 
 /// The lower layers, from which each component takes the parts that it uses.

@@ -19,7 +19,7 @@ package final class APIGateway {
     /// The commands that wait for a response, by the token in their reply subject.
     private var requests: [UInt64: (command: UInt64, deadline: Instant)] = [:]
 
-    init(_ lower: StreamsDependencies) {
+    init(_ lower: JetStreamDependencies) {
         shard = lower.shard
         peers = lower.transport.peers
         links = lower.transport.links

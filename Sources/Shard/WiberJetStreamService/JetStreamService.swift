@@ -27,7 +27,7 @@ package final class JetStreamService {
         _ broker: Broker,
         _ consumers: ConsumerService
     ) {
-        let lower = StreamsDependencies(
+        let lower = JetStreamDependencies(
             shard: shard,
             storage: storage,
             transport: transport,

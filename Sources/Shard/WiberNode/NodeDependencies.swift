@@ -2,17 +2,19 @@ import WiberBroker
 import WiberCluster
 import WiberDelivery
 import WiberFrontend
+import WiberJetStreamService
+import WiberLog
 import WiberRepair
 import WiberReplica
 import WiberShardContext
 import WiberStorage
-import WiberJetStreamService
 import WiberTransport
 
 /// The lower layers, from which each component takes the parts that it uses.
 struct NodeDependencies {
     let shard: ShardContext
     let storage: Storage
+    let writer: LogWriter
     let transport: Transport
     let replicas: Replicas
     let repair: Repair

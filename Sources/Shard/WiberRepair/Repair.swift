@@ -22,12 +22,14 @@ package final class Repair {
     package init(
         _ shard: ShardContext,
         _ storage: Storage,
+        _ maintenance: SegmentMaintenance,
         _ transport: Transport,
         _ replicas: Replicas
     ) {
         let lower = RepairDependencies(
             shard: shard,
             storage: storage,
+            maintenance: maintenance,
             transport: transport,
             replicas: replicas
         )

@@ -33,7 +33,7 @@ final class RepairClient {
     /// The indices of the connected peers that may have a group's log, in ascending order.
     ///
     /// Every connected peer is a candidate if the group's placement is not known.
-    func sources(of group: GroupID) -> [Int] {
+    func sources(of group: GroupID) -> [PeerIndex] {
         let replicas = groups.slotOfGroup[group].map { groups[$0].replicas } ?? []
         return peers.indices.filter { peerIndex in
             let id = peers[peerIndex].id
@@ -43,7 +43,7 @@ final class RepairClient {
     }
 
     /// Sends a request for entries to a peer, and starts timing it.
-    func send(_ request: Frame, to peerIndex: Int) {
+    func send(_ request: Frame, to peerIndex: PeerIndex) {
         pace.sent(request, at: shard.now)
         links.send(request, to: peerIndex)
     }

@@ -1,3 +1,4 @@
+import WiberLog
 import WiberShardContext
 import WiberStorage
 import WiberTransport
@@ -6,5 +7,6 @@ import WiberTransport
 struct ReplicaDependencies {
     let shard: ShardContext
     let storage: Storage
+    let writer: LogWriter
     let transport: Transport
 }

@@ -1,3 +1,4 @@
+package import WiberLog
 package import WiberShardContext
 package import WiberStorage
 package import WiberTransport
@@ -10,14 +11,28 @@ package final class Replicas {
     package let lifecycle: ReplicaLifecycle
     package let readIndex: ReadIndex
 
-    package init(_ shard: ShardContext, _ storage: Storage, _ transport: Transport, seed: UInt64) {
-        let lower = ReplicaDependencies(shard: shard, storage: storage, transport: transport)
+    package init(
+        _ shard: ShardContext,
+        _ storage: Storage,
+        _ writer: LogWriter,
+        _ transport: Transport,
+        seed: UInt64
+    ) {
+        let lower = ReplicaDependencies(
+            shard: shard,
+            storage: storage,
+            writer: writer,
+            transport: transport
+        )
         groups = GroupTable(lower, seed: seed)
         clocks = TopicClocks(lower, groups)
         consensus = RaftDriver(lower, groups, clocks)
         lifecycle = ReplicaLifecycle(lower, groups, clocks, consensus)
         readIndex = ReadIndex(lower, groups, consensus)
     }
+
+    /// For the broker alone, which `WallTests` checks.
+    package var topicWriter: TopicWriter { TopicWriter(groups: groups) }
 
     /// Sets the receiver of events.
     ///

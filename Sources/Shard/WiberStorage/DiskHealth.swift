@@ -57,7 +57,7 @@ package final class DiskHealth {
     package func hasSpace(toFreeWith bytes: UInt64) -> Bool {
         guard let fullDisk, !fullDisk.isQuota else { return true }
         let usable = (diskSpace?.free ?? 0) &+ emergency.held
-        return fullDisk.isOnlyLow && usable > bytes &+ UInt64(log.withStore { $0.backlogBytes })
+        return fullDisk.isOnlyLow && usable > bytes &+ UInt64(log.groups.backlogBytes)
     }
 
     /// The error text for publishers; empty while the disk is healthy.
@@ -67,7 +67,7 @@ package final class DiskHealth {
 
     /// Records that a job or a limit blocks writes to `path`.
     package func jobBlocked(_ job: DiskJob, _ path: String) {
-        if job == .flush { log.store.flushMetFullDisk() }
+        if job == .flush { log.store.writer.flushMetFullDisk() }
         if fullDisk == nil || job == .hung { shard.trace(.error, job.alarm, [("file", path)]) }
         guard fullDisk == nil else {
             fullDisk?.waiting.insert(job)
@@ -111,9 +111,9 @@ package final class DiskHealth {
     /// resume only with space for the next WAL file, and a quarter of one to spare.
     package func checkBacklog() {
         guard let free = diskSpace?.free else { return }
-        let (backlog, fileSize, hasSpare) = log.withStore {
-            (UInt64($0.backlogBytes), UInt64($0.options.walFileSize), $0.hasSpareFile)
-        }
+        let backlog = UInt64(log.groups.backlogBytes)
+        let fileSize = UInt64(log.groups.options.walFileSize)
+        let hasSpare = log.store.writer.hasSpareFile
         if emergency.isInUse || free < backlog {
             jobBlocked(.emergency, "the data directory")
         } else if free - backlog >= fileSize / 4 + (hasSpare ? 0 : fileSize) {
@@ -121,7 +121,7 @@ package final class DiskHealth {
         }
         let isAmple = free / fileSize >= Self.ampleFileCount
         let isExhausted = fullDisk?.waiting.contains(.emergency) ?? false
-        log.store.setSpace(isExhausted ? .exhausted : isAmple ? .ample : .short)
+        log.store.writer.setSpace(isExhausted ? .exhausted : isAmple ? .ample : .short)
     }
 
     /// Measures the data directory if due, and blocks or unblocks publishes by the quota.
@@ -135,7 +135,7 @@ package final class DiskHealth {
         let threshold = quota - margin
         let isBlocked = fullDisk?.waiting.contains(.quota) ?? false
         // At worst, everything appended since the last measurement has gone into new files.
-        let estimate = usage.bytes &+ (log.store.appendedBytes &- usage.appendedBytes)
+        let estimate = usage.bytes &+ (log.appendedBytes &- usage.appendedBytes)
         let isStale = usage.measuredAt + Self.usageIntervalMax <= shard.now
         guard isBlocked || isStale || estimate > threshold else { return }
         let statistics = log.store.statistics
@@ -144,7 +144,7 @@ package final class DiskHealth {
         usage = Usage(
             measuredAt: shard.now,
             bytes: UInt64(clamping: usedBytes) &+ UInt64(clamping: statistics.memtableBytes),
-            appendedBytes: log.store.appendedBytes
+            appendedBytes: log.appendedBytes
         )
         if usage.bytes > threshold {
             jobBlocked(.quota, "disk_quota")

@@ -54,7 +54,7 @@ package final class DiskReads {
     /// Starts a read again, and reports its new token as ``ReadEvent/reissued(token:)``.
     package func rerun(_ read: PendingRead) {
         var read = read
-        if !log.store.isCurrent(read.plan), let plan = log.store.renewed(read.plan) {
+        if !log.groups.isCurrent(read.plan), let plan = log.groups.renewed(read.plan) {
             read.plan = plan
             read.repairedBelow = 0
         }
@@ -82,10 +82,10 @@ package final class DiskReads {
     }
 
     private func handle(_ error: LogError, of read: PendingRead) {
-        guard !log.store.isRemoved(read.group) else { return read.fail() }
+        guard !log.groups.isRemoved(read.group) else { return read.fail() }
         if retryInReplacedFile(read) { return }
-        if read.kind == .trimmable, !log.store.isCurrent(read.plan),
-            !log.store.isImpaired(read.group)
+        if read.kind == .trimmable, !log.groups.isCurrent(read.plan),
+            !log.groups.isImpaired(read.group)
         {
             return read.handler(.trimmed)
         }
@@ -99,8 +99,8 @@ package final class DiskReads {
 
     /// Reruns a failed read if compaction has replaced its file, and returns whether it did.
     private func retryInReplacedFile(_ read: PendingRead) -> Bool {
-        guard read.renewals < Self.renewalsMax, !log.store.isCurrent(read.plan),
-            log.store.renewed(read.plan) != nil
+        guard read.renewals < Self.renewalsMax, !log.groups.isCurrent(read.plan),
+            log.groups.renewed(read.plan) != nil
         else {
             return false
         }
@@ -115,7 +115,7 @@ package final class DiskReads {
         guard case .damaged(let list) = error, let damage = list.first,
             case .entry? = damage.repairAction
         else { return false }
-        return LogStore.isCompacted(damage.path)
+        return GroupLogs.isCompacted(damage.path)
     }
 
     var metrics: [Metric] {

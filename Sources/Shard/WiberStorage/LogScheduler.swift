@@ -1,9 +1,8 @@
 package import WiberBase
-public import WiberLog
+package import WiberLog
 package import WiberShardContext
 
 /// Owns the node's ``LogStore``, and hands its jobs to the host's disk threads.
-@usableFromInline
 package final class LogScheduler {
     private let shard: ShardContext
     /// Reads from disk on the calling thread.
@@ -11,8 +10,11 @@ package final class LogScheduler {
     /// Use this only at startup, or in simulations.
     package let readBlocking: (ReadPlan) throws(LogError) -> [Chunk]
 
-    /// The logs of all groups on this node.
-    @usableFromInline package var store: LogStore
+    let store: LogStore
+    /// The logs of all groups on this node, for reading.
+    package let groups: GroupLogs
+    /// Flushes, trims and removes logs.
+    package let segments: SegmentWriter
     /// The time at which the next seal or durable mark is due, as of the end of the last turn.
     package private(set) var sealAt = Instant.distantFuture
     /// Whether the log thread is writing a batch.
@@ -39,12 +41,19 @@ package final class LogScheduler {
     ) {
         self.shard = shard
         self.store = store
+        groups = store.logs
+        segments = store.segments
         readBlocking = reader
     }
 
-    /// Lends the store to `body` in place, because a call on the property can copy all of it.
-    @inlinable
-    package func withStore<Value>(_ body: (inout LogStore) -> Value) -> Value { body(&store) }
+    /// The identity and feature level of the data directory.
+    package var superblock: Superblock { store.writer.superblock }
+
+    /// The total size of all entries appended since the store was opened, in bytes.
+    package var appendedBytes: UInt64 { store.writer.appendedBytes }
+
+    /// Whether the last flush found the disk full and the write-ahead log needs another file.
+    package var isOutOfSpace: Bool { store.writer.isOutOfSpace }
 
     /// Whether the current log job has taken longer than `diskStall`.
     package var isLogJobOverdue: Bool {
@@ -53,7 +62,7 @@ package final class LogScheduler {
 
     /// Whether the disk is not keeping up with writes, so that background work should yield.
     package var isBusy: Bool {
-        store.isOverBudget || hasLogJob && shard.now.since(logJobSince) > shard.limits.sealAfter
+        groups.isOverBudget || hasLogJob && shard.now.since(logJobSince) > shard.limits.sealAfter
     }
 
     // MARK: Jobs
@@ -69,7 +78,7 @@ package final class LogScheduler {
             hasFlushJob = true
             shard.emit(.runFlush(job))
         }
-        if let job = store.durableMark.nextJob(at: shard.now) { shard.emit(.runMark(job)) }
+        if let job = store.writer.durableMark.nextJob(at: shard.now) { shard.emit(.runMark(job)) }
     }
 
     /// Records a finished batch of the write-ahead log, and returns everything that is durable now.
@@ -95,7 +104,7 @@ package final class LogScheduler {
     }
 
     /// Records a finished write of the durable mark.
-    package func completeMark() { store.durableMark.completeJob() }
+    package func completeMark() { store.writer.durableMark.completeJob() }
 
     /// Returns the job to run instead of a flush that found the disk full.
     ///
@@ -106,7 +115,7 @@ package final class LogScheduler {
     ///
     /// After a start, one WAL file may hold more than the budget and then never fill up.
     package func flushIfOverBudget() {
-        if store.isOverBudget, !hasFlushJob { store.flushAll() }
+        if groups.isOverBudget, !hasFlushJob { segments.flushAll() }
     }
 
     // MARK: Subject summaries
@@ -121,22 +130,22 @@ package final class LogScheduler {
 
     /// Takes the next segment, which is looked up only now because it may have been replaced.
     private func takeSummary() -> ReadPlan? {
-        guard let (group, index) = summaries.popFirst(), !store.isRemoved(group),
-            store.closedSegment(group, holding: index) != nil
+        guard let (group, index) = summaries.popFirst(), !groups.isRemoved(group),
+            groups.closedSegment(group, holding: index) != nil
         else { return nil }
-        return store.plan(group, from: index, byteBudget: 0)
+        return groups.plan(group, from: index, byteBudget: 0)
     }
 
     // MARK: Sealing
 
     /// Seals the write-ahead log if it has been idle for `sealAfter`.
     package func sealIfDue() {
-        if sealAt <= shard.now, sealDeadline <= shard.now { store.seal() }
+        if sealAt <= shard.now, sealDeadline <= shard.now { store.writer.seal() }
     }
 
     /// Recomputes ``sealAt`` at the end of a turn.
     package func updateSealDeadline() {
-        sealAt = min(sealDeadline, withStore { $0.durableMark.deadline })
+        sealAt = min(sealDeadline, store.writer.durableMark.deadline)
     }
 
     /// The time at which an idle log is sealed, once after its last write.
@@ -144,7 +153,7 @@ package final class LogScheduler {
     /// The seal records where the log ends, so that earlier damage cannot pass for a torn tail
     /// (docs/invariants.md, "Torn writes").
     private var sealDeadline: Instant {
-        !hasLogJob && withStore { $0.needsSeal }
+        !hasLogJob && store.writer.needsSeal
             ? logJobSince + shard.limits.sealAfter : .distantFuture
     }
 

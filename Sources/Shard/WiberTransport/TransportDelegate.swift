@@ -11,7 +11,7 @@ package protocol TransportDelegate: AnyObject {
     /// The cluster's feature level, for heartbeats.
     var featureLevel: FeatureLevel { get }
     /// The handshake to send on a new connection to a peer.
-    func hello(to peerIndex: Int) -> Hello
+    func hello(to peerIndex: PeerIndex) -> Hello
 
     /// A handshake has arrived on an incoming connection.
     func received(_ hello: Hello, on connection: ConnectionID)
@@ -23,13 +23,13 @@ package protocol TransportDelegate: AnyObject {
     /// The ``PeerTable`` now has `count` entries.
     func peerTableGrew(to count: Int)
     /// The outgoing link has been reset, and its unsent frames are lost.
-    func outgoingLinkReset(_ peerIndex: Int)
+    func outgoingLinkReset(_ peerIndex: PeerIndex)
     /// The outgoing connection has closed, so requests on it will not be answered.
     func outgoingLinkEnded(_ node: NodeID)
     /// The incoming connection has ended, so replies on it are lost.
     func incomingLinkEnded(_ node: NodeID)
     /// This node has closed both connections, because the membership has changed.
-    func linksDropped(_ peerIndex: Int)
+    func linksDropped(_ peerIndex: PeerIndex)
     /// A peer has closed an open link after announcing its shutdown.
     func peerLeft(_ node: NodeID)
     /// An open link has ended without notice.
@@ -41,5 +41,5 @@ package protocol TransportDelegate: AnyObject {
     /// A peer's formation stage or the state of its disk has changed.
     func peerEligibilityChanged()
     /// A heartbeat has stated the cluster's feature level.
-    func peerAnnounced(_ level: FeatureLevel, by peerIndex: Int)
+    func peerAnnounced(_ level: FeatureLevel, by peerIndex: PeerIndex)
 }

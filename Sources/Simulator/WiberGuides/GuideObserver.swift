@@ -131,7 +131,7 @@ final class GuideObserver {
 
     private func entry(_ index: UInt64, on nodeIndex: Int) -> GuideEntry? {
         guard let core = world.machines[nodeIndex].core, let group,
-            let slot = (0..<core.inspector.groupCount).last(where: {
+            let slot = core.inspector.slots.last(where: {
                 core.inspector.view($0)?.id == group
             }),
             let term = core.inspector.term(slot, at: LogIndex(index))

@@ -1,7 +1,6 @@
 import Testing
 import WiberBase
 
-
 @Suite("UTF-8")
 struct UTF8CheckTests {
     @Test func `all sequences of up to two bytes agree with the standard library`() {

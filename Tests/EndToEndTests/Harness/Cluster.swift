@@ -151,7 +151,8 @@ final class Cluster {
 
 /// The parent of all end-to-end suites.
 ///
-/// They run serially, so that each has the machine to itself.
+/// They run serially, so that a benchmark has the machine to itself. `./dev check` divides them
+/// between two processes.
 @Suite("End to end", .serialized)
 enum EndToEnd {}
 

@@ -5,6 +5,10 @@ import Glibc
 /// The ports are below the kernel's ephemeral range. Otherwise an outgoing connection could take a
 /// node's port while that node is down.
 enum FreePorts {
+    /// `./dev check` runs these tests in two processes, which must not choose the same port.
+    private static let range =
+        getenv("WIBER_LOW_PORTS") == nil ? 20_000..<32_000 : 15_000..<20_000
+
     static func take(_ count: Int) throws -> [Int] {
         var ports: [Int] = []
         var tries = 0
@@ -13,7 +17,7 @@ enum FreePorts {
             guard tries < 10_000 else {
                 throw SystemError(call: "find free ports", number: EADDRINUSE)
             }
-            let port = Int.random(in: 15_000..<32_000)
+            let port = Int.random(in: range)
             if !ports.contains(port), isFree(port) { ports.append(port) }
         }
         return ports

@@ -14,7 +14,9 @@ extension EndToEnd {
             let cluster = try Cluster.started(nodes: 1)
             let url = "nats://127.0.0.1:\(cluster.nodes[0].port)"
             let count = Settings.isBench ? "3000000" : "30000"
-            let inSwift = [try Settings.binary(), "bench", "client", "-s", url, "--messages", count]
+            let inSwift = [
+                try Settings.binary(), "bench", "client", "-s", url, "--messages", count,
+            ]
             print("| what | C | Swift | ratio | must |\n|---|---|---|---|---|")
             for (name, mode) in [("publish only", "pub"), ("1 to 1", "pubsub")] {
                 var theirs: [Double] = []

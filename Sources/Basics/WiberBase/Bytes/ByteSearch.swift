@@ -2,7 +2,10 @@
 package enum ByteSearch {
     /// Searches for bytes that are usually absent; having no early exit lets the loop vectorize.
     @inlinable @inline(__always)
-    package static func contains(_ bytes: UnsafeRawBufferPointer, where isWanted: (UInt8) -> Bool) -> Bool {
+    package static func contains(
+        _ bytes: UnsafeRawBufferPointer,
+        where isWanted: (UInt8) -> Bool
+    ) -> Bool {
         var found: UInt8 = 0
         for index in bytes.indices { found |= isWanted(bytes[index]) ? 1 : 0 }
         return found != 0

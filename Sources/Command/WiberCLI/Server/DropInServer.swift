@@ -59,7 +59,11 @@ struct DropInServer {
         _ port: Int,
         _ purpose: ListenAddress.Purpose
     ) -> ListenAddress {
-        ListenAddress(host: host, port: port == NATSServerOptions.anyPort ? 0 : port, purpose: purpose)
+        ListenAddress(
+            host: host,
+            port: port == NATSServerOptions.anyPort ? 0 : port,
+            purpose: purpose
+        )
     }
 
     /// Runs `body` with the parent of the node's data directory.

@@ -2,8 +2,8 @@ import Synchronization
 import WiberAdminClient
 import WiberAuth
 import WiberClient
-import WiberNIO
 import WiberCredentials
+import WiberNIO
 import WiberShardContext
 
 /// The sender of an HTTP request, with whose permissions a route uses the shard.

@@ -1,8 +1,8 @@
 import Hummingbird
 import WiberAuth
+import WiberCredentials
 import WiberJSON
 import WiberNIO
-import WiberCredentials
 
 /// The health probes.
 ///

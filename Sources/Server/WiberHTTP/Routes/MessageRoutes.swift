@@ -2,8 +2,8 @@ import Foundation
 import Hummingbird
 import WiberAdminClient
 import WiberBase
-import WiberNIO
 import WiberCredentials
+import WiberNIO
 import WiberShardContext
 
 /// The HTTP routes that read single messages by sequence, subject or time.

@@ -2,10 +2,10 @@ import Foundation
 import Hummingbird
 import Synchronization
 import WiberAuth
+import WiberCredentials
 import WiberFrontend
 import WiberNIO
 import WiberNode
-import WiberCredentials
 
 /// The number of requests for each monitoring page.
 final class RequestCounts: Sendable {

@@ -6,10 +6,10 @@ package import WiberAdminClient
 import WiberAuth
 import WiberBase
 package import WiberConfig
+import WiberCredentials
 import WiberJSON
 package import WiberNIO
 import WiberNode
-import WiberCredentials
 package import WiberShardContext
 
 /// Adds the web console to a node's routes.

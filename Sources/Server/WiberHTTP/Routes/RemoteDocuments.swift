@@ -3,9 +3,9 @@ import HTTPTypes
 import Hummingbird
 import WiberAdminClient
 import WiberAuth
+import WiberCredentials
 import WiberNIO
 import WiberNode
-import WiberCredentials
 import WiberShardContext
 
 /// The routes that fetch another node's monitoring documents for the console.

@@ -4,8 +4,8 @@ import NIOCore
 import NIOSSL
 import WiberAuth
 import WiberBase
-import WiberNIO
 import WiberCredentials
+import WiberNIO
 
 /// Sets up each accepted connection with the certificates and limits that are in force then.
 struct HTTPChannel: ServerChildChannel {

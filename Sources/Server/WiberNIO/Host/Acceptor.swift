@@ -1,8 +1,8 @@
 import Glibc
 import NIOCore
 import NIOPosix
-import WiberNode
 import WiberCredentials
+import WiberNode
 import WiberShardContext
 
 // SAFETY: the variables are accessed only on the host's loop.

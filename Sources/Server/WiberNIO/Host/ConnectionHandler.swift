@@ -1,7 +1,7 @@
 import NIOCore
 import WiberAuth
-import WiberNode
 import WiberCredentials
+import WiberNode
 import WiberShardContext
 
 /// Passes a connection's bytes and events to the shard, which makes all protocol decisions.

@@ -1,7 +1,7 @@
 import NIOCore
 import WiberBase
-import WiberNode
 import WiberCredentials
+import WiberNode
 import WiberShardContext
 
 /// Reports the events of connections to the shard.

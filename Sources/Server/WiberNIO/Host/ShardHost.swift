@@ -3,9 +3,9 @@ import NIOPosix
 import Synchronization
 public import WiberAuth
 import WiberBase
+public import WiberCredentials
 public import WiberLog
 public import WiberNode
-public import WiberCredentials
 public import WiberShardContext
 
 // SAFETY: the shard and all variables are accessed only on `loop`. Public methods such as `start`,

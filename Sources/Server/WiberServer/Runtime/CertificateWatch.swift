@@ -3,8 +3,8 @@ import Logging
 import Synchronization
 import WiberAuth
 import WiberBase
-import WiberNIO
 import WiberCredentials
+import WiberNIO
 import WiberShardContext
 
 /// Reports the expiry of a node's certificates to the log, the metrics and the other nodes.

@@ -5,11 +5,11 @@ import UnixSignals
 import WiberAuth
 import WiberBase
 package import WiberConfig
+import WiberCredentials
 package import WiberHTTP
 package import WiberLog
 import WiberNIO
 import WiberNode
-import WiberCredentials
 package import WiberShardContext
 
 /// Runs one node until it is asked to stop.

@@ -1,9 +1,9 @@
 import Logging
 import WiberAuth
 import WiberConfig
+import WiberCredentials
 import WiberHTTP
 import WiberNIO
-import WiberCredentials
 import WiberShardContext
 
 /// A request that a running node handles without stopping.

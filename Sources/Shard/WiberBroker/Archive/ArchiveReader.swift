@@ -52,16 +52,16 @@ package final class ArchiveReader {
     }
 
     /// Returns the name of the topic's folder in the archive.
-    func folder(_ slot: Int) -> String {
+    func folder(_ slot: GroupSlot) -> String {
         ArchiveName.folder(
-            cluster: log.store.superblock.clusterID,
+            cluster: log.superblock.clusterID,
             group: groups[slot].id,
             topic: groups[slot].configuration.name
         )
     }
 
     /// Returns whether a sequence is below the topic's head and may be in this node's archive.
-    package func mayBeArchived(_ sequence: Sequence, _ slot: Int) -> Bool {
+    package func mayBeArchived(_ sequence: Sequence, _ slot: GroupSlot) -> Bool {
         shard.configuration.hasArchive && groups[slot].configuration.isArchived && sequence > .zero
             && sequence < groups[slot].topic.firstSequence
     }
@@ -71,7 +71,7 @@ package final class ArchiveReader {
     /// - Returns: `false` if too many reads are in progress. `completion` is then never called.
     package func read(
         _ sequence: Sequence,
-        _ slot: Int,
+        _ slot: GroupSlot,
         completion: @escaping (ArchiveReadResult) -> Void
     ) -> Bool {
         guard jobsInFlight < shard.limits.archiveReads else { return false }

@@ -18,6 +18,7 @@ package final class Archiver {
     private let disk: DiskHealth
     private let diskReads: DiskReads
     private let groups: GroupTable
+    private let topics: TopicWriter
     private let clocks: TopicClocks
     private let archive: ArchiveReader
 
@@ -48,6 +49,7 @@ package final class Archiver {
 
     init(_ lower: BrokerDependencies, _ archive: ArchiveReader) {
         shard = lower.shard
+        topics = lower.topics
         disk = lower.storage.disk
         diskReads = lower.storage.diskReads
         groups = lower.replicas.groups
@@ -62,9 +64,9 @@ package final class Archiver {
     /// The leader first waits until an entry of its term is committed. Before that, a former
     /// leader's head that is missing from this log may still be committed, and objects of this term
     /// would take precedence over that leader's.
-    func exportIfDue(_ slot: Int) {
+    func exportIfDue(_ slot: GroupSlot) {
         guard groups[slot].configuration.isArchived, groups[slot].isTermCommitted else { return }
-        groups[slot].topic.checkArchived()
+        topics[slot].checkArchived()
         let id = groups[slot].id
         guard current?.group != id else { return }
         guard let run = groups[slot].topic.dueRun(expiry: clocks.expiryTime(slot)) else {
@@ -89,7 +91,7 @@ package final class Archiver {
     }
 
     /// Starts the next export without waiting for a sweep.
-    func startNextExport(after slot: Int) {
+    func startNextExport(after slot: GroupSlot) {
         let next = queue.first.flatMap { groups.slotOfGroup[$0] } ?? slot
         if groups[next].isLeader { exportIfDue(next) }
     }
@@ -125,7 +127,7 @@ package final class Archiver {
         }
     }
 
-    private func warnOfMissingArchive(_ slot: Int) {
+    private func warnOfMissingArchive(_ slot: GroupSlot) {
         guard withoutArchive.insert(groups[slot].id).inserted else { return }
         shard.trace(
             .warning,
@@ -136,7 +138,7 @@ package final class Archiver {
 
     // MARK: - Reading the messages
 
-    private func beginExport(_ slot: Int, _ run: ArchiveRun) {
+    private func beginExport(_ slot: GroupSlot, _ run: ArchiveRun) {
         guard let raft = groups[slot].raft else { return }
         attempts &+= 1
         let name = ArchiveName(
@@ -159,7 +161,7 @@ package final class Archiver {
             ),
             next: run.first
         )
-        if Mutant.frontBeforeArchive.isOn { groups[slot].topic.archived(run) }
+        if Mutant.frontBeforeArchive.isOn { topics[slot].archived(run) }
         continueExport()
     }
 
@@ -205,7 +207,7 @@ package final class Archiver {
         continueExport(chunks)
     }
 
-    private func add(_ chunk: Chunk, to export: inout ArchiveExport, _ slot: Int) {
+    private func add(_ chunk: Chunk, to export: inout ArchiveExport, _ slot: GroupSlot) {
         guard chunk.header.nextSequence > export.next else { return }
         chunk.forEachMessage { message in
             guard message.sequence <= export.run.last else { return false }
@@ -219,7 +221,7 @@ package final class Archiver {
 
     /// Returns the slot of the exported topic, or `nil` unless this node still leads it in the same
     /// term.
-    private func slot(of export: ArchiveExport) -> Int? {
+    private func slot(of export: ArchiveExport) -> GroupSlot? {
         guard let slot = groups.slotOfGroup[export.group], groups[slot].isLeader,
             groups[slot].raft?.currentTerm == export.term, groups[slot].configuration.isArchived
         else { return nil }
@@ -229,7 +231,7 @@ package final class Archiver {
     // MARK: - Writing the object
 
     /// Passes the finished object to the host, unless one of its messages has been deleted.
-    private func write(_ slot: Int) {
+    private func write(_ slot: GroupSlot) {
         guard var export = current else { return }
         guard export.builder.totals.messages == export.run.count,
             groups[slot].topic.isCurrent(export.run)
@@ -255,7 +257,7 @@ package final class Archiver {
     ///
     /// - Returns: The slot of the topic whose messages may now expire, or `nil` if the write failed
     ///   or its run is out of date.
-    func writeCompleted(_ result: Result<ArchiveAnswer, ArchiveError>) -> Int? {
+    func writeCompleted(_ result: Result<ArchiveAnswer, ArchiveError>) -> GroupSlot? {
         guard let export = current else { return nil }
         if case .failure(let error) = result {
             exportFailed("\(error)")
@@ -268,7 +270,7 @@ package final class Archiver {
         guard let slot = slot(of: export), groups[slot].topic.isCurrent(export.run) else {
             return nil
         }
-        groups[slot].topic.archived(export.run)
+        topics[slot].archived(export.run)
         return slot
     }
 

@@ -29,7 +29,7 @@ package final class Backups {
         + " backup again, on another node if this node's data is corrupt."
 
     /// Called with the slot of a topic when a backup ends, so that its files may be trimmed.
-    var onEnd: (Int) -> Void = { _ in }
+    var onEnd: (GroupSlot) -> Void = { _ in }
     /// The backups in progress, by session number.
     private var sessions: [UInt64: BackupSession] = [:]
     private var startedCount: UInt64 = 0
@@ -128,7 +128,7 @@ package final class Backups {
     }
 
     /// Starts the backups that have waited for a replica to load its consumers.
-    func endTurn(of slot: Int) {
+    func endTurn(of slot: GroupSlot) {
         guard !sessions.isEmpty else { return }
         let id = groups[slot].id
         for session in sessions.keys.sorted()
@@ -165,7 +165,7 @@ package final class Backups {
     // MARK: - Building blocks
 
     /// Captures the topic's contents and sends the first block, once the read index is applied.
-    private func sendFirstBlock(_ session: UInt64, _ slot: Int) {
+    private func sendFirstBlock(_ session: UInt64, _ slot: GroupSlot) {
         guard let token = sessions[session]?.pendingToken else { return }
         consumerLog.load(slot)
         let consumers = consumerLog.consumers(slot)

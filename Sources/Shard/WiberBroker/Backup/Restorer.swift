@@ -31,7 +31,7 @@ final class Restorer {
     private static let chunksPerTurn = 64
 
     /// The state of each group, indexed by slot.
-    private var states: ContiguousArray<State> = []
+    private var states = TypedArray<GroupSlot, State>()
     private var blockCount: UInt64 = 0
 
     private final class State {
@@ -59,7 +59,7 @@ final class Restorer {
     // MARK: - Importing a block
 
     /// Accepts an encoded block as the topic's leader, or refuses it.
-    func begin(_ bytes: [UInt8], _ slot: Int, _ origin: CommandOrigin) {
+    func begin(_ bytes: [UInt8], _ slot: GroupSlot, _ origin: CommandOrigin) {
         let name = groups[slot].configuration.name
         guard groups[slot].configuration.isRestoring else {
             return commands.answer(origin, .refused, text: ImportError.notRestoring.text(name))
@@ -86,7 +86,7 @@ final class Restorer {
     }
 
     /// Appends as much of the current block as the log accepts now.
-    func advance(_ slot: Int) {
+    func advance(_ slot: GroupSlot) {
         guard var task = states[slot].importTask, groups[slot].isLeader else { return }
         states[slot].importTask = nil
         do throws(ImportError) {
@@ -111,10 +111,10 @@ final class Restorer {
     }
 
     /// Returns whether a block is being appended.
-    func isImporting(_ slot: Int) -> Bool { states[slot].importTask != nil }
+    func isImporting(_ slot: GroupSlot) -> Bool { states[slot].importTask != nil }
 
     /// Reports an unknown outcome for the current block, because this node is no longer the leader.
-    func failImport(_ slot: Int) {
+    func failImport(_ slot: GroupSlot) {
         guard let task = states[slot].importTask else { return }
         states[slot].importTask = nil
         commands.answer(task.origin, .unknown)
@@ -124,7 +124,7 @@ final class Restorer {
 
     private func makeTask(
         _ block: Block,
-        _ slot: Int,
+        _ slot: GroupSlot,
         _ origin: CommandOrigin
     ) throws(BackupError) -> ImportTask {
         if block.kind == .end {
@@ -153,7 +153,7 @@ final class Restorer {
 
     /// Returns an error message if a block would leave a gap or its totals do not match the
     /// topic's.
-    private func refusal(of task: ImportTask, _ slot: Int) -> String? {
+    private func refusal(of task: ImportTask, _ slot: GroupSlot) -> String? {
         let topic = groups[slot].topic
         let name = groups[slot].configuration.name
         guard task.after < topic.importNext else {
@@ -172,7 +172,7 @@ final class Restorer {
 
     /// Returns an error message if a block's consumers are invalid or too large, or if the final
     /// block finds some missing.
-    private func refusal(ofConsumersIn task: ImportTask, _ slot: Int) -> String? {
+    private func refusal(ofConsumersIn task: ImportTask, _ slot: GroupSlot) -> String? {
         guard let next = task.nextSequence, let present = consumerLog.consumers(slot) else {
             return nil
         }
@@ -196,16 +196,19 @@ final class Restorer {
     }
 
     /// Returns whether the log accepts another chunk now.
-    private func mayImport(_ slot: Int) -> Bool {
+    private func mayImport(_ slot: GroupSlot) -> Bool {
         guard !shard.isStopping, disk.fullDisk == nil, let raft = groups[slot].raft else {
             return false
         }
-        return raft.refusal == nil && !log.store.mustWait(groups[slot].id)
+        return raft.refusal == nil && !log.groups.mustWait(groups[slot].id)
             && !groups.needsExhaustedReplica(slot)
     }
 
     /// Returns the next chunk to append, or `nil` if all messages and gaps are in the log.
-    private func nextChunk(_ slot: Int, _ task: inout ImportTask) throws(ImportError) -> Chunk? {
+    private func nextChunk(
+        _ slot: GroupSlot,
+        _ task: inout ImportTask
+    ) throws(ImportError) -> Chunk? {
         guard let raft = groups[slot].raft else { return nil }
         let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)
         let id = groups[slot].id
@@ -219,7 +222,7 @@ final class Restorer {
     }
 
     /// Replies to the client once the appended chunks are committed.
-    private func finishImport(_ slot: Int, _ task: ImportTask) {
+    private func finishImport(_ slot: GroupSlot, _ task: ImportTask) {
         let fence = groups[slot].raft?.lastIndex ?? .zero
         commits.wait(for: fence, slot, answering: task.origin)
         commits.answerWaiters(slot)
@@ -228,7 +231,7 @@ final class Restorer {
     // MARK: - Lifecycle and metrics
 
     /// Clears the state of a slot that now holds another group, or none.
-    func reset(_ slot: Int) { states.store(State(), at: slot) }
+    func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
 
     var metrics: [Metric] {
         [

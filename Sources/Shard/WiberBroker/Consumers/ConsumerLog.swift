@@ -41,7 +41,7 @@ package final class ConsumerLog {
     private static let growthPerPosition = 512
 
     /// The state of each group, indexed by slot.
-    private var states: ContiguousArray<State> = []
+    private var states = TypedArray<GroupSlot, State>()
 
     private final class State {
         var phase = Phase.unknown
@@ -100,30 +100,30 @@ package final class ConsumerLog {
     /// Returns whether the state reflects all applied entries.
     ///
     /// After a snapshot, it is complete only once the replica has also caught up with the leader.
-    package func isCurrent(_ slot: Int) -> Bool {
+    package func isCurrent(_ slot: GroupSlot) -> Bool {
         if case .current = states[slot].phase { true } else { false }
     }
 
     /// Returns the consumers in the applied log, or `nil` unless the state is current.
-    package func consumers(_ slot: Int) -> ConsumerState? {
+    package func consumers(_ slot: GroupSlot) -> ConsumerState? {
         isCurrent(slot) ? states[slot].replayed.consumers : nil
     }
 
     /// Returns the fixed part of the last applied state entry, or `nil` unless the state is current.
-    package func lastEntry(_ slot: Int) -> StateEntry? {
+    package func lastEntry(_ slot: GroupSlot) -> StateEntry? {
         isCurrent(slot) ? states[slot].replayed.lastEntry : nil
     }
 
     /// Returns by how many bytes the applied log has grown since the last checkpoint.
-    package func growth(_ slot: Int) -> UInt64 { states[slot].replayed.growth }
+    package func growth(_ slot: GroupSlot) -> UInt64 { states[slot].replayed.growth }
 
     /// Returns the number of state entries that this leader has appended and not applied.
-    func unappliedCount(_ slot: Int) -> UInt64 { states[slot].unapplied }
+    func unappliedCount(_ slot: GroupSlot) -> UInt64 { states[slot].unapplied }
 
     // MARK: - Following the log
 
     /// Applies a committed entry, unless a replay will reach it.
-    package func didApply(_ chunk: Chunk, in slot: Int) {
+    package func didApply(_ chunk: Chunk, in slot: GroupSlot) {
         let state = states[slot]
         guard case .current = state.phase else { return load(slot) }
         guard chunk.header.hasState || chunk.header.kind == .state else { return }
@@ -132,7 +132,7 @@ package final class ConsumerLog {
     }
 
     /// Starts or continues loading the state of an active replica.
-    package func load(_ slot: Int) {
+    package func load(_ slot: GroupSlot) {
         switch states[slot].phase {
         case .current, .loading(_, _, isReading: true): return
         case .loading(let start, let next, isReading: false): replay(slot, start, from: next)
@@ -146,20 +146,20 @@ package final class ConsumerLog {
         }
     }
 
-    private func restart(_ slot: Int, from start: LogIndex) {
+    private func restart(_ slot: GroupSlot, from start: LogIndex) {
         let start = max(start, oldestIndex(slot))
         states[slot].replayed = Replayed()
         states[slot].phase = .loading(start: start, next: start, isReading: false)
         groups.markDirty(slot)
     }
 
-    private func replay(_ slot: Int, _ start: LogIndex, from first: LogIndex) {
+    private func replay(_ slot: GroupSlot, _ start: LogIndex, from first: LogIndex) {
         // A newer checkpoint has let retention delete the entries that were next.
         guard first >= oldestIndex(slot) else { return restart(slot, from: .zero) }
         let id = groups[slot].id
         var next = first
         for _ in 0..<Self.entriesPerStep where next <= groups[slot].applied {
-            guard let chunk = log.withStore({ $0.chunk(id, at: next) }) else {
+            guard let chunk = log.groups.chunk(id, at: next) else {
                 return read(slot, start, from: next)
             }
             apply(chunk, slot)
@@ -170,10 +170,10 @@ package final class ConsumerLog {
         if next > groups[slot].applied { finishReplay(slot, start) }
     }
 
-    private func read(_ slot: Int, _ start: LogIndex, from next: LogIndex) {
+    private func read(_ slot: GroupSlot, _ start: LogIndex, from next: LogIndex) {
         let (id, state) = (groups[slot].id, states[slot])
         state.phase = .loading(start: start, next: next, isReading: false)
-        guard var plan = log.store.plan(id, from: next, byteBudget: 1 << 20) else { return }
+        guard var plan = log.groups.plan(id, from: next, byteBudget: 1 << 20) else { return }
         plan.bodiesFrom = LogIndex(.max)
         state.phase = .loading(start: start, next: next, isReading: true)
         diskReads.read(plan, .trimmable) { [unowned self] chunks in
@@ -190,7 +190,7 @@ package final class ConsumerLog {
     }
 
     /// Ends a replay that began early enough, or starts an earlier one.
-    private func finishReplay(_ slot: Int, _ start: LogIndex) {
+    private func finishReplay(_ slot: GroupSlot, _ start: LogIndex) {
         let stateFrom = states[slot].replayed.lastEntry.stateFrom
         var isComplete =
             stateFrom >= start || start <= oldestIndex(slot)
@@ -204,7 +204,7 @@ package final class ConsumerLog {
         restart(slot, from: earlier)
     }
 
-    private func apply(_ chunk: Chunk, _ slot: Int) {
+    private func apply(_ chunk: Chunk, _ slot: GroupSlot) {
         do {
             try states[slot].replayed.apply(chunk)
         } catch {
@@ -214,30 +214,30 @@ package final class ConsumerLog {
         }
     }
 
-    private func oldestIndex(_ slot: Int) -> LogIndex {
+    private func oldestIndex(_ slot: GroupSlot) -> LogIndex {
         let id = groups[slot].id
-        return max(log.withStore { $0.firstIndex(id) } ?? LogIndex(1), groups[slot].skippedTo)
+        return max(log.groups.firstIndex(id) ?? LogIndex(1), groups[slot].skippedTo)
     }
 
-    private func segmentStart(_ slot: Int, containing index: LogIndex) -> LogIndex {
-        log.store.segmentStart(groups[slot].id, containing: index) ?? .zero
+    private func segmentStart(_ slot: GroupSlot, containing index: LogIndex) -> LogIndex {
+        log.groups.segmentStart(groups[slot].id, containing: index) ?? .zero
     }
 
     // MARK: - Appending
 
     /// Returns whether this node may append a state entry now.
-    package func mayAppend(_ slot: Int) -> Bool {
+    package func mayAppend(_ slot: GroupSlot) -> Bool {
         let group = groups[slot]
         return !shard.isStopping && group.acceptsProposals && group.isTermCommitted
             && isCurrent(slot) && disk.fullDisk?.isLogOpen ?? true
-            && !log.withStore { $0.mustWait(group.id) }
+            && !log.groups.mustWait(group.id)
     }
 
     /// Appends a state entry, and returns its index.
     ///
     /// - Precondition: ``mayAppend(_:)``.
     @discardableResult
-    package func append(_ piece: StatePiece, _ slot: Int) -> LogIndex {
+    package func append(_ piece: StatePiece, _ slot: GroupSlot) -> LogIndex {
         var piece = piece
         let positions = appendedPositions(slot)
         if positions.count > 0, piece.leavesNone {
@@ -252,14 +252,14 @@ package final class ConsumerLog {
     }
 
     /// Returns the positions of the mirror or the sources at the end of the leader's log.
-    package func appendedPositions(_ slot: Int) -> CopyPositions {
+    package func appendedPositions(_ slot: GroupSlot) -> CopyPositions {
         states[slot].appendedPositions ?? states[slot].replayed.consumers.positions
     }
 
     /// Appends the position of a mirror or a source, which counts together with the open chunk.
     ///
     /// - Precondition: ``mayAppend(_:)``, and the caller seals the open chunk next.
-    func append(_ position: CopyPosition, for key: UInt64, _ slot: Int) {
+    func append(_ position: CopyPosition, for key: UInt64, _ slot: GroupSlot) {
         var positions = appendedPositions(slot)
         var records: [UInt8] = []
         if positions[key] == nil, positions.count == CopyPositions.countMax {
@@ -279,10 +279,10 @@ package final class ConsumerLog {
     /// Writes a checkpoint if one is due in a topic that has positions and no logged consumers.
     ///
     /// In other topics, the checkpoints of the consumers include the positions.
-    func checkpointPositions(_ slot: Int) {
+    func checkpointPositions(_ slot: GroupSlot) {
         let state = states[slot]
         guard state.replayed.consumers.positions.count > 0, state.replayed.consumers.count == 0,
-            state.replayed.growth >= log.withStore({ $0.segmentSize }),
+            state.replayed.growth >= log.groups.segmentSize,
             state.replayed.growth >= Self.growthPerPosition
                 * state.replayed.consumers.positions.count,
             state.lastConsumerEntry <= groups[slot].applied, mayAppend(slot)
@@ -292,7 +292,7 @@ package final class ConsumerLog {
         append(piece, slot)
     }
 
-    private func propose(_ piece: StatePiece, _ slot: Int) -> LogIndex {
+    private func propose(_ piece: StatePiece, _ slot: GroupSlot) -> LogIndex {
         let (group, state) = (groups[slot], states[slot])
         let id = EntryID(index: group.lastEntry.index.next, term: group.raft?.currentTerm ?? .zero)
         var entry = StateEntry(stateFrom: state.appendedFrom ?? state.replayed.lastEntry.stateFrom)
@@ -319,12 +319,12 @@ package final class ConsumerLog {
     // MARK: - Lifecycle
 
     /// Forgets the entries that this node appended as the leader.
-    func stopLeading(_ slot: Int) {
+    func stopLeading(_ slot: GroupSlot) {
         let state = states[slot]
         (state.appendedFrom, state.unapplied) = (nil, 0)
         (state.appendedPositions, state.lastConsumerEntry) = (nil, .zero)
     }
 
     /// Discards the state of a retired replica, or of a slot that now holds another group.
-    func reset(_ slot: Int) { states.store(State(), at: slot) }
+    func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
 }

@@ -54,7 +54,7 @@ package final class CopyWriter {
     }
 
     /// Returns why the topic takes no copies now, or `nil` if it takes messages and a position.
-    package func obstacle(_ slot: Int) -> Outcome? {
+    package func obstacle(_ slot: GroupSlot) -> Outcome? {
         if groups[slot].configuration.stream.isSealed { return .refused(.sealed) }
         if disk.fullDisk != nil || groups.needsExhaustedReplica(slot)
             || shard.clock.refusesPublishes(as: shard.selfID)
@@ -69,14 +69,14 @@ package final class CopyWriter {
     /// Adds a message of a source to the open chunk, and never seals that chunk.
     ///
     /// `size` is the size of the original, which is what `max_msg_size` limits.
-    package func append(_ body: MessageBody, size: Int, _ slot: Int) -> Outcome {
+    package func append(_ body: MessageBody, size: Int, _ slot: GroupSlot) -> Outcome {
         var body = body
         if groups[slot].configuration.dedupWindow == 0 { body.id = nil }
         return admit(body, size: size, at: clocks.messageTime(slot), slot)
     }
 
     /// Adds a message to a mirror with its sequence and time, after logging any gap before it.
-    package func mirror(_ message: Message, size: Int, _ slot: Int) -> Outcome {
+    package func mirror(_ message: Message, size: Int, _ slot: GroupSlot) -> Outcome {
         while case let next = groups.withTopic(slot, { $0.admittedNextSequence }),
             next != message.sequence
         {
@@ -99,12 +99,17 @@ package final class CopyWriter {
     /// Logs a position together with the open chunk, so that both count or neither does.
     ///
     /// - Precondition: There was no ``obstacle(_:)`` when the last entry was appended.
-    package func log(_ position: CopyPosition, for key: UInt64, _ slot: Int) {
+    package func log(_ position: CopyPosition, for key: UInt64, _ slot: GroupSlot) {
         consumerLog.append(position, for: key, slot)
         commits.seal(slot)
     }
 
-    private func admit(_ copy: MessageBody, size: Int, at time: Timestamp, _ slot: Int) -> Outcome {
+    private func admit(
+        _ copy: MessageBody,
+        size: Int,
+        at time: Timestamp,
+        _ slot: GroupSlot
+    ) -> Outcome {
         let group = groups[slot]
         let sizeMax = group.configuration.stream.messageSizeMax
         guard sizeMax == 0 || size <= sizeMax else { return .refused(.tooLarge) }

@@ -9,6 +9,7 @@ import WiberTopic
 /// Only the leader that has admitted a message publishes it.
 package final class Republisher {
     private let groups: GroupTable
+    private let topics: TopicWriter
     /// Publishes a message that has been republished `hops` times, which a topic may capture.
     package var publish: (NATSPublish, _ hops: UInt8) -> Void = { _, _ in }
 
@@ -23,31 +24,34 @@ package final class Republisher {
     }
 
     /// The state of each topic that this node leads and has republished for, by slot.
-    private var states: [Int: State] = [:]
+    private var states: [GroupSlot: State] = [:]
     private(set) var publishCount: UInt64 = 0
 
-    init(_ groups: GroupTable) { self.groups = groups }
+    init(_ lower: BrokerDependencies) {
+        groups = lower.replicas.groups
+        topics = lower.topics
+    }
 
     /// Returns the last sequence of a new message's subject, or `nil` if the topic does not
     /// republish.
     ///
     /// The result is zero if the subject has no message, or the subject index is not available.
-    func previousSequence(of body: MessageBody, _ slot: Int) -> Sequence? {
+    func previousSequence(of body: MessageBody, _ slot: GroupSlot) -> Sequence? {
         guard groups[slot].configuration.stream.copying.republish != nil else { return nil }
-        return groups.withTopic(slot) {
+        return topics.update(slot) {
             !$0.awaitsIndex() && $0.isIndexComplete ? $0.newestSequence(of: body) : .zero
         }
     }
 
     /// Notes a message that is to be published once it is committed.
-    func didAdmit(_ sequence: Sequence, previous: Sequence, _ slot: Int) {
+    func didAdmit(_ sequence: Sequence, previous: Sequence, _ slot: GroupSlot) {
         let state = states[slot] ?? State()
         states[slot] = state
         state.admitted.append((sequence, previous))
     }
 
     /// Publishes the messages of a committed chunk.
-    package func didApply(_ chunk: Chunk, in slot: Int) {
+    package func didApply(_ chunk: Chunk, in slot: GroupSlot) {
         guard !states.isEmpty, chunk.header.count > 0, let state = states[slot] else { return }
         guard let setting = groups[slot].configuration.stream.copying.republish else {
             return stopLeading(slot)
@@ -76,14 +80,14 @@ package final class Republisher {
     }
 
     /// Forgets the uncommitted messages, because this node no longer leads the topic.
-    func stopLeading(_ slot: Int) { if !states.isEmpty { states[slot] = nil } }
+    func stopLeading(_ slot: GroupSlot) { if !states.isEmpty { states[slot] = nil } }
 
     private func send(
         _ message: Message,
         previous: Sequence,
         to target: [UInt8],
         _ isHeadersOnly: Bool,
-        _ slot: Int
+        _ slot: GroupSlot
     ) {
         let body = message.body
         var fields: [(name: String, value: [UInt8])] = [

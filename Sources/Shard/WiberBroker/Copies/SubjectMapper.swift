@@ -7,14 +7,15 @@ final class SubjectMapper {
     private let groups: GroupTable
 
     /// The last rule that each topic has used, and its checked form, by slot.
-    private var rules: [Int: (rule: TopicConfiguration.Transform, checked: SubjectTransform?)] = [:]
+    private var rules:
+        [GroupSlot: (rule: TopicConfiguration.Transform, checked: SubjectTransform?)] = [:]
 
     init(_ groups: GroupTable) { self.groups = groups }
 
     /// Returns the subject under which a message is stored, or `nil` if it keeps its own.
     ///
     /// The caller must refuse a result that is longer than `SubjectTransform.lengthMax`.
-    func subject(of body: MessageBody, _ slot: Int) -> [UInt8]? {
+    func subject(of body: MessageBody, _ slot: GroupSlot) -> [UInt8]? {
         // A dead letter or a redriven message already has its final subject.
         guard let rule = groups[slot].configuration.stream.copying.transform,
             body.internalID == nil
@@ -26,5 +27,5 @@ final class SubjectMapper {
     }
 
     /// Clears the state of a slot that now holds another group, or none.
-    func reset(_ slot: Int) { rules[slot] = nil }
+    func reset(_ slot: GroupSlot) { rules[slot] = nil }
 }

@@ -105,7 +105,7 @@ package final class MessageReader {
     /// `completion` is called once, possibly before this function returns. The archive is not read.
     package func find(
         _ query: MessageQuery,
-        _ slot: Int,
+        _ slot: GroupSlot,
         completion: @escaping (MessageLookupResult) -> Void
     ) {
         guard findCount < Self.findsMax else { return completion(.failed) }
@@ -141,7 +141,7 @@ package final class MessageReader {
     }
 
     /// Redirects a topic's lookups to another node, because this node no longer has a replica.
-    package func redirectReads(_ slot: Int) {
+    package func redirectReads(_ slot: GroupSlot) {
         let outcome = groups.redirect(slot) ?? .late(groups.unreadableText(slot))
         endReads(of: groups[slot].id, outcome)
     }
@@ -192,7 +192,7 @@ package final class MessageReader {
 
     /// Returns the topic's slot, or `nil` unless the local replica has applied the lookup's read
     /// index.
-    private func slot(for lookup: MessageLookup) -> Int? {
+    private func slot(for lookup: MessageLookup) -> GroupSlot? {
         guard let slot = groups.slotOfGroup[lookup.group], let index = lookup.index,
             groups[slot].raft != nil, groups[slot].canRead(at: index)
         else { return nil }
@@ -215,7 +215,7 @@ package final class MessageReader {
     /// Resolves a query against the applied state.
     ///
     /// A query by time needs a scan instead.
-    private func resolve(_ query: MessageQuery, _ slot: Int) -> Resolution {
+    private func resolve(_ query: MessageQuery, _ slot: GroupSlot) -> Resolution {
         let found: Sequence?
         switch query {
         case .at(let sequence):
@@ -236,7 +236,7 @@ package final class MessageReader {
     }
 
     /// Returns why the topic does not contain a message, or `nil` if it does.
-    private func missingText(of sequence: Sequence, _ slot: Int) -> String? {
+    private func missingText(of sequence: Sequence, _ slot: GroupSlot) -> String? {
         let name = groups[slot].configuration.name
         let next = groups[slot].topic.appliedNextSequence
         if sequence >= next {
@@ -250,7 +250,7 @@ package final class MessageReader {
     }
 
     /// Requests the subject index if necessary, and returns `nil` if the index is ready.
-    private func requireIndex(_ slot: Int) -> Resolution? {
+    private func requireIndex(_ slot: GroupSlot) -> Resolution? {
         guard !groups[slot].configuration.isRestoring else {
             let text =
                 "Topic \(groups[slot].configuration.name) is being restored. Look up the"
@@ -273,7 +273,7 @@ package final class MessageReader {
     ///
     /// The field `removed` has pairs of a first and a last sequence. If the list is truncated,
     /// `next` is the sequence at which to continue.
-    private func removedRunsJSON(from start: Sequence, _ slot: Int) -> [UInt8] {
+    private func removedRunsJSON(from start: Sequence, _ slot: GroupSlot) -> [UInt8] {
         let runs = groups[slot].topic.contents.removedRuns(from: start, most: Self.removedRunsMax)
         let pairs = runs.map { "[\($0.lowerBound),\($0.upperBound.previous)]" }
         let more =
@@ -296,7 +296,7 @@ package final class MessageReader {
         deliver(id, sequence, chunks, slot)
     }
 
-    private func deliver(_ id: UInt64, _ sequence: Sequence, _ chunks: [Chunk], _ slot: Int) {
+    private func deliver(_ id: UInt64, _ sequence: Sequence, _ chunks: [Chunk], _ slot: GroupSlot) {
         if case .component(let completion) = lookups[id]?.requester,
             let chunk = chunks.first(where: { TopicState.length(of: sequence, in: $0) != nil })
         {
@@ -319,7 +319,7 @@ package final class MessageReader {
         finish(id, json.map { .message($0) } ?? .late(Self.unreadableText))
     }
 
-    private func readArchived(_ sequence: Sequence, _ slot: Int, for id: UInt64) {
+    private func readArchived(_ sequence: Sequence, _ slot: GroupSlot, for id: UInt64) {
         let isStarted = archive.read(sequence, slot) { [unowned self] result in
             switch result {
             case .messages(let messages, _): finishArchiveRead(id, messages)
@@ -350,7 +350,7 @@ package final class MessageReader {
     // MARK: - Searching by time
 
     /// Continues the search for the first message at or after `start`.
-    private func scan(_ id: UInt64, since start: Timestamp, _ slot: Int) {
+    private func scan(_ id: UInt64, since start: Timestamp, _ slot: GroupSlot) {
         for _ in 0..<Self.chunksPerScan {
             guard let lookup = lookups[id] else { return }
             let next = lookup.next.map { groups[slot].topic.firstKept(from: $0) }
@@ -386,7 +386,7 @@ package final class MessageReader {
         for id: UInt64,
         since start: Timestamp,
         in chunks: [Chunk],
-        _ slot: Int
+        _ slot: GroupSlot
     ) -> Bool {
         for chunk in chunks where chunk.header.index <= groups[slot].applied {
             var found: Sequence?
@@ -405,12 +405,12 @@ package final class MessageReader {
     }
 
     /// Finds the chunk at which the search for a time starts.
-    private func locate(at start: Timestamp, _ slot: Int) -> SequenceLocation {
+    private func locate(at start: Timestamp, _ slot: GroupSlot) -> SequenceLocation {
         if let next = groups[slot].topic.relocations.start(since: start) { return .gap(next: next) }
         let id = groups[slot].id
-        switch log.store.index(id, at: start, byteBudget: 1) {
+        switch log.groups.index(id, at: start, byteBudget: 1) {
         case .memory(let index):
-            guard index <= groups[slot].applied, let chunk = log.store.chunk(id, at: index) else {
+            guard index <= groups[slot].applied, let chunk = log.groups.chunk(id, at: index) else {
                 return .end
             }
             return .chunk(chunk)

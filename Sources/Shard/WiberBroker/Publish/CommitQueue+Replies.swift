@@ -26,7 +26,7 @@ extension CommitQueue {
         + " Nats-TTL, or wait for messages to expire."
 
     /// Returns the reply to `count` publishes that have the same outcome.
-    func reply(_ outcome: BatchState.Outcome, _ count: UInt32, _ slot: Int) -> PublishReply {
+    func reply(_ outcome: BatchState.Outcome, _ count: UInt32, _ slot: GroupSlot) -> PublishReply {
         if let stamp = outcome.stamp, outcome.kind == .stored || outcome.kind == .duplicate {
             return .stamped(outcome.first, isDuplicate: outcome.kind == .duplicate, stamp)
         }
@@ -98,7 +98,7 @@ extension CommitQueue {
 
     /// Returns the error for an exceeded quota, which starts with the text that NATS clients
     /// expect.
-    private func quotaText(_ kind: PublishOutcome, _ slot: Int) -> String {
+    private func quotaText(_ kind: PublishOutcome, _ slot: GroupSlot) -> String {
         let (name, quota) = (groups[slot].configuration.name, groups[slot].configuration.quota)
         guard kind != .quotaOfSubject else {
             return "maximum messages per subject exceeded: topic \(name) has"
@@ -113,7 +113,7 @@ extension CommitQueue {
             + " edit \(name) --quota-\(unit)`."
     }
 
-    private func sizeLimitText(_ slot: Int) -> String {
+    private func sizeLimitText(_ slot: GroupSlot) -> String {
         let topic = groups[slot].configuration
         return "Topic \(topic.name) accepts messages of at most \(topic.stream.messageSizeMax)"
             + " bytes (max_msg_size). The message was not stored."

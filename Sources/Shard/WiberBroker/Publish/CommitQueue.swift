@@ -22,6 +22,7 @@ package final class CommitQueue {
     private let links: PeerTransport
     private let clients: ClientTable
     let groups: GroupTable
+    let topics: TopicWriter
     private let clocks: TopicClocks
     private let consensus: RaftDriver
     private let commands: CommandRouter
@@ -32,7 +33,7 @@ package final class CommitQueue {
         + " history."
 
     /// The state of each group, indexed by slot.
-    private var states: ContiguousArray<State> = []
+    private var states = TypedArray<GroupSlot, State>()
     /// The outcomes of the batches that wait for a commit, by token.
     private var batches: [UInt64: BatchState] = [:]
 
@@ -43,6 +44,7 @@ package final class CommitQueue {
 
     init(_ lower: BrokerDependencies) {
         shard = lower.shard
+        topics = lower.topics
         log = lower.storage.log
         peers = lower.transport.peers
         links = lower.transport.links
@@ -59,7 +61,7 @@ package final class CommitQueue {
     ///
     /// Consecutive publishes of one connection share a waiter and a reply ticket.
     func waitForOpenChunk(
-        _ slot: Int,
+        _ slot: GroupSlot,
         _ sequence: Sequence,
         from connection: ConnectionID,
         count: Int = 1,
@@ -85,31 +87,31 @@ package final class CommitQueue {
     }
 
     /// Queues a reply until `fence` is committed and all earlier waiters are answered.
-    func wait(_ slot: Int, _ answer: CommitWaiter.Answer, _ fence: LogIndex) {
+    func wait(_ slot: GroupSlot, _ answer: CommitWaiter.Answer, _ fence: LogIndex) {
         let last = states[slot].waiters.last?.fence ?? .zero
         states[slot].waiters.append(CommitWaiter(fence: max(fence, last), answer: answer))
     }
 
     /// Answers a command once the entry at `index` is committed.
-    package func wait(for index: LogIndex, _ slot: Int, answering origin: CommandOrigin) {
+    package func wait(for index: LogIndex, _ slot: GroupSlot, answering origin: CommandOrigin) {
         states[slot].waiters.append(CommitWaiter(fence: index, answer: .command(origin)))
     }
 
     /// Answers a batch once the entry at `fence` is committed.
-    func wait(for fence: LogIndex, _ slot: Int, answering batch: BatchState) {
+    func wait(for fence: LogIndex, _ slot: GroupSlot, answering batch: BatchState) {
         let id = shard.token()
         batches[id] = batch
         states[slot].waiters.append(CommitWaiter(fence: fence, answer: .batch(id)))
     }
 
     /// Returns whether any request waits for a commit in the group.
-    func hasWaiters(_ slot: Int) -> Bool { !states[slot].waiters.isEmpty }
+    func hasWaiters(_ slot: GroupSlot) -> Bool { !states[slot].waiters.isEmpty }
 
     /// Returns the fence of the newest waiter, or zero if there is none.
-    func lastFence(_ slot: Int) -> LogIndex { states[slot].waiters.last?.fence ?? .zero }
+    func lastFence(_ slot: GroupSlot) -> LogIndex { states[slot].waiters.last?.fence ?? .zero }
 
     /// Returns the fence that covers the entire log and the open chunk.
-    func logEnd(_ slot: Int) -> LogIndex {
+    func logEnd(_ slot: GroupSlot) -> LogIndex {
         groups[slot].topic.isBuilderEmpty
             ? groups[slot].raft?.lastIndex ?? .zero : CommitWaiter.open
     }
@@ -117,11 +119,11 @@ package final class CommitQueue {
     /// Closes the open chunk, appends it to the log and starts its replication.
     ///
     /// Does nothing if the chunk is empty. Discards the chunk if this node is no longer the leader.
-    package func seal(_ slot: Int) {
+    package func seal(_ slot: GroupSlot) {
         guard !groups[slot].topic.isBuilderEmpty, let raft = groups[slot].raft else { return }
-        guard raft.role == .leader else { return groups[slot].topic.discardBuilder() }
+        guard raft.role == .leader else { return topics[slot].discardBuilder() }
         let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)
-        let chunk = groups[slot].topic.seal(
+        let chunk = topics[slot].seal(
             group: groups[slot].id,
             entry: entry,
             expiry: clocks.expiryTime(slot),
@@ -138,7 +140,7 @@ package final class CommitQueue {
     // MARK: - Replying
 
     /// Answers the waiters whose fences are committed, in order.
-    func answerWaiters(_ slot: Int) {
+    func answerWaiters(_ slot: GroupSlot) {
         while let waiter = states[slot].waiters.first, waiter.fence <= answerableIndex(slot) {
             states[slot].waiters.popFirst()
             switch waiter.answer {
@@ -156,7 +158,7 @@ package final class CommitQueue {
 
     /// Reports an unknown outcome to all waiters, because the next leader may still commit their
     /// entries.
-    func failWaiters(_ slot: Int) {
+    func failWaiters(_ slot: GroupSlot) {
         while let waiter = states[slot].waiters.popFirst() {
             switch waiter.answer {
             case .run(let connection, let ticket, _),
@@ -178,7 +180,7 @@ package final class CommitQueue {
     }
 
     /// Sends each connection of a batch its share of the outcomes.
-    func answer(_ runs: [PublishBatch.Run], _ outcomes: [BatchState.Outcome], of slot: Int) {
+    func answer(_ runs: [PublishBatch.Run], _ outcomes: [BatchState.Outcome], of slot: GroupSlot) {
         var remaining = outcomes[...]
         for run in runs {
             let (connection, ticket) = (run.connection, run.ticket)
@@ -239,14 +241,14 @@ package final class CommitQueue {
     // MARK: - Helpers
 
     /// Returns the highest fence whose waiters may be answered.
-    private func answerableIndex(_ slot: Int) -> LogIndex {
+    private func answerableIndex(_ slot: GroupSlot) -> LogIndex {
         if Mutant.answeredBeforeCommit.isOn {
-            return max(groups[slot].applied, log.store.lastIndex(groups[slot].id) ?? .zero)
+            return max(groups[slot].applied, log.groups.lastIndex(groups[slot].id) ?? .zero)
         }
         return groups[slot].applied
     }
 
-    private func finishBatch(_ id: UInt64, _ slot: Int) {
+    private func finishBatch(_ id: UInt64, _ slot: GroupSlot) {
         guard var state = batches.removeValue(forKey: id) else { return }
         for index in state.outcomes.indices where state.outcomes[index].stamp != nil {
             state.outcomes[index].stamp = stamp(of: state.outcomes[index].first, slot)
@@ -262,7 +264,7 @@ package final class CommitQueue {
     ///
     /// For a duplicate whose original is no longer in memory, these are the topic's newest values.
     /// They also order later publishes after the original.
-    private func stamp(of sequence: Sequence, _ slot: Int) -> LogicalTime {
+    private func stamp(of sequence: Sequence, _ slot: GroupSlot) -> LogicalTime {
         if case .chunk(let chunk) = groups.locate(of: sequence, slot, byteBudget: 1),
             let stamp = chunk.logicalTime(of: sequence)
         {
@@ -275,7 +277,7 @@ package final class CommitQueue {
     // MARK: - Lifecycle and metrics
 
     /// Clears the state of a slot that now holds another group, or none.
-    func reset(_ slot: Int) { states.store(State(), at: slot) }
+    func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
 
     var metrics: [Metric] {
         [

@@ -39,8 +39,11 @@ package final class InternalPublisher {
     ///
     /// `completion` is called once. That happens before this function returns only if too many
     /// publishes are in progress.
-    package func publish(_ body: MessageBody, _ slot: Int, completion: @escaping (Outcome) -> Void)
-    {
+    package func publish(
+        _ body: MessageBody,
+        _ slot: GroupSlot,
+        completion: @escaping (Outcome) -> Void
+    ) {
         guard completions.count < Self.publishesMax else {
             let text = "This node is copying too many messages. The message was not stored."
             return completion(.failed(.overloaded, text))
@@ -58,7 +61,7 @@ package final class InternalPublisher {
         subject: [UInt8],
         headers: [UInt8],
         id: [UInt8],
-        _ slot: Int,
+        _ slot: GroupSlot,
         completion: @escaping (Outcome) -> Void
     ) {
         (subject + headers + id).withUnsafeBytes { parts in

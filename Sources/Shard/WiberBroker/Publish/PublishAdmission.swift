@@ -22,6 +22,7 @@ final class PublishAdmission {
     private let diskReads: DiskReads
     private let clients: ClientTable
     private let groups: GroupTable
+    private let topics: TopicWriter
     private let clocks: TopicClocks
     private let meta: MetaStore
     private let topicSync: TopicSync
@@ -32,7 +33,7 @@ final class PublishAdmission {
     let republisher: Republisher
 
     /// The state of each group, indexed by slot.
-    private var states: ContiguousArray<State> = []
+    private var states = TypedArray<GroupSlot, State>()
     private var counters = Counters()
 
     private final class State {
@@ -66,6 +67,7 @@ final class PublishAdmission {
 
     init(_ lower: BrokerDependencies, _ commits: CommitQueue, _ idle: IdleExpiry) {
         shard = lower.shard
+        topics = lower.topics
         log = lower.storage.log
         disk = lower.storage.disk
         diskReads = lower.storage.diskReads
@@ -77,23 +79,23 @@ final class PublishAdmission {
         self.commits = commits
         self.idle = idle
         mapper = SubjectMapper(groups)
-        republisher = Republisher(groups)
+        republisher = Republisher(lower)
     }
 
     // MARK: - Admitting publishes
 
     /// Returns whether this node may append messages to the topic now.
-    func mayAdmit(_ slot: Int) -> Bool {
+    func mayAdmit(_ slot: GroupSlot) -> Bool {
         let group = groups[slot]
         return !shard.isStopping && group.acceptsProposals && !topicSync.mayBeDeleted(slot)
-            && !log.withStore { $0.mustWait(group.id) } && disk.fullDisk == nil
+            && !log.groups.mustWait(group.id) && disk.fullDisk == nil
             && !groups.needsExhaustedReplica(slot)
             && shard.clock.isReady(electedAt: group.electedAt) && isSafeFromIdleExpiry(slot)
             && (!group.configuration.isRestoring || meta.isCurrent)
     }
 
     /// Returns whether a publish needs the subject index, which is still loading.
-    func awaitsIndex(_ slot: Int, _ body: MessageBody) -> Bool {
+    func awaitsIndex(_ slot: GroupSlot, _ body: MessageBody) -> Bool {
         // A publish fits a full topic if it replaces a message, and only the index knows that.
         let group = groups[slot]
         let needsIndex =
@@ -102,7 +104,7 @@ final class PublishAdmission {
                 || !group.configuration.quota.isUnlimited)
             || group.configuration.stream.copying.republish != nil
             || body.headers.map(PublishHeaders.needsIndex) ?? false
-        guard needsIndex, groups.withTopic(slot, { $0.awaitsIndex() }) else { return false }
+        guard needsIndex, topics[slot].awaitsIndex() else { return false }
         shard.requestSweep(by: shard.now + .milliseconds(5))
         return true
     }
@@ -111,7 +113,7 @@ final class PublishAdmission {
     ///
     /// The wait holds up all publishes to the topic, and must end before a forwarding node gives up.
     /// After it, only the publishes that need the index are refused.
-    func awaitsIndex(_ slot: Int, _ batch: PublishBatch) -> Bool {
+    func awaitsIndex(_ slot: GroupSlot, _ batch: PublishBatch) -> Bool {
         guard !groups.withTopic(slot, { $0.isIndexComplete }),
             shard.now.since(batch.since).nanoseconds < shard.limits.answerWait.nanoseconds / 2
         else { return false }
@@ -128,7 +130,7 @@ final class PublishAdmission {
     /// Admits one publish from a client of this node.
     ///
     /// The caller has checked ``mayAdmit(_:)``.
-    func admit(_ slot: Int, _ body: MessageBody, from connection: ConnectionID) {
+    func admit(_ slot: GroupSlot, _ body: MessageBody, from connection: ConnectionID) {
         let length = body.encodedLength
         switch decide(slot, body, length: length) {
         case .accepted(let sequence):
@@ -154,7 +156,7 @@ final class PublishAdmission {
     /// Admits the first publishes of a run without headers, and returns their number.
     ///
     /// It stops at a refusal or a full chunk. The caller has checked ``mayAdmit(_:)``.
-    func admit(_ slot: Int, _ run: [NATSPublish], from connection: ConnectionID) -> Int {
+    func admit(_ slot: GroupSlot, _ run: [NATSPublish], from connection: ConnectionID) -> Int {
         let group = groups[slot]
         guard let head = run.first, group.configuration.admitsRuns,
             !awaitsIndex(slot, MessageBody(payload: head.payload)),
@@ -164,7 +166,7 @@ final class PublishAdmission {
         let ownSubject = group.configuration.stream.storesSubjects ? nil : group.ownSubject
         let (timeToLive, conditions) = (group.configuration.timeToLiveDefault, PublishConditions())
         var (first, lastTime, count, byteCount) = (Sequence.zero, now, 0, 0)
-        groups.withTopic(slot) { topic in
+        topics.update(slot) { topic in
             for message in run {
                 var body = MessageBody(payload: message.payload)
                 if ownSubject?.elementsEqual(message.subject) != true {
@@ -193,7 +195,7 @@ final class PublishAdmission {
     }
 
     /// Admits a batch, which is answered as a whole once its last message is committed.
-    func admit(_ slot: Int, _ batch: PublishBatch) {
+    func admit(_ slot: GroupSlot, _ batch: PublishBatch) {
         var state = BatchState(target: batch.target)
         var fence = commits.lastFence(slot)
         batch.visitBodies { encoded in
@@ -225,13 +227,13 @@ final class PublishAdmission {
     }
 
     /// Returns whether no pending deletion for idleness can affect new messages.
-    private func isSafeFromIdleExpiry(_ slot: Int) -> Bool {
+    private func isSafeFromIdleExpiry(_ slot: GroupSlot) -> Bool {
         if Mutant.claimIgnored.isOn { return true }
         return groups[slot].configuration.deleteAfterIdle == nil || idle.hasClaim(slot)
     }
 
     /// Applies the topic's transform to a publish of `length` encoded bytes, and decides on it.
-    private func decide(_ slot: Int, _ publish: MessageBody, length: Int) -> Decision {
+    private func decide(_ slot: GroupSlot, _ publish: MessageBody, length: Int) -> Decision {
         guard let subject = mapper.subject(of: publish, slot) else {
             return decide(slot, mapped: publish, length: length)
         }
@@ -244,7 +246,7 @@ final class PublishAdmission {
     }
 
     /// Checks a publish of `length` encoded bytes, and adds it to the open chunk if it passes.
-    private func decide(_ slot: Int, mapped publish: MessageBody, length: Int) -> Decision {
+    private func decide(_ slot: GroupSlot, mapped publish: MessageBody, length: Int) -> Decision {
         let group = groups[slot]
         guard !group.configuration.isMirror else { return .refused(.mirror) }
         guard !group.configuration.isRestoring else { return .refused(.restoring) }
@@ -269,7 +271,7 @@ final class PublishAdmission {
     }
 
     /// Applies the headers of a publish, and adds it to the open chunk if its conditions hold.
-    private func store(_ publish: MessageBody, length: Int, _ slot: Int) -> Decision {
+    private func store(_ publish: MessageBody, length: Int, _ slot: GroupSlot) -> Decision {
         let group = groups[slot]
         var body = publish
         let conditions: PublishConditions
@@ -311,14 +313,14 @@ final class PublishAdmission {
         _ body: MessageBody,
         _ conditions: PublishConditions,
         at time: Timestamp,
-        _ slot: Int
+        _ slot: GroupSlot
     ) -> Admission {
         let group = groups[slot]
         let digest =
             conditions.isDeleteMarker
             ? nil : groups.withTopic(slot) { $0.digest(of: body, shard.digester) }
         let previous = republisher.previousSequence(of: body, slot)
-        let admission = group.topic.admit(body, digest: digest, wall: time, conditions: conditions)
+        let admission = topics[slot].admit(body, digest: digest, wall: time, conditions: conditions)
         shard.work.charge(steps: groups.subjectBudget.takeSteps())
         guard case .accepted(let sequence, let timestamp) = admission else { return admission }
         shard.clock.merge(LogicalTime(hlc: timestamp, lamport: 0))
@@ -326,7 +328,7 @@ final class PublishAdmission {
         if group.configuration.stream.retentionPolicy == .interest,
             interest?.isWanted(sequence, subject: body.subject, slot) == false
         {
-            group.topic.remove(sequence, length: UInt32(clamping: body.encodedLength))
+            topics[slot].remove(sequence, length: UInt32(clamping: body.encodedLength))
         }
         if let previous { republisher.didAdmit(sequence, previous: previous, slot) }
         return admission
@@ -335,7 +337,7 @@ final class PublishAdmission {
     /// Parses the `Nats-` headers of a publish, and checks them against the topic's configuration.
     private func headers(
         of body: MessageBody,
-        _ slot: Int
+        _ slot: GroupSlot
     ) throws(PublishHeaders.Refusal) -> PublishHeaders {
         guard let headers = body.headers else { return PublishHeaders() }
         if let topic = NATSHeaders.value(of: "Nats-Expected-Stream", in: headers),
@@ -349,7 +351,7 @@ final class PublishAdmission {
     /// Sets a message's event time, and advances the logical clocks past its publisher's values.
     private func applyTimeHeaders(
         _ body: inout MessageBody,
-        _ slot: Int
+        _ slot: GroupSlot
     ) throws(PublishHeaders.Refusal) {
         guard body.wantsStamp, let headers = body.headers else { return }
         // This topic's own values are plausible even if they are in the future.
@@ -367,13 +369,14 @@ final class PublishAdmission {
 
     /// Loads the ID of the last message for `Nats-Expected-Last-Msg-Id`, unless it is known or
     /// loading.
-    private func findLastID(_ slot: Int) {
+    private func findLastID(_ slot: GroupSlot) {
         commits.seal(slot)
         guard !groups[slot].topic.knowsLastID, !states[slot].isReadingLastID else { return }
         let id = groups[slot].id
         let last = groups[slot].topic.tail.nextSequence.previous
-        switch log.store.index(id, of: last) {
-        case .memory(let index): noteLastID(log.store.chunk(id, at: index).map { [$0] } ?? [], slot)
+        switch log.groups.index(id, of: last) {
+        case .memory(let index):
+            noteLastID(log.groups.chunk(id, at: index).map { [$0] } ?? [], slot)
         case .segment(let plan): readLastID(plan, slot)
         case .belowStart where groups[slot].topic.isLive(last):
             switch groups.locate(of: last, slot) {
@@ -381,11 +384,11 @@ final class PublishAdmission {
             case .plan(let plan): readLastID(plan, slot)
             case .gap, .end: break  // Its relocation is not applied yet.
             }
-        case .belowStart, .beyondEnd: groups[slot].topic.findLastID(in: nil)
+        case .belowStart, .beyondEnd: topics[slot].findLastID(in: nil)
         }
     }
 
-    private func readLastID(_ plan: ReadPlan, _ slot: Int) {
+    private func readLastID(_ plan: ReadPlan, _ slot: GroupSlot) {
         let id = groups[slot].id
         states[slot].isReadingLastID = true
         diskReads.read(plan) { [unowned self] chunks in finishLastIDRead(id, chunks ?? []) }
@@ -400,24 +403,24 @@ final class PublishAdmission {
         noteLastID(chunks, slot)
     }
 
-    private func noteLastID(_ chunks: [Chunk], _ slot: Int) {
+    private func noteLastID(_ chunks: [Chunk], _ slot: GroupSlot) {
         let next = groups[slot].topic.tail.nextSequence
         guard let chunk = chunks.first(where: { $0.header.nextSequence == next }) else { return }
         // A restored topic may end with a gap, which is a chunk without messages.
-        groups[slot].topic.findLastID(in: chunk.header.count > 0 ? chunk : nil)
+        topics[slot].findLastID(in: chunk.header.count > 0 ? chunk : nil)
     }
 
     // MARK: - Lifecycle and metrics
 
     /// Clears the state of a slot that now holds another group, or none.
-    func reset(_ slot: Int) {
+    func reset(_ slot: GroupSlot) {
         states.store(State(), at: slot)
         mapper.reset(slot)
         republisher.stopLeading(slot)
     }
 
     /// Abandons the search for the last ID of a retired replica.
-    func didRetire(_ slot: Int) { states[slot].isReadingLastID = false }
+    func didRetire(_ slot: GroupSlot) { states[slot].isReadingLastID = false }
 
     var metrics: [Metric] {
         [

@@ -51,7 +51,7 @@ extension Publisher {
     // MARK: - On the forwarding node
 
     /// Sends a batch to the group's leader.
-    func forward(_ slot: Int, _ batch: PublishBatch, to peerIndex: Int) {
+    func forward(_ slot: GroupSlot, _ batch: PublishBatch, to peerIndex: PeerIndex) {
         let request = shard.token()
         let term = forwardTerm(slot)
         forwards[request] = OutstandingForward(
@@ -134,19 +134,19 @@ extension Publisher {
     }
 
     /// Tries the next replica if this node has none and cannot reach the presumed leader.
-    func tryAnotherReplica(_ slot: Int) {
+    func tryAnotherReplica(_ slot: GroupSlot) {
         guard groups[slot].raft == nil, states[slot].outstandingForwards == 0,
             let hint = groups[slot].leaderHint
         else { return }
         if let peerIndex = peers.index(of: hint), peers[peerIndex].canReply { return }
-        groups[slot].leaderHint = nextReplica(slot, hint)
+        groups.setLeaderHint(nextReplica(slot, hint), slot)
         groups.retryLater(slot)
     }
 
     // MARK: - Helpers
 
     private func failForwards(repeatsRequests: Bool, where isLost: (OutstandingForward) -> Bool) {
-        var repeated: [Int: [PublishBatch]] = [:]
+        var repeated: [GroupSlot: [PublishBatch]] = [:]
         for request in forwards.keys.sorted() {
             guard let forward = forwards[request], isLost(forward) else { continue }
             removeForward(request)
@@ -181,7 +181,7 @@ extension Publisher {
     private func retry(_ forward: OutstandingForward) {
         guard let slot = groups.slotOfGroup[forward.group] else { return failUnknown(forward) }
         if groups[slot].raft == nil, let target = states[slot].forwardTarget {
-            groups[slot].leaderHint = nextReplica(slot, forward.node)
+            groups.setLeaderHint(nextReplica(slot, forward.node), slot)
             states[slot].refusedTerm = max(states[slot].refusedTerm, target.term)
         }
         var batch = forward.batch
@@ -191,7 +191,7 @@ extension Publisher {
     }
 
     /// Returns batches, whose bytes are already counted, to their original positions in the outbox.
-    private func restore(_ batches: [PublishBatch], _ slot: Int) {
+    private func restore(_ batches: [PublishBatch], _ slot: GroupSlot) {
         var waiting = batches
         while let batch = states[slot].outbox.popFirst() { waiting.append(batch) }
         waiting.sort { $0.order < $1.order }
@@ -201,7 +201,7 @@ extension Publisher {
     }
 
     /// Returns the replica to try after `node`, in round-robin order.
-    private func nextReplica(_ slot: Int, _ node: NodeID) -> NodeID? {
+    private func nextReplica(_ slot: GroupSlot, _ node: NodeID) -> NodeID? {
         let replicas = groups[slot].replicas
         guard let index = replicas.firstIndex(where: { $0.node == node.node }) else {
             return replicas.first?.node

@@ -7,7 +7,7 @@ import WiberShardContext
 /// Carries out the JetStream requests that reach a topic's leader through its outbox.
 package protocol RequestHandler: AnyObject {
     /// Performs a request as the leader of the topic at `slot`.
-    func perform(_ request: NATSPublish, _ slot: Int)
+    func perform(_ request: NATSPublish, _ slot: GroupSlot)
     /// Tells the client that no leader has received a request, or that the topic was deleted.
     func refuse(_ request: NATSPublish, isTopicDeleted: Bool)
     /// Returns what to send again for a request that a leader may or may not have performed.
@@ -28,7 +28,7 @@ extension Publisher {
     /// Passes a request to the topic's leader.
     ///
     /// It arrives at most once, unless the ``RequestHandler`` has a repetition for it.
-    package func submit(request: NATSPublish, _ slot: Int) {
+    package func submit(request: NATSPublish, _ slot: GroupSlot) {
         let state = states[slot]
         if state.outbox.isEmpty, state.outstandingForwards == 0, mayPerformRequests(slot) {
             requestHandler?.perform(request, slot)
@@ -38,7 +38,7 @@ extension Publisher {
     }
 
     /// Adds a request to the topic's outbox, even if this node could perform it now.
-    package func enqueue(request: NATSPublish, _ slot: Int) {
+    package func enqueue(request: NATSPublish, _ slot: GroupSlot) {
         guard !groups[slot].isLost, enqueueUntracked(request.body, isRequest: true, slot) else {
             requestHandler?.refuse(request, isTopicDeleted: false)
             return
@@ -46,20 +46,20 @@ extension Publisher {
     }
 
     /// Stores a message of this node at most once, without an acknowledgement.
-    package func publishUntracked(_ body: MessageBody, _ slot: Int) {
+    package func publishUntracked(_ body: MessageBody, _ slot: GroupSlot) {
         counters.publishes += 1
         _ = enqueueUntracked(body, isRequest: false, slot)
     }
 
     /// Returns whether this node leads the topic, and will not hand over or stop.
-    package func mayPerformRequests(_ slot: Int) -> Bool {
+    package func mayPerformRequests(_ slot: GroupSlot) -> Bool {
         groups[slot].acceptsProposals && !shard.isStopping && !topicSync.mayBeDeleted(slot)
     }
 
     /// Performs a batch of requests on the leader.
     ///
     /// The requests that do not fit into the turn return to the front of the outbox.
-    func perform(requests batch: PublishBatch, _ slot: Int) {
+    func perform(requests batch: PublishBatch, _ slot: GroupSlot) {
         if case .peer(let node, let request) = batch.target {
             commits.sendForwardReply(to: node, request, .stored, "", [])
         }
@@ -101,7 +101,7 @@ extension Publisher {
     }
 
     /// Adds a body to the outbox, or returns `false` if the outbox is full.
-    private func enqueueUntracked(_ body: MessageBody, isRequest: Bool, _ slot: Int) -> Bool {
+    private func enqueueUntracked(_ body: MessageBody, isRequest: Bool, _ slot: GroupSlot) -> Bool {
         let (state, length) = (states[slot], body.encodedLength)
         guard state.outboxBytes + length <= shard.limits.outboxBytes else { return false }
         let newest = openBatch(slot, forRequests: isRequest)

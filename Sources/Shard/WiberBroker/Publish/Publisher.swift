@@ -40,11 +40,11 @@ package final class Publisher {
         + RecoveryAdvice.lostMajority
 
     /// The state of each group, indexed by slot.
-    private(set) var states: ContiguousArray<State> = []
+    private(set) var states = TypedArray<GroupSlot, State>()
     /// The forwarded batches that have no reply yet, by request token.
     var forwards: [UInt64: OutstandingForward] = [:]
     /// The groups whose open chunk is sealed once the log thread is free.
-    private var postponedSlots: [Int] = []
+    private var postponedSlots: [GroupSlot] = []
     var counters = Counters()
 
     final class State {
@@ -97,7 +97,7 @@ package final class Publisher {
     /// Accepts a client's publish to the topic at `slot`.
     ///
     /// The client receives exactly one reply, through the reply queue of its connection.
-    package func publish(_ slot: Int, _ body: MessageBody, from connection: ConnectionID) {
+    package func publish(_ slot: GroupSlot, _ body: MessageBody, from connection: ConnectionID) {
         counters.publishes += 1
         // A publish that wants logical clocks in its acknowledgement always goes into a batch,
         // because the direct path records only sequences.
@@ -111,7 +111,7 @@ package final class Publisher {
     }
 
     /// Accepts a client's consecutive publishes without headers, as if one by one.
-    package func publish(_ slot: Int, _ run: [NATSPublish], from connection: ConnectionID) {
+    package func publish(_ slot: GroupSlot, _ run: [NATSPublish], from connection: ConnectionID) {
         var rest = run[...]
         if states[slot].outbox.isEmpty, states[slot].outstandingForwards == 0,
             admission.mayAdmit(slot)
@@ -128,7 +128,7 @@ package final class Publisher {
     }
 
     /// Adds a publish to the topic's outbox, or refuses it.
-    func queue(_ slot: Int, _ body: MessageBody, from connection: ConnectionID) {
+    func queue(_ slot: GroupSlot, _ body: MessageBody, from connection: ConnectionID) {
         guard !groups[slot].isLost else {
             return clients.refuse(connection, .lost, groups[slot].lostText)
         }
@@ -146,7 +146,7 @@ package final class Publisher {
     }
 
     /// Appends a batch to the topic's outbox, unless the batch is empty.
-    func enqueue(_ batch: PublishBatch, _ slot: Int) {
+    func enqueue(_ batch: PublishBatch, _ slot: GroupSlot) {
         guard batch.count > 0 else { return }
         counters.publishes += UInt64(batch.count)
         states[slot].outbox.append(batch)
@@ -156,7 +156,7 @@ package final class Publisher {
 
     /// Adds one publish of `length` encoded bytes to the newest batch in the outbox.
     private func enqueue(
-        _ slot: Int,
+        _ slot: GroupSlot,
         _ body: MessageBody,
         from connection: ConnectionID,
         length: Int
@@ -177,7 +177,7 @@ package final class Publisher {
     }
 
     /// Returns the position in the outbox of a batch that can take another body of this kind.
-    func openBatch(_ slot: Int, forRequests isRequests: Bool) -> Int {
+    func openBatch(_ slot: GroupSlot, forRequests isRequests: Bool) -> Int {
         let count = states[slot].outbox.count
         if count > 0, !states[slot].outbox[count - 1].isFull,
             states[slot].outbox[count - 1].isRequests == isRequests
@@ -195,7 +195,7 @@ package final class Publisher {
     /// Admits or forwards the queued publishes of a group, and seals its open chunk.
     ///
     /// A small chunk stays open while the log thread is busy (decision 3).
-    func flush(_ slot: Int) {
+    func flush(_ slot: GroupSlot) {
         drainOutbox(slot)
         if log.hasLogJob, !disk.isStalled, !groups[slot].topic.isBuilderEmpty,
             groups[slot].topic.builderByteCount < Self.smallChunkBytes
@@ -207,7 +207,7 @@ package final class Publisher {
     }
 
     /// Returns whether the topic's outbox contains any publishes.
-    package func hasQueued(_ slot: Int) -> Bool { !states[slot].outbox.isEmpty }
+    package func hasQueued(_ slot: GroupSlot) -> Bool { !states[slot].outbox.isEmpty }
 
     /// Retries the queued publishes of all topics at the end of the turn.
     package func retryQueued() {
@@ -232,7 +232,7 @@ package final class Publisher {
     }
 
     /// Admits, refuses or forwards batches in order, until one has to wait.
-    private func drainOutbox(_ slot: Int) {
+    private func drainOutbox(_ slot: GroupSlot) {
         let before = shard.work.used
         while let batch = states[slot].outbox.first {
             // Each topic makes some progress in every turn.
@@ -265,7 +265,7 @@ package final class Publisher {
     }
 
     /// Returns the peer index of the leader, or `nil` if the next batch may not be forwarded yet.
-    private func forwardTarget(_ slot: Int) -> Int? {
+    private func forwardTarget(_ slot: GroupSlot) -> PeerIndex? {
         let (group, state) = (groups[slot], states[slot])
         // A publish that is sent to a silent leader can only end with an unknown outcome.
         guard let leader = group.leader, let peerIndex = peers.index(of: leader),
@@ -282,13 +282,13 @@ package final class Publisher {
     /// Returns the term in which a forwarded batch must be accepted, or zero for any term.
     ///
     /// A node without a replica takes it from the leader's report, until a refusal disproves that.
-    func forwardTerm(_ slot: Int) -> Term {
+    func forwardTerm(_ slot: GroupSlot) -> Term {
         if let term = groups[slot].raft?.currentTerm { return term }
         let reported = reports.received(slot)?.term ?? .zero
         return reported > states[slot].refusedTerm ? reported : .zero
     }
 
-    private func popOutbox(_ slot: Int) {
+    private func popOutbox(_ slot: GroupSlot) {
         guard let batch = states[slot].outbox.popFirst() else { return }
         states[slot].outboxBytes -= batch.byteCount
     }
@@ -298,7 +298,7 @@ package final class Publisher {
     /// Refuses the publishes that have waited too long for a leader.
     ///
     /// A leader that admits publishes holds them only for the subject index, which has its own limit.
-    package func expireQueued(_ slot: Int) {
+    package func expireQueued(_ slot: GroupSlot) {
         guard hasQueued(slot), states[slot].outstandingForwards > 0 || !admission.mayAdmit(slot)
         else { return }
         while let batch = states[slot].outbox.first,
@@ -330,7 +330,7 @@ package final class Publisher {
     }
 
     /// Refuses all queued publishes of a deleted topic, with `text` as the error message.
-    package func refuseQueued(_ slot: Int, _ text: String) {
+    package func refuseQueued(_ slot: GroupSlot, _ text: String) {
         while let batch = states[slot].outbox.first {
             popOutbox(slot)
             switch batch.target {
@@ -346,7 +346,7 @@ package final class Publisher {
     ///
     /// No batch of that sender may stay, or it could be stored before an earlier one that is
     /// retried.
-    func returnForwards(_ slot: Int, of node: NodeID? = nil) {
+    func returnForwards(_ slot: GroupSlot, of node: NodeID? = nil) {
         var kept: [PublishBatch] = []
         while let batch = states[slot].outbox.first {
             popOutbox(slot)
@@ -364,16 +364,16 @@ package final class Publisher {
 
     /// Returns whether this node leads the group, is not transferring leadership, and lacks disk
     /// space or a majority that has some.
-    func refusesForFullDisk(_ slot: Int) -> Bool {
+    func refusesForFullDisk(_ slot: GroupSlot) -> Bool {
         groups[slot].isLeader && (disk.fullDisk != nil || groups.needsExhaustedReplica(slot))
             && groups[slot].raft?.refusal != .transferring
     }
 
-    func fullDiskText(_ slot: Int) -> String {
+    func fullDiskText(_ slot: GroupSlot) -> String {
         disk.fullDisk != nil ? disk.refusalText : groups.exhaustedText(slot)
     }
 
-    private func refuseForFullDisk(_ batch: PublishBatch, _ slot: Int) {
+    private func refuseForFullDisk(_ batch: PublishBatch, _ slot: GroupSlot) {
         counters.refusedDiskFull += UInt64(batch.count)
         switch batch.target {
         case .clients(let runs): commits.fail(runs, .diskFull, fullDiskText(slot))
@@ -382,7 +382,7 @@ package final class Publisher {
         }
     }
 
-    private func overloadedText(_ slot: Int) -> String {
+    private func overloadedText(_ slot: GroupSlot) -> String {
         "Topic \(groups[slot].configuration.name) is overloaded: its disks or followers"
             + " cannot keep up. The message was not stored. Try again at a lower rate."
     }
@@ -390,7 +390,7 @@ package final class Publisher {
     // MARK: - Lifecycle and metrics
 
     /// Clears the state of a slot that now holds another group, or none.
-    func reset(_ slot: Int) { states.store(State(), at: slot) }
+    func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
 
     /// Counts a publish that a frontend has refused because no leader could confirm its topic.
     package func countRefusalWithoutLeader() { counters.refusedWithoutLeader += 1 }

@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 import WiberRaft
 import WiberReplica
 import WiberShardContext
@@ -22,10 +22,10 @@ package final class TimeEntryWriter {
     }
 
     /// Raises the alarm for timestamps in the future, and proposes a time entry if one is due.
-    package func sweep(_ slot: Int) {
-        guard groups[slot].raft != nil, slot != GroupTable.metaSlot else { return }
+    package func sweep(_ slot: GroupSlot) {
+        guard groups[slot].raft != nil, slot != .meta else { return }
         let lead = shard.clock.lead(of: clocks.updatedClock(slot))
-        if groups[slot].clock.setAlarm(lead != nil), let lead {
+        if clocks.setAlarm(lead != nil, slot), let lead {
             let seconds = lead.nanoseconds / 1_000_000_000
             shard.trace(
                 .error,
@@ -44,7 +44,7 @@ package final class TimeEntryWriter {
         )
     }
 
-    private func isTimeEntryDue(_ slot: Int) -> Bool {
+    private func isTimeEntryDue(_ slot: GroupSlot) -> Bool {
         guard let since = groups[slot].topic.awaitsTimeEntrySince, groups[slot].isLeader,
             groups[slot].raft?.refusal == nil, !groups[slot].configuration.isRestoring,
             !shard.isStopping

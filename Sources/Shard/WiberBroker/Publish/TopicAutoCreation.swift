@@ -93,7 +93,7 @@ package final class TopicAutoCreation {
     }
 
     /// Queues the publishes that waited for a topic, in order.
-    package func topicCreated(_ name: [UInt8], _ slot: Int) {
+    package func topicCreated(_ name: [UInt8], _ slot: GroupSlot) {
         guard let pending = pendingTopics.removeValue(forKey: name) else { return }
         var batch = PublishBatch(order: shard.token(), since: shard.now)
         for (connection, ticket, bytes) in pending.publishes {
@@ -115,8 +115,8 @@ package final class TopicAutoCreation {
         for name in pendingTopics.keys.sorted(by: { $0.lexicographicallyPrecedes($1) }) {
             guard let pending = pendingTopics[name] else { continue }
             let failure: (code: LineErrorCode, text: String)
-            if publisher.refusesForFullDisk(GroupTable.metaSlot) {
-                failure = (.diskFull, publisher.fullDiskText(GroupTable.metaSlot))
+            if publisher.refusesForFullDisk(GroupSlot.meta) {
+                failure = (.diskFull, publisher.fullDiskText(GroupSlot.meta))
             } else if let text = placement.refusal(
                 ofAnotherTopic: ByteString(bytes: name)
             ) {
@@ -141,7 +141,7 @@ package final class TopicAutoCreation {
     ///
     /// The request is idempotent.
     private func requestTopic(_ name: [UInt8]) {
-        guard let pending = pendingTopics[name], !publisher.refusesForFullDisk(GroupTable.metaSlot),
+        guard let pending = pendingTopics[name], !publisher.refusesForFullDisk(GroupSlot.meta),
             pending.lastRequest == .zero
                 || shard.now.since(pending.lastRequest) > .milliseconds(100)
         else { return }

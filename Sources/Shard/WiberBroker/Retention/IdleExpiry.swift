@@ -31,7 +31,7 @@ package final class IdleExpiry {
     private static let claimInterval = Instant.Span.milliseconds(200)
 
     /// The state of each group, indexed by slot.
-    private var states: ContiguousArray<State> = []
+    private var states = TypedArray<GroupSlot, State>()
 
     private final class State {
         /// The time at which the topic was last known to be in use.
@@ -58,7 +58,7 @@ package final class IdleExpiry {
     // MARK: - Tracking use
 
     /// Reports the use of a topic to its leader, and on the leader deletes the topic if it is idle.
-    package func sweep(_ slot: Int, hasSubscribers: Bool, hasQueuedPublishes: Bool) {
+    package func sweep(_ slot: GroupSlot, hasSubscribers: Bool, hasQueuedPublishes: Bool) {
         guard let timeout = groups[slot].configuration.deleteAfterIdle, groups[slot].id != .meta,
             !shard.isStopping, !groups[slot].configuration.isRestoring
         else { return }
@@ -75,7 +75,7 @@ package final class IdleExpiry {
     }
 
     /// Restarts the idle time of a topic.
-    package func markUsed(_ slot: Int) { states[slot].lastUse = shard.now }
+    package func markUsed(_ slot: GroupSlot) { states[slot].lastUse = shard.now }
 
     /// Restarts the idle time of a topic because another node has subscribers to it.
     package func noteUse(of group: GroupID) {
@@ -84,7 +84,7 @@ package final class IdleExpiry {
     }
 
     /// Tells the topic's leader that this node has subscribers.
-    private func reportUse(_ slot: Int) {
+    private func reportUse(_ slot: GroupSlot) {
         guard states[slot].lastUse + Self.useInterval <= shard.now else { return }
         states[slot].lastUse = shard.now
         guard !groups[slot].isLeader, let leader = groups[slot].leader,
@@ -95,7 +95,7 @@ package final class IdleExpiry {
 
     /// Returns whether the topic has been unused for `timeout` nanoseconds, by both this node's
     /// clock and log time.
-    private func isIdle(_ slot: Int, for timeout: UInt64) -> Bool {
+    private func isIdle(_ slot: GroupSlot, for timeout: UInt64) -> Bool {
         guard let elected = groups[slot].electedAt else { return false }
         let since = max(elected, states[slot].lastUse)
         guard shard.now.since(since).nanoseconds > timeout else { return false }
@@ -108,19 +108,19 @@ package final class IdleExpiry {
 
     /// Returns whether the meta log has this node's current claim, which voids any pending
     /// deletion.
-    func hasClaim(_ slot: Int) -> Bool {
+    func hasClaim(_ slot: GroupSlot) -> Bool {
         meta.state.topic(groups[slot].id)?.claim == ownClaim(slot)
     }
 
     /// Returns whether this node leads a topic that can expire, and must claim it before storing
     /// messages.
-    func needsClaim(_ slot: Int) -> Bool {
+    func needsClaim(_ slot: GroupSlot) -> Bool {
         groups[slot].isLeader && groups[slot].configuration.deleteAfterIdle != nil
             && !hasClaim(slot)
     }
 
     /// Asks the meta leader to record this node's claim, at a limited rate.
-    func requestClaim(_ slot: Int) {
+    func requestClaim(_ slot: GroupSlot) {
         guard states[slot].lastRequest + Self.claimInterval <= shard.now else { return }
         states[slot].lastRequest = shard.now
         let command = MetaCommand.claimTopic(groups[slot].id, ownClaim(slot))
@@ -128,18 +128,18 @@ package final class IdleExpiry {
     }
 
     /// Returns the error message for a publish that timed out while it waited for a claim.
-    func unclaimedText(_ slot: Int) -> String {
+    func unclaimedText(_ slot: GroupSlot) -> String {
         "Topic \(groups[slot].configuration.name) has delete_after_idle set, and its leader"
             + " cannot reach a majority of the meta group to keep it from expiring. The message"
             + " was not stored. Try again when more nodes are up."
     }
 
-    private func ownClaim(_ slot: Int) -> TopicClaim {
+    private func ownClaim(_ slot: GroupSlot) -> TopicClaim {
         TopicClaim(term: groups[slot].raft?.currentTerm ?? .zero, round: states[slot].claimRound)
     }
 
     // MARK: - Lifecycle
 
     /// Clears the state of a slot that now holds another group, or none.
-    func reset(_ slot: Int) { states.store(State(), at: slot) }
+    func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
 }

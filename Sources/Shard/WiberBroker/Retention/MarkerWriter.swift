@@ -14,6 +14,7 @@ final class MarkerWriter {
     private let log: LogScheduler
     private let diskReads: DiskReads
     private let groups: GroupTable
+    private let topics: TopicWriter
     private let clocks: TopicClocks
     private let commits: CommitQueue
     private let admission: PublishAdmission
@@ -32,6 +33,7 @@ final class MarkerWriter {
         log = lower.storage.log
         diskReads = lower.storage.diskReads
         groups = lower.replicas.groups
+        topics = lower.topics
         clocks = lower.replicas.clocks
         self.commits = commits
         self.admission = admission
@@ -40,7 +42,7 @@ final class MarkerWriter {
     /// Checks expired messages, until one has to be read from disk or the topic must wait.
     ///
     /// `read` are the chunks of the last disk read.
-    func advance(_ slot: Int, read: [Chunk] = []) {
+    func advance(_ slot: GroupSlot, read: [Chunk] = []) {
         guard !reading.contains(groups[slot].id) else { return }
         var chunks = read
         var left = Self.stepMax
@@ -53,27 +55,27 @@ final class MarkerWriter {
             switch groups.locate(of: sequence, slot, byteBudget: Self.readBytes) {
             case .chunk(let chunk) where chunk.has(sequence): chunks = [chunk]
             case .plan(let plan): return start(plan, for: sequence, slot)
-            case .chunk, .gap: groups[slot].topic.expire(sequence)
+            case .chunk, .gap: topics[slot].expire(sequence)
             case .end: return
             }
         }
     }
 
     /// Returns the next expired message, if this node could append its marker now.
-    private func nextExpired(_ slot: Int) -> Sequence? {
+    private func nextExpired(_ slot: GroupSlot) -> Sequence? {
         let group = groups[slot]
         guard group.acceptsProposals, !shard.isStopping, !group.configuration.isRestoring,
-            !log.withStore({ $0.mustWait(group.id) }),
+            !log.groups.mustWait(group.id),
             shard.clock.isReady(electedAt: group.electedAt),
             !shard.clock.refusesPublishes(as: shard.selfID),
             // Without memory for the index, messages expire without markers.
             groups.withTopic(slot, { $0.isIndexComplete || !$0.wantsIndex })
         else { return nil }
         let expiry = clocks.expiryTime(slot)
-        return group.topic.nextExpired(at: expiry)
+        return topics[slot].nextExpired(at: expiry)
     }
 
-    private func start(_ plan: ReadPlan, for sequence: Sequence, _ slot: Int) {
+    private func start(_ plan: ReadPlan, for sequence: Sequence, _ slot: GroupSlot) {
         let id = groups[slot].id
         reading.insert(id)
         diskReads.read(plan, .trimmable) { [unowned self] chunks in
@@ -86,7 +88,7 @@ final class MarkerWriter {
     }
 
     /// Expires `first` and the messages after it that are next in turn, and returns their number.
-    private func expire(from first: Sequence, in chunk: Chunk, _ slot: Int) -> Int {
+    private func expire(from first: Sequence, in chunk: Chunk, _ slot: GroupSlot) -> Int {
         var (next, count) = (Optional(first), 0)
         chunk.forEachMessage(from: first) { message in
             guard let wanted = next, message.sequence == wanted else {
@@ -97,13 +99,13 @@ final class MarkerWriter {
             {
                 write(for: message.body.subject, slot)
             }
-            groups[slot].topic.expire(wanted)
+            topics[slot].expire(wanted)
             count += 1
             next = nextExpired(slot)
             return true
         }
         // A body is missing only if its message has been deleted.
-        if count == 0 { groups[slot].topic.expire(first) }
+        if count == 0 { topics[slot].expire(first) }
         return max(1, count)
     }
 
@@ -111,7 +113,7 @@ final class MarkerWriter {
     ///
     /// Its rollup header is for readers. The expired message leaves as it would without a marker,
     /// so that an archive still receives it.
-    private func write(for subject: UnsafeRawBufferPointer?, _ slot: Int) {
+    private func write(for subject: UnsafeRawBufferPointer?, _ slot: GroupSlot) {
         let setting = groups[slot].configuration.stream.deleteMarkerTimeToLive
         DeleteMarker.headers(setting).withUnsafeBytes { headers in
             var body = MessageBody(payload: UnsafeRawBufferPointer(start: nil, count: 0))
@@ -130,7 +132,7 @@ final class MarkerWriter {
     }
 
     /// Abandons the read for a retired replica.
-    func didRetire(_ slot: Int) { reading.remove(groups[slot].id) }
+    func didRetire(_ slot: GroupSlot) { reading.remove(groups[slot].id) }
 }
 
 extension Chunk {

@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 import WiberCluster
 import WiberLog
 import WiberPeerProtocol
@@ -18,6 +18,7 @@ package final class Purger {
     private let disk: DiskHealth
     private let diskReads: DiskReads
     private let groups: GroupTable
+    private let topics: TopicWriter
     private let readIndex: ReadIndex
     private let topicSync: TopicSync
     private let commands: CommandRouter
@@ -28,7 +29,7 @@ package final class Purger {
     private static let purgesMax = 64
 
     /// The state of each group, indexed by slot.
-    private var states: ContiguousArray<State> = []
+    private var states = TypedArray<GroupSlot, State>()
     private var purgeCount: UInt64 = 0
     private var rounds = PurgeRounds()
 
@@ -39,6 +40,7 @@ package final class Purger {
 
     init(_ lower: BrokerDependencies, _ commits: CommitQueue, _ archive: ArchiveReader) {
         shard = lower.shard
+        topics = lower.topics
         disk = lower.storage.disk
         diskReads = lower.storage.diskReads
         groups = lower.replicas.groups
@@ -52,7 +54,7 @@ package final class Purger {
     // MARK: - Accepting commands
 
     /// Accepts a command as the topic's leader, or refuses it.
-    func begin(_ command: TopicCommand, _ slot: Int, _ origin: CommandOrigin) {
+    func begin(_ command: TopicCommand, _ slot: GroupSlot, _ origin: CommandOrigin) {
         guard !shard.isStopping, disk.fullDisk?.isLogOpen ?? true,
             groups[slot].raft?.refusal == nil,
             topicSync.areTopicsKnown,  // Otherwise this node may have missed a retention hold.
@@ -68,7 +70,7 @@ package final class Purger {
 
     /// Refuses a command because of the topic's state, once a majority has confirmed that this node
     /// still leads.
-    func refuseAsLeader(_ origin: CommandOrigin, _ text: String, _ slot: Int) {
+    func refuseAsLeader(_ origin: CommandOrigin, _ text: String, _ slot: GroupSlot) {
         guard states[slot].purges.count < Self.purgesMax else {
             return commands.answer(origin, .notNow)
         }
@@ -76,10 +78,10 @@ package final class Purger {
     }
 
     /// Returns whether a purge of the topic is in progress.
-    func hasPurges(_ slot: Int) -> Bool { !states[slot].purges.isEmpty }
+    func hasPurges(_ slot: GroupSlot) -> Bool { !states[slot].purges.isEmpty }
 
     /// Returns why a command cannot be performed, or `nil` if it can.
-    private func refusal(of command: TopicCommand, _ slot: Int) -> String? {
+    private func refusal(of command: TopicCommand, _ slot: GroupSlot) -> String? {
         guard !groups[slot].configuration.isRestoring else {
             return
                 "Topic \(groups[slot].configuration.name) is being restored. Wait for `wiber"
@@ -135,7 +137,7 @@ package final class Purger {
         return "Nothing was removed: topic \(topic.name) \(reason), which cannot be undone."
     }
 
-    private func retentionHoldText(_ slot: Int) -> String {
+    private func retentionHoldText(_ slot: GroupSlot) -> String {
         let topic = groups[slot].configuration
         let hold = topic.keepFrom ?? 0
         return
@@ -145,9 +147,9 @@ package final class Purger {
     }
 
     /// Starts a command in the topic's state, and returns the work that remains.
-    private func work(for command: TopicCommand, _ slot: Int) -> PurgeTask.Work {
+    private func work(for command: TopicCommand, _ slot: GroupSlot) -> PurgeTask.Work {
         switch command {
-        case .purge, .keep, .importBlock: return .head(groups[slot].topic.purge(command))
+        case .purge, .keep, .importBlock: return .head(topics[slot].purge(command))
         case .remove(let sequence): return .message(sequence, isReading: false)
         case .erase(let sequence): return .erasure(sequence, .waiting)
         case .purgeSubject(var purge):
@@ -158,7 +160,7 @@ package final class Purger {
         }
     }
 
-    private func enqueue(_ work: PurgeTask.Work, _ slot: Int, _ origin: CommandOrigin) {
+    private func enqueue(_ work: PurgeTask.Work, _ slot: GroupSlot, _ origin: CommandOrigin) {
         let id = shard.token()
         states[slot].purges.append(PurgeTask(origin: origin, work: work, confirmation: id))
         readIndex.request(slot) { [unowned self] result in
@@ -171,10 +173,15 @@ package final class Purger {
 
     // MARK: - Deleting messages
 
-    /// Continues the topic's purges, if this node is the leader.
-    package func advance(_ slot: Int) { advance(slot, isSweep: true) }
+    /// Deletes a message of `length` bytes that no consumer needs, as the topic's leader.
+    package func remove(_ sequence: Sequence, length: UInt32, _ slot: GroupSlot) {
+        topics[slot].remove(sequence, length: length)
+    }
 
-    private func advance(_ slot: Int, isSweep: Bool) {
+    /// Continues the topic's purges, if this node is the leader.
+    package func advance(_ slot: GroupSlot) { advance(slot, isSweep: true) }
+
+    private func advance(_ slot: GroupSlot, isSweep: Bool) {
         guard groups[slot].isLeader, !states[slot].purges.isEmpty else { return }
         if groups[slot].topic.isIndexTooLarge { refuseSubjectPurges(slot) }
         refuseHeldPurges(slot)
@@ -199,7 +206,7 @@ package final class Purger {
                 let isNew = index == states[slot].purges.count - 1 && !shard.work.isExhausted
                 guard isSweep ? rounds.admit(&states[slot].purges[index], at: shard.now) : isNew
                 else { continue }
-                groups[slot].topic.purge(purge, &progress)
+                topics[slot].purge(purge, &progress)
                 let steps = groups.subjectBudget.takeSteps()
                 shard.work.charge(steps: steps)
                 rounds.charge(steps: steps)
@@ -211,7 +218,7 @@ package final class Purger {
     }
 
     /// Continues the erasure of a message, which may already be deleted, and returns the new stage.
-    private func advanceErasure(_ sequence: Sequence, _ slot: Int) -> PurgeTask.ErasureStage {
+    private func advanceErasure(_ sequence: Sequence, _ slot: GroupSlot) -> PurgeTask.ErasureStage {
         var length: UInt32 = 0
         if groups[slot].topic.isLive(sequence) {
             switch groups.locate(of: sequence, slot) {
@@ -226,20 +233,20 @@ package final class Purger {
             case .gap, .end: return .waiting  // It is not committed yet.
             }
         }
-        groups[slot].topic.erase(sequence, length: length)
+        topics[slot].erase(sequence, length: length)
         return .decided
     }
 
-    private func remove(_ sequence: Sequence, _ slot: Int, from chunks: [Chunk]) {
+    private func remove(_ sequence: Sequence, _ slot: GroupSlot, from chunks: [Chunk]) {
         for chunk in chunks {
             guard let length = TopicState.length(of: sequence, in: chunk),
                 !groups[slot].topic.reachesFloor(.remove(sequence))
             else { continue }
-            groups[slot].topic.remove(sequence, length: length)
+            topics[slot].remove(sequence, length: length)
         }
     }
 
-    private func readForRemoval(_ plan: ReadPlan, _ sequence: Sequence, _ slot: Int) {
+    private func readForRemoval(_ plan: ReadPlan, _ sequence: Sequence, _ slot: GroupSlot) {
         let id = groups[slot].id
         diskReads.read(plan) { [unowned self] chunks in
             finishRemovalRead(id, sequence, chunks ?? [])
@@ -261,7 +268,7 @@ package final class Purger {
                 guard groups[slot].isLeader, let length = lengths.first,
                     !groups[slot].topic.reachesFloor(.erase(sequence))
                 else { continue }
-                groups[slot].topic.erase(sequence, length: length)
+                topics[slot].erase(sequence, length: length)
                 states[slot].purges[index].work = .erasure(sequence, .decided)
             case .head, .message, .erasure, .subject, .refused: continue
             }
@@ -269,7 +276,7 @@ package final class Purger {
     }
 
     /// Refuses the purges by subject, because the subject index exceeds its memory limit.
-    private func refuseSubjectPurges(_ slot: Int) {
+    private func refuseSubjectPurges(_ slot: GroupSlot) {
         let tasks = states[slot].purges
         states[slot].purges = tasks.filter { !$0.isBySubject }
         let text =
@@ -283,7 +290,7 @@ package final class Purger {
     /// Refuses the purges that conflict with a retention hold that was set after they started.
     ///
     /// The messages that they have already deleted stay deleted.
-    private func refuseHeldPurges(_ slot: Int) {
+    private func refuseHeldPurges(_ slot: GroupSlot) {
         let tasks = states[slot].purges
         func isHeld(_ task: PurgeTask) -> Bool {
             let topic = groups[slot].topic
@@ -300,10 +307,10 @@ package final class Purger {
         let held = tasks.filter(isHeld)
         guard !held.isEmpty else { return }
         states[slot].purges = tasks.filter { !isHeld($0) }
-        groups[slot].topic.endPurge()
+        topics[slot].endPurge()
         for task in states[slot].purges {
             guard case .head(let target) = task.work else { continue }
-            _ = groups[slot].topic.purge(.purge(before: target))
+            _ = topics[slot].purge(.purge(before: target))
         }
         for task in held { commands.answer(task.origin, .refused, text: retentionHoldText(slot)) }
     }
@@ -311,7 +318,7 @@ package final class Purger {
     // MARK: - Replying
 
     /// Replies to the commands that are finished or refused.
-    func answerPurges(_ slot: Int) {
+    func answerPurges(_ slot: GroupSlot) {
         guard !states[slot].purges.isEmpty, groups[slot].isLeader else { return }
         let tasks = states[slot].purges
         let done = tasks.filter { isDone($0, slot) }
@@ -327,15 +334,15 @@ package final class Purger {
     }
 
     /// Reports an unknown outcome for all purges, because this node may no longer be the leader.
-    func failPurges(_ slot: Int) {
-        groups[slot].topic.endPurge()
+    func failPurges(_ slot: GroupSlot) {
+        topics[slot].endPurge()
         let waiting = states[slot].purges
         states[slot].purges = []
         for purge in waiting { commands.answer(purge.origin, .unknown) }
     }
 
     /// Handles the confirmation of this node's leadership, or its timeout.
-    private func finishConfirmation(_ id: UInt64, _ slot: Int, isConfirmed: Bool) {
+    private func finishConfirmation(_ id: UInt64, _ slot: GroupSlot, isConfirmed: Bool) {
         guard let index = states[slot].purges.firstIndex(where: { $0.confirmation == id })
         else { return }
         guard isConfirmed else { return failPurges(slot) }
@@ -343,7 +350,7 @@ package final class Purger {
         answerPurges(slot)
     }
 
-    private func isDone(_ purge: PurgeTask, _ slot: Int) -> Bool {
+    private func isDone(_ purge: PurgeTask, _ slot: GroupSlot) -> Bool {
         guard purge.confirmation == nil else { return false }
         let topic = groups[slot].topic
         switch purge.work {
@@ -360,7 +367,7 @@ package final class Purger {
     // MARK: - Lifecycle and metrics
 
     /// Clears the state of a slot that now holds another group, or none.
-    func reset(_ slot: Int) { states.store(State(), at: slot) }
+    func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
 
     var metrics: [Metric] {
         [

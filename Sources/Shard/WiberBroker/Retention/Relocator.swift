@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 import WiberConsumer
 import WiberLog
 import WiberRaft
@@ -30,7 +30,7 @@ package final class Relocator {
     private static let failurePause = Instant.Span.seconds(10)
 
     /// The state of each topic that this node leads and that may have dead entries, by slot.
-    private var states: [Int: State] = [:]
+    private var states: [GroupSlot: State] = [:]
     /// The bytes that all passes may still read before the allowance is renewed.
     private var allowance = 0
     private var renewedAt = Instant.zero
@@ -61,7 +61,7 @@ package final class Relocator {
     }
 
     /// Starts or continues a pass, if this node leads the topic.
-    package func sweep(_ slot: Int) {
+    package func sweep(_ slot: GroupSlot) {
         guard groups[slot].isLeader, let term = groups[slot].raft?.currentTerm else {
             return reset(slot)
         }
@@ -87,17 +87,17 @@ package final class Relocator {
     }
 
     /// Forgets the pass of a replica that is retired, or of a slot that holds another group.
-    func reset(_ slot: Int) {
+    func reset(_ slot: GroupSlot) {
         if !states.isEmpty { states[slot] = nil }
     }
 
     // MARK: - Planning
 
-    private func plan(_ slot: Int) -> RelocationPass? {
+    private func plan(_ slot: GroupSlot) -> RelocationPass? {
         let group = groups[slot]
         let id = group.id
-        let options = log.withStore { $0.options }
-        let closedBytes = log.withStore { $0.closedSpan(id, from: .zero) }?.bytes ?? 0
+        let options = log.groups.options
+        let closedBytes = log.groups.closedSpan(id, from: .zero)?.bytes ?? 0
         guard closedBytes >= UInt64(options.relocationGainMin),
             closedBytes >= RelocationPass.gainNeeded(group.topic), mayAppend(slot),
             !group.configuration.isRestoring, !group.topic.limitsWait,
@@ -106,7 +106,7 @@ package final class Relocator {
         // Consumer state and message IDs keep their segments in any case.
         var limit = group.topic.oldestIDIndex?.previous ?? group.applied
         if stateFrom > .zero { limit = min(limit, stateFrom) }
-        let segments = log.store.closedSegments(id, from: .zero, to: Sequence(.max))
+        let segments = log.groups.closedSegments(id, from: .zero, to: Sequence(.max))
             .prefix { $0.indices.upperBound < limit }
             .map {
                 RelocationPass.Segment(
@@ -130,11 +130,11 @@ package final class Relocator {
     /// Whether the log takes an entry now.
     ///
     /// A small pass also runs at the quota or the reserve, because it frees more than it needs.
-    private func mayAppend(_ slot: Int) -> Bool {
+    private func mayAppend(_ slot: GroupSlot) -> Bool {
         guard consumerLog.mayAppend(slot) else { return false }
         guard disk.fullDisk != nil else { return true }
         let cost = RelocationPass.cost(groups[slot].topic)
-        return cost <= UInt64(log.store.segmentSize) && disk.hasSpace(toFreeWith: cost)
+        return cost <= UInt64(log.groups.segmentSize) && disk.hasSpace(toFreeWith: cost)
     }
 
     // MARK: - Relocating
@@ -148,7 +148,7 @@ package final class Relocator {
     }
 
     /// Reads messages and appends entries, until the pass must wait or is done.
-    private func advance(_ state: State, _ slot: Int) {
+    private func advance(_ state: State, _ slot: GroupSlot) {
         let group = groups[slot]
         while allowance > 0, !state.isReading, state.due <= shard.now, isCurrent(state, slot),
             mayAppend(slot)
@@ -178,12 +178,12 @@ package final class Relocator {
         }
     }
 
-    private func isCurrent(_ state: State, _ slot: Int) -> Bool {
+    private func isCurrent(_ state: State, _ slot: GroupSlot) -> Bool {
         states[slot] === state && groups[slot].isLeader
             && groups[slot].raft?.currentTerm == state.term
     }
 
-    private func add(_ chunks: [Chunk], for sequence: Sequence, _ state: State, _ slot: Int) {
+    private func add(_ chunks: [Chunk], for sequence: Sequence, _ state: State, _ slot: GroupSlot) {
         guard chunks.last?.header.nextSequence ?? .zero > sequence else {
             return pause(state, slot)
         }
@@ -193,7 +193,7 @@ package final class Relocator {
         }
     }
 
-    private func appendEntry(_ state: State, _ slot: Int) {
+    private func appendEntry(_ state: State, _ slot: GroupSlot) {
         let group = groups[slot]
         let entry = EntryID(index: group.lastEntry.index.next, term: state.term)
         let wall = clocks.logTime(slot)
@@ -210,7 +210,7 @@ package final class Relocator {
     /// Delays a pass that cannot read a message.
     ///
     /// A new pass would append the messages before that one again.
-    private func pause(_ state: State, _ slot: Int) {
+    private func pause(_ state: State, _ slot: GroupSlot) {
         state.due = shard.now + Self.failurePause
         shard.trace(
             .warning,

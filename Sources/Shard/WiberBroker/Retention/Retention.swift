@@ -23,6 +23,7 @@ package final class Retention {
     private let diskReads: DiskReads
     private let peers: PeerTable
     private let groups: GroupTable
+    private let topics: TopicWriter
     private let clocks: TopicClocks
     private let consensus: RaftDriver
     private let lifecycle: ReplicaLifecycle
@@ -36,7 +37,7 @@ package final class Retention {
     private let closer: SegmentCloser
 
     /// The state of each group, indexed by slot.
-    private var states: ContiguousArray<State> = []
+    private var states = TypedArray<GroupSlot, State>()
     private var counters = Counters()
 
     private final class State {
@@ -68,6 +69,7 @@ package final class Retention {
         _ markers: MarkerWriter
     ) {
         shard = lower.shard
+        topics = lower.topics
         log = lower.storage.log
         disk = lower.storage.disk
         diskReads = lower.storage.diskReads
@@ -90,7 +92,7 @@ package final class Retention {
 
     /// Applies TTLs and limits on the leader, and proposes a trim if no publish has recorded the
     /// result.
-    package func sweep(_ slot: Int) {
+    package func sweep(_ slot: GroupSlot) {
         guard groups[slot].isLeader, groups[slot].id != .meta, !shard.isStopping,
             !groups[slot].configuration.isRestoring
         else { return }
@@ -121,7 +123,7 @@ package final class Retention {
     /// Appends all queued removals to the log, without waiting for a sweep.
     ///
     /// - Precondition: ``ConsumerLog/mayAppend(_:)``.
-    package func logRemovals(_ slot: Int) {
+    package func logRemovals(_ slot: GroupSlot) {
         guard groups.withTopic(slot, { $0.removalQueueCount }) > 0 else { return }
         commits.seal(slot)
         // Each attempt shortens the queue, even if it needs no entry.
@@ -130,10 +132,10 @@ package final class Retention {
         }
     }
 
-    private func proposeTrim(_ slot: Int) {
+    private func proposeTrim(_ slot: GroupSlot) {
         guard let raft = groups[slot].raft else { return }
         let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)
-        let chunk = groups[slot].topic.trimChunk(
+        let chunk = topics[slot].trimChunk(
             group: groups[slot].id,
             entry: entry,
             wall: clocks.logTime(slot),
@@ -147,7 +149,7 @@ package final class Retention {
 
     /// Returns whether messages or state entries have become unnecessary since the last
     /// announcement.
-    private func isAnnouncementDue(_ slot: Int) -> Bool {
+    private func isAnnouncementDue(_ slot: GroupSlot) -> Bool {
         guard let stateFrom = consumerLog.lastEntry(slot)?.stateFrom else { return false }
         if closer.lastStart(slot) > states[slot].replicatedTo
             || closer.isDue(slot, stateFrom: stateFrom) || hasDeadSegment(slot, stateFrom)
@@ -164,9 +166,9 @@ package final class Retention {
     /// Returns whether the oldest segment is kept only because no announcement covers it.
     ///
     /// Consumers that come and go fill segments without any message being deleted.
-    private func hasDeadSegment(_ slot: Int, _ stateFrom: LogIndex) -> Bool {
+    private func hasDeadSegment(_ slot: GroupSlot, _ stateFrom: LogIndex) -> Bool {
         let id = groups[slot].id
-        guard let oldest = log.withStore({ $0.closedSegment(id, after: .zero) }) else {
+        guard let oldest = log.groups.closedSegment(id, after: .zero) else {
             return false
         }
         let last = oldest.indices.upperBound
@@ -179,7 +181,7 @@ package final class Retention {
     ///
     /// A replica that is out of disk space, or has long been unreachable or stalled, is ignored. It
     /// later receives a snapshot. The index never passes the start of the consumer state.
-    private func announceReplicated(_ slot: Int) {
+    private func announceReplicated(_ slot: GroupSlot) {
         states[slot].lastAnnouncement = shard.now
         // Seal first, because a busy topic always has an open chunk.
         commits.seal(slot)
@@ -219,7 +221,7 @@ package final class Retention {
 
     /// Returns whether a node has been silent for too long, counted from this node's election at
     /// the earliest.
-    private func isAbsent(_ node: NodeID, _ slot: Int) -> Bool {
+    private func isAbsent(_ node: NodeID, _ slot: GroupSlot) -> Bool {
         let elected = groups[slot].electedAt ?? shard.now
         let lastContact = max(peers.liveness[node] ?? elected, elected)
         return shard.now.since(lastContact) > shard.limits.replicaAbsence
@@ -231,7 +233,7 @@ package final class Retention {
     ///
     /// Every commit and every finished read continues the loading, so that expiry keeps up with
     /// publishing.
-    func loadHead(_ slot: Int) {
+    func loadHead(_ slot: GroupSlot) {
         // Bound the work in bytes. Each chunk also has a fixed cost, which limits small chunks.
         var budget = 16 << 20
         while budget > 0, !states[slot].isReadingHead,
@@ -241,7 +243,7 @@ package final class Retention {
             switch groups.locate(of: sequence, slot) {
             case .chunk(let chunk):
                 budget -= chunk.bytes.count
-                groups[slot].topic.feedHead(chunk)
+                topics[slot].feedHead(chunk)
             case .plan(var plan):
                 plan.bodiesFrom = LogIndex(.max)
                 readHead(plan, slot)
@@ -250,7 +252,7 @@ package final class Retention {
         }
     }
 
-    private func readHead(_ plan: ReadPlan, _ slot: Int) {
+    private func readHead(_ plan: ReadPlan, _ slot: GroupSlot) {
         let id = groups[slot].id
         states[slot].isReadingHead = true
         diskReads.start(plan) { [unowned self] event in
@@ -264,16 +266,16 @@ package final class Retention {
         }
     }
 
-    private func feedHead(_ chunks: [Chunk], _ slot: Int) {
+    private func feedHead(_ chunks: [Chunk], _ slot: GroupSlot) {
         states[slot].isReadingHead = false
-        for chunk in chunks where chunk.header.count > 0 { groups[slot].topic.feedHead(chunk) }
+        for chunk in chunks where chunk.header.count > 0 { topics[slot].feedHead(chunk) }
         if groups[slot].isLeader, !chunks.isEmpty { loadHead(slot) }
     }
 
     // MARK: - Deleting segments
 
     /// Applies a committed trim entry, and deletes the segments that its announcement releases.
-    package func applyTrim(_ slot: Int, _ chunk: Chunk) {
+    package func applyTrim(_ slot: GroupSlot, _ chunk: Chunk) {
         guard let announcement = TrimAnnouncement(chunk) else { return }
         if announcement.startsSegment { closer.didApply(chunk.header, slot) }
         let through = min(announcement.replicated, groups[slot].applied)
@@ -285,7 +287,7 @@ package final class Retention {
     /// Deletes the segments that were kept only for message IDs that have since expired.
     ///
     /// Also compacts the Raft log.
-    package func deleteExpiredFiles(_ slot: Int) {
+    package func deleteExpiredFiles(_ slot: GroupSlot) {
         if groups[slot].raft != nil, states[slot].replicatedTo > .zero {
             closer.syncSuccessor(slot)
             trimFiles(slot)
@@ -300,7 +302,7 @@ package final class Retention {
     }
 
     /// Deletes the segments up to the announced index that no message, message ID or backup needs.
-    func trimFiles(_ slot: Int) {
+    func trimFiles(_ slot: GroupSlot) {
         eraser.willTrim(slot)
         let through = states[slot].replicatedTo
         // Keep the entries whose message IDs are in the deduplication table. A restart reloads
@@ -309,28 +311,28 @@ package final class Retention {
         if Mutant.idsTrimmed.isOn { oldest = nil }
         let limit = min(through, oldest?.previous ?? through)
         let (id, first) = (groups[slot].id, groups[slot].topic.firstSequence)
-        log.store.trim(id, below: min(first, backups.firstPinnedSequence(id)), index: limit)
+        log.segments.trim(id, below: min(first, backups.firstPinnedSequence(id)), index: limit)
         let relocations = groups.withTopic(slot) { $0.relocations }
         guard relocations.lastIndex > .zero, let raft = groups[slot].raft else { return }
         // A backup reads its messages where they were when it started.
         if !backups.isBackedUp(id) {
             for release in relocations.releases(from: first, through: raft.durableIndex) {
-                log.store.trim(id, below: release.sequence, index: min(limit, release.index))
+                log.segments.trim(id, below: release.sequence, index: min(limit, release.index))
             }
         }
-        groups[slot].topic.trimmed(before: log.store.firstIndex(id) ?? .zero)
+        topics[slot].trimmed(before: log.groups.firstIndex(id) ?? .zero)
     }
 
     // MARK: - Lifecycle and metrics
 
     /// Clears the state of a slot that now holds another group, or none.
-    func reset(_ slot: Int) {
+    func reset(_ slot: GroupSlot) {
         states.store(State(), at: slot)
         closer.reset(slot)
     }
 
     /// Forgets the progress of a retired replica.
-    func didRetire(_ slot: Int) {
+    func didRetire(_ slot: GroupSlot) {
         markers.didRetire(slot)
         closer.reset(slot)
         states[slot].replicatedTo = .zero

@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 import WiberLog
 import WiberReplica
 import WiberShardContext
@@ -18,6 +18,7 @@ package final class SubjectIndexer {
     private let disk: DiskHealth
     private let diskReads: DiskReads
     private let groups: GroupTable
+    private let topics: TopicWriter
     private let commits: CommitQueue
 
     /// The maximum number of subjects that one sweep visits.
@@ -30,7 +31,7 @@ package final class SubjectIndexer {
     private static let chunkOverhead = 1 << 10
 
     /// The state of each group, indexed by slot.
-    private var states: ContiguousArray<State> = []
+    private var states = TypedArray<GroupSlot, State>()
     /// Rotates the start of a sweep, so that one large topic cannot starve the others.
     private var sweepCount = 0
 
@@ -48,6 +49,7 @@ package final class SubjectIndexer {
     init(_ lower: BrokerDependencies, _ commits: CommitQueue) {
         work = lower.shard.work
         log = lower.storage.log
+        topics = lower.topics
         disk = lower.storage.disk
         diskReads = lower.storage.diskReads
         groups = lower.replicas.groups
@@ -71,7 +73,7 @@ package final class SubjectIndexer {
             guard remaining > 0 else { continue }
             let isLeader = groups[slot].isLeader
             let limit = min(remaining, Self.subjectsPerSweep.perTopic)
-            let visited = groups[slot].topic.sweepSubjects(most: limit, isLeader: isLeader)
+            let visited = topics[slot].sweepSubjects(most: limit, isLeader: isLeader)
             work.charge(steps: groups.subjectBudget.takeSteps())
             remaining -= visited
             if visited > 0 { groups.markActive(slot) }
@@ -79,18 +81,18 @@ package final class SubjectIndexer {
         sweepCount += 1
     }
 
-    private func buildIndex(_ slot: Int) {
+    private func buildIndex(_ slot: GroupSlot) {
         groups.markActive(slot)
         loadChunks(slot)
         if groups[slot].topic.isIndexComplete {
-            groups[slot].topic.sweepSubjectsAgain()
+            topics[slot].sweepSubjectsAgain()
         }
     }
 
     /// Adds chunks to the index until it is complete, the budget is spent or a disk read is needed.
-    private func loadChunks(_ slot: Int) {
+    private func loadChunks(_ slot: GroupSlot) {
         var budget = Self.indexBudget
-        while states[slot].indexRead == nil, let next = groups[slot].topic.indexNeeds() {
+        while states[slot].indexRead == nil, let next = topics[slot].indexNeeds() {
             guard budget == Self.indexBudget || budget > 0 && !work.isExhausted else { return }
             budget -= Self.chunkOverhead
             switch groups.locate(of: next, slot) {
@@ -104,7 +106,7 @@ package final class SubjectIndexer {
                 let id = groups[slot].id
                 let token = diskReads.start(plan) { [unowned self] in handle($0, of: id) }
                 states[slot].indexRead = (token, next)
-            case .gap(let first): groups[slot].topic.skipIndex(to: max(first, next.next))
+            case .gap(let first): topics[slot].skipIndex(to: max(first, next.next))
             case .end: return
             }
         }
@@ -112,8 +114,8 @@ package final class SubjectIndexer {
         // All committed messages are indexed. The uncommitted chunks are in memory.
         let id = groups[slot].id
         var index = groups[slot].applied.next
-        while let chunk = log.store.chunk(id, at: index) {
-            groups[slot].topic.feedIndex(chunk)
+        while let chunk = log.groups.chunk(id, at: index) {
+            topics[slot].feedIndex(chunk)
             index = index.next
         }
         commits.seal(slot)
@@ -137,31 +139,31 @@ package final class SubjectIndexer {
     }
 
     /// Returns the slot of a finished read, unless it was abandoned or the index was restarted.
-    private func endIndexRead(_ group: GroupID, _ token: UInt64) -> Int? {
+    private func endIndexRead(_ group: GroupID, _ token: UInt64) -> GroupSlot? {
         guard let slot = groups.slotOfGroup[group], let read = states[slot].indexRead,
             read.token == token
         else { return nil }
         states[slot].indexRead = nil
         // Skip the messages that expired during the read.
-        guard let next = groups[slot].topic.indexNeeds(), next >= read.from else { return nil }
+        guard let next = topics[slot].indexNeeds(), next >= read.from else { return nil }
         return slot
     }
 
     /// Adds the next chunk, and skips any gap in the sequences before it.
-    private func addToIndex(_ chunk: Chunk, _ slot: Int) {
+    private func addToIndex(_ chunk: Chunk, _ slot: GroupSlot) {
         work.charge(bytes: chunk.bytes.count)
         work.charge(steps: 2 * Int(chunk.header.count))
-        groups[slot].topic.skipIndex(to: chunk.header.baseSequence)
-        groups[slot].topic.feedIndex(chunk)
+        topics[slot].skipIndex(to: chunk.header.baseSequence)
+        topics[slot].feedIndex(chunk)
     }
 
     // MARK: - Summaries
 
     /// Schedules the summary of the next closed segment, unless the disk has other work.
-    private func summarize(_ slot: Int) {
+    private func summarize(_ slot: GroupSlot) {
         let (id, after) = (groups[slot].id, states[slot].summarized)
         guard !log.isSummarizing,
-            let segment = log.withStore({ $0.closedSegment(id, after: after) }), !log.isBusy,
+            let segment = log.groups.closedSegment(id, after: after), !log.isBusy,
             disk.fullDisk == nil
         else { return }
         groups.markActive(slot)
@@ -178,19 +180,18 @@ package final class SubjectIndexer {
         _ plan: ReadPlan,
         of segment: LogIndex,
         from next: Sequence,
-        _ slot: Int
+        _ slot: GroupSlot
     ) {
         let id = groups[slot].id
         let token = diskReads.start(plan.forSummary) { [unowned self] event in
             guard case .done(let pages, let token) = event else { return handle(event, of: id) }
             guard let slot = endIndexRead(id, token) else { return }
-            let group = groups[slot]
             let end = pages.first.flatMap { page in
-                try? SummaryPage.forEachMessage(in: page) { group.topic.feedIndex($0) }
+                try? SummaryPage.forEachMessage(in: page) { topics[slot].feedIndex($0) }
             }
             work.charge(bytes: 16 * (pages.first?.bytes.count ?? 0))
             if end == nil { states[slot].unsummarized = segment }
-            group.topic.finishFeeding(before: end ?? .zero)
+            topics[slot].finishFeeding(before: end ?? .zero)
             buildIndex(slot)
         }
         states[slot].indexRead = (token, next)
@@ -199,9 +200,9 @@ package final class SubjectIndexer {
     // MARK: - Finishing rollups
 
     /// Checks the next chunk that may contain an unfinished rollup, if this node is the leader.
-    package func sweepRollups(_ slot: Int) {
+    package func sweepRollups(_ slot: GroupSlot) {
         guard groups[slot].isLeader, !states[slot].isReadingRollups,
-            let next = groups[slot].topic.rollupsNeed()
+            let next = topics[slot].rollupsNeed()
         else { return }
         switch groups.locate(of: next, slot) {
         case .chunk(let chunk): finishRollups(in: [chunk], slot)
@@ -209,7 +210,7 @@ package final class SubjectIndexer {
             states[slot].isReadingRollups = true
             let id = groups[slot].id
             diskReads.read(plan) { [unowned self] in finishRollupRead(id, next, $0 ?? []) }
-        case .gap(let first): groups[slot].topic.skipRollups(to: max(first, next.next))
+        case .gap(let first): topics[slot].skipRollups(to: max(first, next.next))
         case .end: return
         }
     }
@@ -219,13 +220,13 @@ package final class SubjectIndexer {
     private func finishRollupRead(_ group: GroupID, _ sequence: Sequence, _ chunks: [Chunk]) {
         guard let slot = groups.slotOfGroup[group] else { return }
         states[slot].isReadingRollups = false
-        guard groups[slot].isLeader, groups[slot].topic.rollupsNeed() == sequence else { return }
+        guard groups[slot].isLeader, topics[slot].rollupsNeed() == sequence else { return }
         finishRollups(in: chunks, slot)
     }
 
-    private func finishRollups(in chunks: [Chunk], _ slot: Int) {
+    private func finishRollups(in chunks: [Chunk], _ slot: GroupSlot) {
         for chunk in chunks {
-            groups[slot].topic.finishRollups(in: chunk) { body in
+            topics[slot].finishRollups(in: chunk) { body in
                 body.headers.flatMap { try? PublishHeaders.rollup($0) } == .subject
             }
             work.charge(steps: groups.subjectBudget.takeSteps())
@@ -236,10 +237,10 @@ package final class SubjectIndexer {
     // MARK: - Lifecycle
 
     /// Clears the state of a slot that now holds another group, or none.
-    func reset(_ slot: Int) { states.store(State(), at: slot) }
+    func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
 
     /// Abandons the reads for a retired replica.
-    func didRetire(_ slot: Int) {
+    func didRetire(_ slot: GroupSlot) {
         states[slot].indexRead = nil
         states[slot].isReadingRollups = false
         states[slot].summarized = .zero

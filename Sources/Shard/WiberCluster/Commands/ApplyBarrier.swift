@@ -83,7 +83,7 @@ package final class ApplyBarrier {
 
     private func finish(_ id: UInt64) { waits.removeValue(forKey: id)?.completion() }
 
-    private func livePeer(_ node: NodeID) -> Int? {
+    private func livePeer(_ node: NodeID) -> PeerIndex? {
         guard let peerIndex = peers.index(of: node), peers.isConnected(node),
             peers[peerIndex].incoming != nil  // The reply arrives on the incoming link.
         else { return nil }

@@ -120,7 +120,7 @@ package final class CommandRouter {
     }
 
     /// Advances the admin commands of a group, which may have a new leader or new entries.
-    package func endTurn(of slot: Int) {
+    package func endTurn(of slot: GroupSlot) {
         guard !adminTasks.isEmpty else { return }
         let id = groups[slot].id
         for token in adminTasks.keys.sorted() {
@@ -193,7 +193,7 @@ package final class CommandRouter {
         }
     }
 
-    private func sendToLeader(_ token: UInt64, _ command: [UInt8], _ slot: Int) {
+    private func sendToLeader(_ token: UInt64, _ command: [UInt8], _ slot: GroupSlot) {
         if groups[slot].isLeader {
             adminTasks[token]?.stage = .sent(request: nil)
             return accept(command, slot, .local(token: token))
@@ -247,7 +247,7 @@ package final class CommandRouter {
             + " Reason: \(reason)"
     }
 
-    private func topicTimeoutText(_ slot: Int) -> String {
+    private func topicTimeoutText(_ slot: GroupSlot) -> String {
         guard let leader = groups[slot].leader else { return groups.noLeaderText(slot) }
         return
             "Nothing was changed. The topic's leader, \(peers.name(of: leader)), is busy, out of"
@@ -313,7 +313,7 @@ package final class CommandRouter {
     /// Queues a command on the meta leader.
     ///
     /// A topic's commands go to the delegate.
-    private func accept(_ bytes: [UInt8], _ slot: Int, _ origin: CommandOrigin) {
+    private func accept(_ bytes: [UInt8], _ slot: GroupSlot, _ origin: CommandOrigin) {
         guard groups[slot].id == .meta else {
             delegate?.receivedTopicCommand(bytes, in: slot, from: origin)
             return
@@ -343,7 +343,7 @@ package final class CommandRouter {
 
     /// Validates and proposes a command; `nil` is one that could not be decoded.
     private func propose(_ requested: MetaCommand?, _ origin: CommandOrigin) {
-        let slot = GroupTable.metaSlot
+        let slot = GroupSlot.meta
         guard let command = requested.flatMap(resolve) else {
             let text =
                 "The leader does not support this command. It may be running an older version."
@@ -414,7 +414,7 @@ package final class CommandRouter {
     private func isOutdated(_ command: MetaCommand) -> Bool {
         guard case .expireTopic(let group, _) = command else { return false }
         let next = groups.meta.applied.next
-        if let chunk = log.withStore({ $0.chunk(.meta, at: next) }),
+        if let chunk = log.groups.chunk(.meta, at: next),
             case .updateTopic(group, from: _, to: _)? = MetaCommand(chunk)
         {
             return true

@@ -14,6 +14,7 @@ import WiberTransport
 package final class FeatureLevels {
     private let shard: ShardContext
     private let log: LogScheduler
+    private let writer: LogWriter
     private let peers: PeerTable
     private let links: PeerTransport
     private let detector: FailureDetector
@@ -21,6 +22,7 @@ package final class FeatureLevels {
 
     init(_ lower: ClusterDependencies, _ meta: MetaStore) {
         shard = lower.shard
+        writer = lower.writer
         log = lower.storage.log
         peers = lower.transport.peers
         links = lower.transport.links
@@ -33,9 +35,9 @@ package final class FeatureLevels {
     /// Lower levels are ignored. If this node does not support the level, it stops with a fatal
     /// error.
     package func activate(_ level: FeatureLevel) {
-        guard level > log.store.superblock.level else { return }
+        guard level > log.superblock.level else { return }
         if let conflict = ownConflict(with: level) { return shard.emit(.fatal("\(conflict)")) }
-        log.store.raise(to: level)
+        writer.raise(to: level)
         detector.sendHeartbeats()
         // Disconnect the peers that do not support the level.
         for peerIndex in peers.indices
@@ -55,7 +57,7 @@ package final class FeatureLevels {
     /// - Returns: `false` if the link was dropped.
     @discardableResult
     package func activate(_ level: FeatureLevel, announcedOn connection: ConnectionID) -> Bool {
-        guard level > log.store.superblock.level else { return true }
+        guard level > log.superblock.level else { return true }
         if let conflict = ownConflict(with: level) {
             links.drop(connection, "\(conflict)")
             return false

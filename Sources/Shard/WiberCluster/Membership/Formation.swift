@@ -23,6 +23,7 @@ import WiberTransport
 package final class Formation {
     private let shard: ShardContext
     private let log: LogScheduler
+    private let writer: LogWriter
     private let peers: PeerTable
     private let groups: GroupTable
     private let meta: MetaStore
@@ -32,6 +33,7 @@ package final class Formation {
 
     init(_ lower: ClusterDependencies, _ meta: MetaStore, _ membership: Membership) {
         shard = lower.shard
+        writer = lower.writer
         log = lower.storage.log
         peers = lower.transport.peers
         groups = lower.replicas.groups
@@ -41,7 +43,7 @@ package final class Formation {
 
     /// The progress of formation on this node, which its heartbeats announce.
     package var stage: Heartbeat.Formation {
-        if log.store.superblock.clusterID != .zero { return .committed }
+        if log.superblock.clusterID != .zero { return .committed }
         return meta.stateInLog.isFormed || meta.cursor.awaitsCheckpoint ? .inLog : .none
     }
 
@@ -61,17 +63,17 @@ package final class Formation {
     ///
     /// It may if it belongs to a cluster, if its log names its store, or if it may found a cluster.
     package var mayCampaign: Bool {
-        guard log.store.superblock.clusterID == .zero else { return true }
+        guard log.superblock.clusterID == .zero else { return true }
         let state = meta.stateInLog
         guard state.isFormed else { return !meta.cursor.awaitsCheckpoint && obstacles.isEmpty }
-        return state.node(shard.selfID)?.storeID == log.store.superblock.storeID
+        return state.node(shard.selfID)?.storeID == log.superblock.storeID
     }
 
     /// Whether this node may vote for `node`.
     ///
     /// It must not if `node` would form a second cluster.
     package func mayVote(for node: NodeID) -> Bool {
-        guard log.store.superblock.clusterID == .zero, hasFormedPeer else { return true }
+        guard log.superblock.clusterID == .zero, hasFormedPeer else { return true }
         return peers.index(of: node).map { peers[$0].formation != .none } ?? false
     }
 
@@ -104,7 +106,7 @@ package final class Formation {
         let nodes = peers.prefix(shard.configuration.nodes.count).map { peer in
             var record = NodeRecord(peer.address)
             record.id = peer.id
-            record.storeID = peer.id == shard.selfID ? log.store.superblock.storeID : peer.storeID
+            record.storeID = peer.id == shard.selfID ? log.superblock.storeID : peer.storeID
             return record
         }
         let cluster = UniqueID(high: shard.random.next(), low: shard.random.next() | 1)
@@ -134,15 +136,15 @@ package final class Formation {
         shard.trace(.info, "cluster formed", [("cluster_id", "\(cluster)")])
         membership.nodesChanged()
         // If the entry does not name this store, the node waits for a `bindStore` entry.
-        guard meta.state.node(shard.selfID)?.storeID == log.store.superblock.storeID else { return }
+        guard meta.state.node(shard.selfID)?.storeID == log.superblock.storeID else { return }
         bind(cluster)
     }
 
     /// Records the cluster ID and this node's number in the superblock, unless it has them.
     package func bind(_ cluster: UniqueID) {
-        guard log.store.superblock.clusterID == .zero else { return }
-        log.store.bind(clusterID: cluster, nodeID: shard.selfID)
-        groups.meta.raft?.areTermsDivided = false
+        guard log.superblock.clusterID == .zero else { return }
+        writer.bind(clusterID: cluster, nodeID: shard.selfID)
+        groups.endDividedTerms()
     }
 
     // MARK: Initial voters
@@ -160,7 +162,7 @@ package final class Formation {
                 return Self.metaConfiguration(of: cluster.founderCount)
             }
         }
-        return self.log.store.superblock.clusterID == .zero && !shard.configuration.onlyJoins
+        return self.log.superblock.clusterID == .zero && !shard.configuration.onlyJoins
             ? Self.metaConfiguration(of: shard.configuration.nodes.count)
             : Configuration(voters: [])
     }

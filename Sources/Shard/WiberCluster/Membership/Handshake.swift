@@ -1,5 +1,5 @@
 import WiberAuth
-import WiberBase
+package import WiberBase
 import WiberLog
 import WiberMeta
 package import WiberPeerProtocol
@@ -77,7 +77,7 @@ package final class Handshake {
         }
         refuse(hello, code, text, connection)
         if code == .unknownNode { membership.discoverNodes(hello) }
-        let ownCluster = log.store.superblock.clusterID
+        let ownCluster = log.superblock.clusterID
         if ownCluster == .zero || hello.cluster == ownCluster {
             if code == .level { noteConflict(with: hello.level) }
         } else if hello.cluster != .zero {
@@ -94,7 +94,7 @@ package final class Handshake {
 
     /// Sends the reply, which has this node's IDs only if the handshake is accepted.
     private func reply(to hello: Hello, _ code: HelloRefusal?, _ text: String, _ id: ConnectionID) {
-        let own = log.store.superblock
+        let own = log.superblock
         var body = HelloReply(
             refusal: code,
             text: text,
@@ -123,24 +123,17 @@ package final class Handshake {
     }
 
     /// Makes `connection` the peer's incoming link, and records the contents of `hello`.
-    private func accept(_ hello: Hello, from peerIndex: Int, _ connection: ConnectionID) {
+    private func accept(_ hello: Hello, from peerIndex: PeerIndex, _ connection: ConnectionID) {
         if peers[peerIndex].incoming != connection {
             links.closeIncoming(from: peerIndex, reason: "the node reconnected")
         }
         foreignNodes.remove(hello.node)
         formation.bootstrap.recordHandshake(by: peers[peerIndex].id, hasOwnStore: true)
-        peers[peerIndex].incoming = connection
-        if peers[peerIndex].incarnation != hello.incarnation {
-            peers[peerIndex].incarnation = hello.incarnation
-            consensus.stepAll(.restarted(peers[peerIndex].id))
-        }
-        peers[peerIndex].storeID = hello.store
-        recordVersions(hello.wire, hello.levels, hello.software, from: peerIndex)
+        let hasRestarted = peers[peerIndex].incarnation != hello.incarnation
+        peers.didHandshake(peerIndex, hello, announcing: announced(hello), on: connection)
+        if hasRestarted { consensus.stepAll(.restarted(peers[peerIndex].id)) }
         levels.activate(hello.level)
-        peers[peerIndex].announced = announced(hello)
-        peers[peerIndex].advertise(hello.advertised)
         delegate?.reachableNodesChanged()
-        peers[peerIndex].formation = hello.cluster == .zero ? .none : .committed
         links.identify(connection, as: peerIndex)
         peers.heardFrom(peers[peerIndex].id)
         links.dialBack(peerIndex)
@@ -152,9 +145,9 @@ package final class Handshake {
     /// A member is matched by its number. Any other node is matched by name, preferring the record
     /// with its store and then a record without a store. Until the cluster's nodes are known, only
     /// configured nodes match.
-    private func identify(_ hello: Hello) -> Int? {
+    private func identify(_ hello: Hello) -> PeerIndex? {
         let known = membership.knownNodes
-        let ownCluster = log.store.superblock.clusterID
+        let ownCluster = log.superblock.clusterID
         guard !known.isEmpty else {
             // A sender with another number has replaced the configured node. Treat it as unknown,
             // so that this node asks it for the node list.
@@ -194,9 +187,9 @@ package final class Handshake {
     /// The reason to refuse a handshake, or `nil` to accept it.
     private func refusal(
         of hello: Hello,
-        _ peerIndex: Int?
+        _ peerIndex: PeerIndex?
     ) -> (code: HelloRefusal, text: String)? {
-        let ownCluster = log.store.superblock.clusterID
+        let ownCluster = log.superblock.clusterID
         if let text = wireRefusal(of: hello.wire, hello.node) { return (.version, text) }
         if meta.state.formerClusters.contains(hello.cluster) {
             return (.otherCluster, RecoveryAdvice.formerMember(hello.node))
@@ -287,7 +280,7 @@ package final class Handshake {
         shard.emit(
             .fatal(
                 "The data directory of \(shard.configuration.nodeName) belongs to cluster"
-                    + " \(log.store.superblock.clusterID), but the configured nodes belong to"
+                    + " \(log.superblock.clusterID), but the configured nodes belong to"
                     + " cluster \(hello.cluster). Check the data directory and the configuration."
             )
         )
@@ -309,18 +302,18 @@ package final class Handshake {
     // MARK: Outgoing connections
 
     /// The handshake that this node sends to the peer at `peerIndex`.
-    package func hello(to peerIndex: Int) -> Hello {
+    package func hello(to peerIndex: PeerIndex) -> Hello {
         let known = membership.knownNodes
         var hello = Hello(
-            cluster: log.store.superblock.clusterID,
+            cluster: log.superblock.clusterID,
             listHash: shard.configuration.listHash,
             node: shard.configuration.nodeName,
-            store: log.store.superblock.storeID,
-            incarnation: log.store.superblock.incarnation,
+            store: log.superblock.storeID,
+            incarnation: log.superblock.incarnation,
             shardCount: 1,
             wantsNodes: membership.isBehind || known.isEmpty
         )
-        if log.store.superblock.clusterID != .zero { hello.number = shard.selfID }
+        if log.superblock.clusterID != .zero { hello.number = shard.selfID }
         hello.wire = shard.configuration.wire
         hello.levels = shard.configuration.levels
         hello.level = meta.level
@@ -353,7 +346,7 @@ package final class Handshake {
         joinRefusal = nil
         versionRefusal = nil
         membership.learn(reply.cluster, reply.nodes)
-        guard membership.joining == nil, peerIndex < peers.count,
+        guard membership.joining == nil, peerIndex < peers.endIndex,
             peers[peerIndex].linkConnection == connection
         else { return }
         guard !peers[peerIndex].isGuess else {
@@ -372,10 +365,7 @@ package final class Handshake {
         let isSameIncarnation = peers[peerIndex].incarnation == reply.incarnation
         // Frames from the previous process must not be mistaken for frames from the new one.
         if !isSameIncarnation { links.closeIncoming(from: peerIndex, reason: "the node restarted") }
-        peers[peerIndex].incarnation = reply.incarnation
-        peers[peerIndex].storeID = reply.store
-        peers[peerIndex].formation = reply.cluster == .zero ? .none : .committed
-        recordVersions(reply.wire, reply.levels, reply.software, from: peerIndex)
+        peers.didHandshake(peerIndex, reply)
         guard levels.activate(reply.level, announcedOn: connection) else { return }
         linkOpened(peerIndex, connection, isSameIncarnation: isSameIncarnation)
     }
@@ -389,9 +379,12 @@ package final class Handshake {
         return bound != .zero && bound != store
     }
 
-    private func linkOpened(_ peerIndex: Int, _ connection: ConnectionID, isSameIncarnation: Bool) {
+    private func linkOpened(
+        _ peerIndex: PeerIndex,
+        _ connection: ConnectionID,
+        isSameIncarnation: Bool
+    ) {
         let node = peers[peerIndex].id
-        peers[peerIndex].refusedAsForeign = false
         formation.bootstrap.refusedSince = nil
         links.open(peerIndex, connection, isSameIncarnation: isSameIncarnation)
         detector.sendHeartbeat(to: peerIndex)
@@ -410,13 +403,13 @@ package final class Handshake {
     private func handleRefusal(
         _ refusal: HelloRefusal,
         _ reply: HelloReply,
-        _ peerIndex: Int,
+        _ peerIndex: PeerIndex,
         _ connection: ConnectionID
     ) {
         let text = reply.text
         // If the peer belongs to a cluster, wait to be admitted instead of forming a second one.
-        if log.store.superblock.clusterID == .zero, reply.cluster != .zero {
-            peers[peerIndex].formation = .committed
+        if log.superblock.clusterID == .zero, reply.cluster != .zero {
+            peers.didFindInCluster(peerIndex)
         }
         shard.trace(
             TraceEvent.Level(refusal),
@@ -434,7 +427,7 @@ package final class Handshake {
             guard meta.state.node(peers[peerIndex].id)?.storeID != .zero,
                 !meta.state.formerClusters.map(shard.fingerprint).contains(reply.cluster)
             else { return }
-            peers[peerIndex].refusedAsForeign = true
+            peers.wasRefusedAsForeign(by: peerIndex)
             let others = peers.present.filter { $0.id != shard.selfID }
             let isMajority = others.count(where: \.refusedAsForeign) > others.count / 2
             let isAccepted = others.contains { $0.openLink != nil }
@@ -453,20 +446,6 @@ package final class Handshake {
     }
 
     // MARK: Versions and feature levels
-
-    /// Records the protocol versions, feature levels and release that a peer has announced.
-    private func recordVersions(
-        _ wire: WireVersions,
-        _ levels: LevelRange,
-        _ software: String,
-        from peerIndex: Int
-    ) {
-        peers[peerIndex].wire = wire
-        peers[peerIndex].wireVersion =
-            shard.configuration.wire.common(with: wire) ?? peers[peerIndex].wireVersion
-        peers[peerIndex].levels = levels
-        peers[peerIndex].software = SoftwareName.isValid(software) ? software : ""
-    }
 
     /// The reason why this node cannot talk to `node`, or `nil` if they share a protocol version.
     private func wireRefusal(of wire: WireVersions, _ node: String) -> String? {

@@ -15,6 +15,7 @@ import WiberTransport
 package final class Membership {
     private let shard: ShardContext
     private let log: LogScheduler
+    private let writer: LogWriter
     private let peers: PeerTable
     private let links: PeerTransport
     private let groups: GroupTable
@@ -37,6 +38,7 @@ package final class Membership {
 
     init(_ lower: ClusterDependencies, _ meta: MetaStore) {
         shard = lower.shard
+        writer = lower.writer
         log = lower.storage.log
         peers = lower.transport.peers
         links = lower.transport.links
@@ -66,7 +68,7 @@ package final class Membership {
         let nodes = knownNodes
         guard let last = nodes.last else { return }
         while peers.last?.isGuess == true {
-            links.closeLinks(peers.count - 1)
+            links.closeLinks(peers.endIndex.advanced(by: -1))
             peers.removeGuess()
         }
         peers.growPeers(to: Int(last.id.rawValue))
@@ -77,20 +79,19 @@ package final class Membership {
                 links.closeLinks(peerIndex)
             } else if isOther, let record, hasOtherStore(peers[peerIndex], record) {
                 // The peer was admitted before its store was known. Its next handshake is refused.
-                peers[peerIndex].storeID = .zero
+                peers.forgetStore(peerIndex)
                 links.closeLinks(peerIndex)
             }
             guard let record else {
-                peers[peerIndex].isPresent = false
+                peers.didRemove(peerIndex)
                 continue
             }
             let configured = shard.configuration.nodes.first { $0.name == record.name }
             let address = isOther ? NodeAddress(record) : shard.ownAddress ?? NodeAddress(record)
-            peers[peerIndex].take(address, configured: configured)
-            peers[peerIndex].otherAddress = isOther && !record.isLeaving ? configured : nil
+            let other = isOther && !record.isLeaving ? configured : nil
+            peers.didList(peerIndex, at: address, configured: configured, other: other)
         }
-        let present = peers.present.map(\.id)
-        if !groups.isEmpty { groups.meta.replicas = present }
+        groups.placeMeta(on: peers.present.map(\.id))
         delegate?.reachableNodesChanged()
         mustCompareNodes = true
         meta.requestDecision()
@@ -117,7 +118,7 @@ package final class Membership {
     ///
     /// This happens when this node is new, or was down while the sender joined.
     func discoverNodes(_ hello: Hello) {
-        let own = log.store.superblock.clusterID
+        let own = log.superblock.clusterID
         guard hello.cluster != .zero, own == .zero && knownNodes.isEmpty || own == hello.cluster,
             HostName.isValid(hello.host), hello.rpcPort > 0,
             peers.count(where: \.isGuess) < MetaState.nodesMax
@@ -133,15 +134,12 @@ package final class Membership {
         )
         address.advertised = hello.advertised
         guard !peers.contains(where: { $0.isPresent && $0.address == address }) else { return }
-        peers.growPeers(to: peers.count + 1)
-        peers[peers.count - 1].take(address)
-        peers[peers.count - 1].isGuess = true
-        peers[peers.count - 1].formation = .committed
+        peers.addGuess(address)
     }
 
     /// The encoded node list for a handshake reply; empty if it was not requested or is unknown.
     func nodeList(for hello: Hello) -> [UInt8] {
-        hello.wantsNodes && log.store.superblock.clusterID != .zero && meta.state.isFormed
+        hello.wantsNodes && log.superblock.clusterID != .zero && meta.state.isFormed
             ? MetaCommand.encode(meta.state.nodes) : []
     }
 
@@ -156,8 +154,8 @@ package final class Membership {
             }),
             let own = ownRecord(among: nodes)
         else { return }
-        if log.store.superblock.clusterID != .zero {
-            guard log.store.superblock.clusterID == cluster else { return }
+        if log.superblock.clusterID != .zero {
+            guard log.superblock.clusterID == cluster else { return }
             learnedNodes = nodes
             isBehind = false
             nodesChanged()
@@ -176,31 +174,31 @@ package final class Membership {
 
     /// Completes a join by adopting the assigned node number, once no log write is pending.
     package func finishJoining() {
-        guard let (cluster, id) = joining, !log.hasLogJob, !log.store.hasUnwritten else { return }
+        guard let (cluster, id) = joining, !log.hasLogJob, !writer.hasUnwritten else { return }
         joining = nil
         for peerIndex in peers.indices where peers[peerIndex].id != shard.selfID {
             links.closeLinks(peerIndex)
         }
-        log.store.bind(clusterID: cluster, nodeID: id)
+        writer.bind(clusterID: cluster, nodeID: id)
         shard.adoptNodeID(id)
         nodesChanged()
-        lifecycle.setRecovered(log.store.describe(.meta), for: .meta)
+        lifecycle.setRecovered(log.groups.describe(.meta), for: .meta)
         shard.trace(.info, "joining cluster", [("cluster_id", "\(cluster)"), ("as", "\(id)")])
-        lifecycle.activate(GroupTable.metaSlot)
+        lifecycle.activate(GroupSlot.meta)
         clocks.updateClock()  // The provisional number may have been another node's.
     }
 
     /// This node's record: by number if it belongs to a cluster, or else by name and store.
     private func ownRecord(among nodes: [NodeRecord]) -> NodeRecord? {
-        if log.store.superblock.clusterID != .zero { return nodes.first { $0.id == shard.selfID } }
+        if log.superblock.clusterID != .zero { return nodes.first { $0.id == shard.selfID } }
         let named = nodes.filter { $0.name == shard.configuration.nodeName }
-        return named.first { $0.storeID == log.store.superblock.storeID }
+        return named.first { $0.storeID == log.superblock.storeID }
             ?? named.first { $0.storeID == .zero }
     }
 
     /// Stops the provisional meta replica, and prepares to become the node `own`.
     private func join(_ cluster: UniqueID, as own: NodeRecord, of nodes: [NodeRecord]) {
-        guard log.store.lastIndex(.meta) ?? .zero == .zero else {
+        guard log.groups.lastIndex(.meta) ?? .zero == .zero else {
             shard.emit(
                 .fatal(
                     "The data directory of \(own.name) contains data from another cluster."
@@ -212,7 +210,7 @@ package final class Membership {
         learnedNodes = nodes
         joining = (cluster, own.id)
         isBehind = false
-        lifecycle.retire(GroupTable.metaSlot)
+        lifecycle.retire(GroupSlot.meta)
         finishJoining()
     }
 

@@ -72,9 +72,9 @@ package final class MetaCheckpoints {
         guard nextRelease <= shard.now else { return }
         nextRelease = shard.now + Self.releaseInterval
         if Mutant.slotReusedEarly.isOn {
-            return log.store.releaseSlots { [meta] in meta.state.topic($0) == nil }
+            return log.segments.releaseSlots { [meta] in meta.state.topic($0) == nil }
         }
-        if let start { log.store.releaseSlots(where: start.isForgotten) }
+        if let start { log.segments.releaseSlots(where: start.isForgotten) }
     }
 
     /// Whether to start a checkpoint, whose first piece must directly follow the state.
@@ -92,25 +92,25 @@ package final class MetaCheckpoints {
 
     /// Makes the log start with a checkpoint, once a restart is sure to replay all of it.
     private func trim(toward latest: MetaCursor.Checkpoint) {
-        let synced = log.withStore { $0.syncedIndex(.meta) }
+        let synced = log.groups.syncedIndex(.meta)
         let checkpoint = latest.last <= synced ? latest : unsynced ?? latest
         unsynced = checkpoint.last > synced ? checkpoint : nil
         guard unsynced == nil else {
             // Otherwise the sync comes only with the next reuse of a WAL file.
-            if latest.followsManyDeletions { log.store.flush(.meta) }
+            if latest.followsManyDeletions { log.segments.flush(.meta) }
             return
         }
-        log.store.trim(.meta, below: Sequence(.max), index: checkpoint.first)
-        consensus.compact(GroupTable.metaSlot)
-        guard log.store.firstIndex(.meta) == checkpoint.first else { return }
+        log.segments.trim(.meta, below: Sequence(.max), index: checkpoint.first)
+        consensus.compact(GroupSlot.meta)
+        guard log.groups.firstIndex(.meta) == checkpoint.first else { return }
         start = checkpoint
         // Slots can be released once the new start is durable, which it is at the next sweep.
         nextRelease = shard.now + .milliseconds(1)
     }
 
     var metrics: [Metric] {
-        let first = log.store.firstIndex(.meta)?.previous ?? .zero
-        let last = log.store.lastIndex(.meta) ?? .zero
+        let first = log.groups.firstIndex(.meta)?.previous ?? .zero
+        let last = log.groups.lastIndex(.meta) ?? .zero
         return [
             .counter(
                 "wiber_meta_checkpoints_total",

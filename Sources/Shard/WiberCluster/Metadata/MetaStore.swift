@@ -44,7 +44,7 @@ package final class MetaStore {
     // MARK: Reading
 
     /// The highest feature level at which this node may write and send.
-    package var level: FeatureLevel { max(state.level, log.store.superblock.level) }
+    package var level: FeatureLevel { max(state.level, log.superblock.level) }
 
     /// The default replica count: 3, or 1 with fewer than three nodes (docs/invariants.md, "Default
     /// replicas").
@@ -61,12 +61,12 @@ package final class MetaStore {
             return false
         }
         let applied = groups.meta.applied
-        return log.withStore { $0.term(.meta, at: applied) } == raft.currentTerm
+        return log.groups.term(.meta, at: applied) == raft.currentTerm
     }
 
     /// Whether the applied metadata names this node's data directory.
     package var isStoreRegistered: Bool {
-        state.node(shard.selfID)?.storeID == log.store.superblock.storeID
+        state.node(shard.selfID)?.storeID == log.superblock.storeID
     }
 
     /// The state that results if this node's whole meta log commits.
@@ -93,7 +93,7 @@ package final class MetaStore {
         let (applied, end) = (groups.meta.applied, groups.meta.lastEntry.index)
         guard end > applied, end.rawValue - applied.rawValue <= 4 else { return stateInLog }
         let areNodesUnchanged = (applied.rawValue + 1...end.rawValue).allSatisfy { index in
-            let chunk = log.withStore { $0.chunk(.meta, at: LogIndex(index)) }
+            let chunk = log.groups.chunk(.meta, at: LogIndex(index))
             return chunk.flatMap { MetaCommand($0) }?.changesOnlyTopic == true
         }
         return areNodesUnchanged ? state : stateInLog
@@ -108,7 +108,7 @@ package final class MetaStore {
         )
         while index < last {
             index = index.next
-            guard let chunk = log.store.chunk(.meta, at: index) else { break }
+            guard let chunk = log.groups.chunk(.meta, at: index) else { break }
             _ = cursor.apply(chunk, to: &state)
         }
         return state
@@ -121,7 +121,7 @@ package final class MetaStore {
         mustDecide = true
         let index = chunk.header.index
         let changes = cursor.apply(chunk, to: &state)
-        groups.meta.awaitsCheckpoint = cursor.awaitsCheckpoint
+        groups.setAwaitsCheckpoint(cursor.awaitsCheckpoint)
         guard let changes else {
             // Skipping the entry would make this node's metadata diverge from the other nodes'.
             shard.emit(
@@ -160,7 +160,7 @@ package final class MetaStore {
     ///
     /// This does nothing unless this node accepts proposals.
     func propose(_ command: MetaCommand) {
-        let slot = GroupTable.metaSlot
+        let slot = GroupSlot.meta
         guard let raft = groups[slot].raft, raft.role == .leader, raft.refusal == nil else {
             return
         }
@@ -174,7 +174,7 @@ package final class MetaStore {
     ///
     /// - Precondition: This node accepts proposals.
     func append(_ kind: ChunkKind, _ bytes: [UInt8]) {
-        let slot = GroupTable.metaSlot
+        let slot = GroupSlot.meta
         guard let raft = groups[slot].raft else { return }
         let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)
         let chunk = groups[slot].topic.control(
@@ -193,7 +193,7 @@ package final class MetaStore {
     /// Makes the meta leader reconsider its proposals at the end of this turn.
     package func decideSoon() {
         mustDecide = true
-        groups.markDirty(GroupTable.metaSlot)
+        groups.markDirty(GroupSlot.meta)
     }
 
     /// Returns whether a decision has been requested, and clears the request.

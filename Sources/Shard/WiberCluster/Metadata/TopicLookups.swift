@@ -1,3 +1,4 @@
+import WiberBase
 import WiberReplica
 import WiberShardContext
 
@@ -51,7 +52,7 @@ package final class TopicLookups {
             return completion(.busy(text))
         }
         pending[id] = Lookup(isCommand: isCommand, completion: completion)
-        readIndex.request(GroupTable.metaSlot) { [unowned self] result in
+        readIndex.request(GroupSlot.meta) { [unowned self] result in
             guard let lookup = pending.removeValue(forKey: id) else { return }
             switch result {
             case .applied: lookup.completion(.current)

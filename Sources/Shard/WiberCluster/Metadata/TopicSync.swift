@@ -59,7 +59,7 @@ package final class TopicSync {
             lastRequestedAt.map({ shard.now.since($0) > Self.retryInterval }) ?? true
         else { return }
         lastRequestedAt = shard.now
-        readIndex.request(GroupTable.metaSlot) { [unowned self] result in
+        readIndex.request(GroupSlot.meta) { [unowned self] result in
             // After a timeout, the next sweep asks again.
             if case .applied = result { didConfirmTopics() }
         }
@@ -71,7 +71,7 @@ package final class TopicSync {
         guard holdsRequests else { return }
         if holdingSince == nil {
             holdingSince = shard.now
-            awaitsConfiguredTopics = log.store.superblock.clusterID == .zero
+            awaitsConfiguredTopics = log.superblock.clusterID == .zero
         }
         let isLate = holdingSince.map { shard.now.since($0) >= peers.leaderWait } ?? false
         guard isLate || areTopicsKnown && (!awaitsConfiguredTopics || hasConfiguredTopics) else {
@@ -85,7 +85,7 @@ package final class TopicSync {
     ///
     /// After the initial wait, this applies only to topics with a single voter. Any other topic
     /// needs a majority of its replicas, and they would know of the deletion.
-    package func mayBeDeleted(_ slot: Int) -> Bool {
+    package func mayBeDeleted(_ slot: GroupSlot) -> Bool {
         guard !areTopicsKnown else { return false }
         return holdsRequests || groups[slot].raft?.configuration.voters.count == 1
     }
@@ -108,12 +108,7 @@ package final class TopicSync {
         guard !areTopicsKnown else { return }
         areTopicsKnown = true
         windowsAtStart = [:]
-        for slot in groups.indices where !groups[slot].isVacant && groups[slot].id != .meta {
-            groups[slot].topic.limitsWait = false
-            groups[slot].topic.configure(groups[slot].configuration)
-            groups.markActive(slot)
-            groups.markDirty(slot)
-        }
+        groups.resumeLimits()
         warnOfIgnoredSettings()
     }
 

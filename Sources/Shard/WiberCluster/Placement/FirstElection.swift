@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 package import WiberMeta
 import WiberRaft
 import WiberReplica
@@ -27,12 +27,12 @@ package final class FirstElection {
     }
 
     /// Takes this node's part in the first election of a topic that has just been opened.
-    package func begin(_ slot: Int, _ record: TopicRecord) {
+    package func begin(_ slot: GroupSlot, _ record: TopicRecord) {
         // A checkpoint can introduce a topic that has already moved.
         guard !record.isLost, record.replicas == record.firstReplicas else { return }
         let candidate = candidate(for: record)
         guard let raft = groups[slot].raft else {
-            if candidate != shard.selfID { groups[slot].leaderHint = candidate }
+            if candidate != shard.selfID { groups.setLeaderHint(candidate, slot) }
             return
         }
         guard raft.lastIndex == .zero else { return }

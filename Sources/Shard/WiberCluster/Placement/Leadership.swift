@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 import WiberMeta
 package import WiberPeerProtocol
 import WiberRaft
@@ -29,7 +29,7 @@ package final class Leadership {
     /// The earliest time of the next handover because of this node's disk or clock.
     private var nextHandover = Instant.zero
     /// The state of each group, by slot.
-    private var states: ContiguousArray<State> = []
+    private var states = TypedArray<GroupSlot, State>()
 
     private final class State {
         /// The last two samples of the commit index, taken a second apart, and the time of the
@@ -49,12 +49,12 @@ package final class Leadership {
     }
 
     /// Clears the state of a slot that is being freed or reused.
-    func reset(_ slot: Int) { states.store(State(), at: slot) }
+    func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
 
     // MARK: Requested transfers
 
     /// Asks a group's leader, which may be this node, to transfer the leadership to `target`.
-    func requestTransfer(_ slot: Int, to target: NodeID) {
+    func requestTransfer(_ slot: GroupSlot, to target: NodeID) {
         guard let leader = groups[slot].leader else { return }
         if leader == shard.selfID {
             // Publishes wait during a transfer, so skip a target that is far behind.
@@ -81,7 +81,7 @@ package final class Leadership {
     /// Transfers a group to its best other voter.
     ///
     /// Drained nodes are not preferred, because they would give the leadership back.
-    package func handOver(_ slot: Int) {
+    package func handOver(_ slot: GroupSlot) {
         consensus.step(slot, .transfer(to: transferee(slot, among: groups[slot].members)))
         groups.markDirty(slot)
     }
@@ -119,7 +119,7 @@ package final class Leadership {
     /// Whether the other nodes form a healthy majority of a group.
     ///
     /// This node does not count, because its vote may have to wait for disk space.
-    package func canOthersLead(_ slot: Int) -> Bool {
+    package func canOthersLead(_ slot: GroupSlot) -> Bool {
         // Avoid recently stalled nodes, or leadership would bounce between equally slow disks.
         let span = Instant.Span.seconds(disk.fullDisk == nil ? 5 : 0)
         return groups[slot].raft?.configuration.isQuorum { node in
@@ -136,7 +136,7 @@ package final class Leadership {
     ///
     /// The longest log wins, then the lowest ID. A node whose clock is an outlier is the last
     /// choice.
-    func transferee(_ slot: Int, among nodes: [NodeID]) -> NodeID? {
+    func transferee(_ slot: GroupSlot, among nodes: [NodeID]) -> NodeID? {
         guard let raft = groups[slot].raft else { return nil }
         let candidates = nodes.filter { node in
             guard node != raft.id, raft.configuration.voters.contains(node),
@@ -161,7 +161,7 @@ package final class Leadership {
     ///
     /// A distant replica also qualifies if it has everything that was committed a second or two
     /// ago.
-    func isCaughtUp(_ node: NodeID, _ slot: Int) -> Bool {
+    func isCaughtUp(_ node: NodeID, _ slot: GroupSlot) -> Bool {
         guard let raft = groups[slot].raft, let match = raft.progress(of: node)?.match,
             match > .zero
         else { return false }
@@ -170,7 +170,7 @@ package final class Leadership {
     }
 
     /// Samples the commit index for ``recentCommit(_:)``, at most once a second.
-    func sampleCommit(_ slot: Int) {
+    func sampleCommit(_ slot: GroupSlot) {
         let samples = states[slot].commitSamples
         let span = shard.now.since(samples.at)
         guard span >= .seconds(1), let commit = groups[slot].raft?.commitIndex else { return }
@@ -178,7 +178,7 @@ package final class Leadership {
     }
 
     /// The commit index of one or two seconds ago; `nil` if it has not been recorded.
-    func recentCommit(_ slot: Int) -> LogIndex? {
+    func recentCommit(_ slot: GroupSlot) -> LogIndex? {
         let samples = states[slot].commitSamples
         return samples.old > .zero && shard.now.since(samples.at) < .seconds(3) ? samples.old : nil
     }

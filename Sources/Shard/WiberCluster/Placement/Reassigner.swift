@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 import WiberMeta
 import WiberRaft
 import WiberReplica
@@ -33,7 +33,7 @@ package final class Reassigner {
     private static let stepInterval = Instant.Span.milliseconds(100)
 
     /// The state of each group, by slot.
-    private var states: ContiguousArray<State> = []
+    private var states = TypedArray<GroupSlot, State>()
 
     private final class State {
         /// The earliest time of the next membership change.
@@ -64,7 +64,7 @@ package final class Reassigner {
     }
 
     /// Clears the state of a slot that is being freed or reused.
-    func reset(_ slot: Int) { states.store(State(), at: slot) }
+    func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
 
     // MARK: The meta group
 
@@ -72,7 +72,7 @@ package final class Reassigner {
     ///
     /// This also forgets nodes that have left, and raises the feature level.
     package func sweepMembers() {
-        let slot = GroupTable.metaSlot
+        let slot = GroupSlot.meta
         guard meta.mayDecide, meta.state.isFormed, !shard.isStopping,
             states[slot].nextStep <= shard.now,
             let raft = groups[slot].raft
@@ -117,7 +117,7 @@ package final class Reassigner {
     ///
     /// This waits for the current topic list. After a start, the applied metadata may end in a move
     /// that finished long ago.
-    package func sweepMove(_ slot: Int) {
+    package func sweepMove(_ slot: GroupSlot) {
         let id = groups[slot].id
         guard groups[slot].isLeader, id != .meta, !shard.isStopping, topicSync.areTopicsKnown,
             states[slot].nextStep <= shard.now
@@ -143,13 +143,13 @@ package final class Reassigner {
     }
 
     /// Makes the next sweep act on a topic at once, because its placement has changed.
-    package func placementChanged(_ slot: Int) {
+    package func placementChanged(_ slot: GroupSlot) {
         states[slot].nextStep = shard.now
         states[slot].nextReport = shard.now
     }
 
     /// Reports a topic's committed members to the meta leader, if the metadata is outdated.
-    private func reportMembers(_ slot: Int, _ record: TopicRecord, _ move: TopicRecord.Move) {
+    private func reportMembers(_ slot: GroupSlot, _ record: TopicRecord, _ move: TopicRecord.Move) {
         guard let raft = groups[slot].raft, raft.isConfigurationSettled else { return }
         let members = raft.configuration.members
         let isAtTarget = members == move.target
@@ -169,7 +169,7 @@ package final class Reassigner {
     // MARK: Membership changes
 
     /// Takes one step towards `end`: first adds the learners, then changes all voters at once.
-    private func advance(_ slot: Int, towards end: Configuration.Target) {
+    private func advance(_ slot: GroupSlot, towards end: Configuration.Target) {
         guard let raft = groups[slot].raft else { return }
         let current = raft.configuration
         guard !current.isJoint, current.voters != end.voters || current.learners != end.learners
@@ -203,7 +203,7 @@ package final class Reassigner {
     /// Whether the target's voters have a healthy, caught-up majority.
     ///
     /// Without one, the change would make a working group unavailable.
-    private func hasHealthyQuorum(_ target: Configuration.Target, _ slot: Int) -> Bool {
+    private func hasHealthyQuorum(_ target: Configuration.Target, _ slot: GroupSlot) -> Bool {
         Configuration(voters: target.voters).isQuorum { node in
             guard let peerIndex = peers.index(of: node) else {
                 return node == groups[slot].raft?.id

@@ -18,7 +18,7 @@ final class Copier: Job {
     private let groups: GroupTable
     private let writer: CopyWriter
     private let client: OriginClient
-    private let slot: Int
+    private let slot: GroupSlot
     private let rules: OriginRules
     let isMirror: Bool
     let origin: TopicConfiguration.Origin
@@ -47,7 +47,7 @@ final class Copier: Job {
 
     init(
         _ origin: TopicConfiguration.Origin,
-        _ slot: Int,
+        _ slot: GroupSlot,
         _ context: DeliveryContext,
         _ client: OriginClient
     ) {

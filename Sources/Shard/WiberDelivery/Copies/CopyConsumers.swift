@@ -20,7 +20,7 @@ final class CopyConsumers {
     private static let copyKey: ByteString = "copied_to"
 
     /// The index of the meta log at which each topic's consumers were last checked, by slot.
-    private var checkedAt: [Int: LogIndex] = [:]
+    private var checkedAt: [GroupSlot: LogIndex] = [:]
 
     init(_ consumers: ConsumerService) {
         groups = consumers.context.lower.replicas.groups
@@ -66,7 +66,7 @@ final class CopyConsumers {
     }
 
     /// Deletes the consumers of copies that no longer exist, after any change of the metadata.
-    func sweep(_ slot: Int) {
+    func sweep(_ slot: GroupSlot) {
         guard let topic = consumers[slot], topic.count > 0, checkedAt[slot] != groups.meta.applied,
             groups[slot].configuration.stream.retentionPolicy != .limits
         else { return }
@@ -80,7 +80,7 @@ final class CopyConsumers {
     }
 
     /// Forgets a topic that this node no longer leads.
-    func reset(_ slot: Int) { if !checkedAt.isEmpty { checkedAt[slot] = nil } }
+    func reset(_ slot: GroupSlot) { if !checkedAt.isEmpty { checkedAt[slot] = nil } }
 
     private func orphans(in topic: TopicConsumers) -> [ConsumerRunner] {
         topic.all.filter { consumer in

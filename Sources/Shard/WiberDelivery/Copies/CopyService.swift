@@ -17,7 +17,7 @@ package final class CopyService {
     private let client: OriginClient
 
     /// The copiers of each topic that has origins, by slot.
-    private var copiers: [Int: [Copier]] = [:]
+    private var copiers: [GroupSlot: [Copier]] = [:]
 
     /// Creates the service beside the consumers, whose scheduler and cache it shares.
     package init(_ consumers: ConsumerService) {
@@ -37,7 +37,7 @@ package final class CopyService {
     // MARK: - Group events
 
     /// Starts copying into a topic, if this node has become ready to.
-    package func endTurn(of slot: Int) {
+    package func endTurn(of slot: GroupSlot) {
         guard groups[slot].configuration.stream.copying.hasOrigins, copiers[slot] == nil else {
             return
         }
@@ -45,13 +45,13 @@ package final class CopyService {
     }
 
     /// Continues the background work of a topic.
-    package func sweep(_ slot: Int) {
+    package func sweep(_ slot: GroupSlot) {
         endTurn(of: slot)
         server.copyConsumers.sweep(slot)
     }
 
     /// Starts and stops copiers, so that they match the topic's settings.
-    package func didUpdate(_ slot: Int) {
+    package func didUpdate(_ slot: GroupSlot) {
         guard consumers[slot] != nil else { return }
         var old = Dictionary((copiers[slot] ?? []).map { ($0.status.key, $0) }) { first, _ in first
         }
@@ -68,18 +68,18 @@ package final class CopyService {
         for copier in new { copier.sweep() }
     }
 
-    package func didApply(_ chunk: Chunk, in slot: Int) {
+    package func didApply(_ chunk: Chunk, in slot: GroupSlot) {
         context.lower.broker.republisher.didApply(chunk, in: slot)
         server.didApply(chunk, in: slot)
     }
 
-    package func didCommit(in slot: Int) {
+    package func didCommit(in slot: GroupSlot) {
         guard !copiers.isEmpty else { return }
         for copier in copiers[slot] ?? [] { copier.didCommit() }
     }
 
     /// Stops copying into and from a topic that this node no longer leads.
-    package func stopLeading(_ slot: Int) {
+    package func stopLeading(_ slot: GroupSlot) {
         server.stopLeading(slot)
         guard !copiers.isEmpty else { return }
         for copier in copiers.removeValue(forKey: slot) ?? [] { copier.close() }

@@ -13,7 +13,7 @@ import WiberTransport
 final class OriginReader: Job {
     private let context: DeliveryContext
     private let groups: GroupTable
-    private let slot: Int
+    private let slot: GroupSlot
     private let request: OriginRequest
     private let node: NodeID
     private let filters: PatternSet
@@ -31,7 +31,7 @@ final class OriginReader: Job {
     init(
         _ request: OriginRequest,
         from node: NodeID,
-        _ slot: Int,
+        _ slot: GroupSlot,
         _ context: DeliveryContext,
         completion: @escaping (OriginReply) -> Void
     ) {

@@ -26,7 +26,7 @@ final class OriginServer {
     }
 
     /// The requests in progress, by the slot of their origin.
-    private var readers: [Int: [Feed: OriginReader]] = [:]
+    private var readers: [GroupSlot: [Feed: OriginReader]] = [:]
     private var readerCount = 0
 
     init(_ consumers: ConsumerService) {
@@ -58,18 +58,18 @@ final class OriginServer {
     }
 
     /// Wakes the requests that wait for messages.
-    func didApply(_ chunk: Chunk, in slot: Int) {
+    func didApply(_ chunk: Chunk, in slot: GroupSlot) {
         guard chunk.header.count > 0 else { return }
         for reader in sortedReaders(slot) { context.scheduler.wake(reader) }
     }
 
     /// Ends the requests for a topic that this node no longer leads.
-    func stopLeading(_ slot: Int) {
+    func stopLeading(_ slot: GroupSlot) {
         copyConsumers.reset(slot)
         for reader in sortedReaders(slot) { reader.fail(.unavailable) }
     }
 
-    private func sortedReaders(_ slot: Int) -> [OriginReader] {
+    private func sortedReaders(_ slot: GroupSlot) -> [OriginReader] {
         guard !readers.isEmpty, let found = readers[slot] else { return [] }
         context.shard.work.charge(steps: 4 * found.count)
         return found.sorted { $0.key < $1.key }.map(\.value)

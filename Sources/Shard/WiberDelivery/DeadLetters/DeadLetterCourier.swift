@@ -135,7 +135,7 @@ final class DeadLetterCourier: Job {
     /// Returns whether the dead-letter topic lists this topic's subjects, and otherwise adds them.
     ///
     /// The list keeps denied users from reading the letters (decision 42).
-    private func declareSubjects(in slot: Int) -> Bool {
+    private func declareSubjects(in slot: GroupSlot) -> Bool {
         guard !declaration.isRunning else { return false }
         let old = groups[slot].configuration
         var new = old
@@ -163,7 +163,7 @@ final class DeadLetterCourier: Job {
     private struct Obstacle: Error { let text: String }
 
     /// The slot of the dead-letter topic, or the reason why no copy may be sent.
-    private var target: Result<Int, Obstacle> {
+    private var target: Result<GroupSlot, Obstacle> {
         let name = consumer.definition.configuration.deadLetterTopic ?? ""
         let text: String
         if let slot = groups.slotOfName[Array(name.utf8)] {
@@ -183,7 +183,7 @@ final class DeadLetterCourier: Job {
         return .failure(Obstacle(text: text))
     }
 
-    private func sendReady(to target: Int) {
+    private func sendReady(to target: GroupSlot) {
         var cursor: MessageCursor?
         while let sequence = ready.first, inFlight.count < Self.inFlightMax.count,
             inFlight.bytes < Self.inFlightMax.bytes
@@ -214,7 +214,7 @@ final class DeadLetterCourier: Job {
         }
     }
 
-    private func send(_ letter: DeadLetter, _ message: Message, to target: Int) {
+    private func send(_ letter: DeadLetter, _ message: Message, to target: GroupSlot) {
         let origin = groups[topic.slot]
         let name = origin.configuration.name
         let subject = message.body.subject.map { Array($0) } ?? origin.ownSubject

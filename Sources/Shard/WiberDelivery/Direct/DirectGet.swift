@@ -120,7 +120,7 @@ final class DirectGet: Job {
         context.scheduler.cancel(self)
     }
 
-    private func forward(_ slot: Int) {
+    private func forward(_ slot: GroupSlot) {
         finish(nil)
         original.subject.withUnsafeBytes { subject in
             original.payload.withUnsafeBytes { payload in
@@ -134,7 +134,7 @@ final class DirectGet: Job {
 
     // MARK: Finding the messages
 
-    private func locate(_ slot: Int) {
+    private func locate(_ slot: GroupSlot) {
         guard let time = request.time else {
             stage = .located(.zero)
             return
@@ -153,7 +153,7 @@ final class DirectGet: Job {
     }
 
     /// Decides what to send, where `located` is the sequence for the request's time.
-    private func select(at located: Sequence, _ slot: Int) {
+    private func select(at located: Sequence, _ slot: GroupSlot) {
         let end = groups.withTopic(slot) { $0.appliedNextSequence }
         let everything = Sequence.zero..<Sequence(.max)
         switch request.selection {
@@ -196,7 +196,7 @@ final class DirectGet: Job {
         (self.range, stage) = (range, .searching)
     }
 
-    private func advanceSearch(_ slot: Int) {
+    private func advanceSearch(_ slot: GroupSlot) {
         let most = request.isLastOfEach && unstarted == nil ? Self.snapshotSteps : Self.searchSteps
         let cost = groups.withTopic(slot) { search?.advance(in: $0, most: most) } ?? 0
         if cost > 0, let fresh = unstarted.take(), search?.isDone == false { search = fresh }
@@ -215,7 +215,7 @@ final class DirectGet: Job {
         stage = .sending
     }
 
-    private func awaitIndex(_ slot: Int) {
+    private func awaitIndex(_ slot: GroupSlot) {
         guard !groups[slot].topic.isIndexTooLarge else { return finish(.indexTooLarge) }
         groups.askForIndex(slot)
         context.shard.requestSweep()
@@ -223,7 +223,7 @@ final class DirectGet: Job {
     }
 
     /// Takes the sequence of the next message to send.
-    private func takeNext(_ slot: Int) -> Sequence? {
+    private func takeNext(_ slot: GroupSlot) -> Sequence? {
         guard search != nil else {
             let next = groups.withTopic(slot) { $0.firstKept(from: range.lowerBound) }
             guard next < range.upperBound else { return nil }
@@ -243,7 +243,7 @@ final class DirectGet: Job {
 
     // MARK: Sending
 
-    private func send(_ slot: Int) {
+    private func send(_ slot: GroupSlot) {
         var budget = Self.runBytes
         defer { context.scheduler.charge(bytes: Self.runBytes - budget) }
         var cursor: MessageCursor?
@@ -302,7 +302,7 @@ final class DirectGet: Job {
     }
 
     /// Sends a message and returns its size in bytes, or returns `nil` if the client cannot take it.
-    private func send(_ message: Message, _ slot: Int) -> Int? {
+    private func send(_ message: Message, _ slot: GroupSlot) -> Int? {
         if request.batch != nil || message.length > Self.smallBytes, !isClientReady() { return nil }
         let body = message.body
         position.pending -= min(1, position.pending)

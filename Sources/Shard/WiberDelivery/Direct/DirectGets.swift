@@ -34,7 +34,7 @@ package final class DirectGets {
     }
 
     /// Takes a request from a client of this node, and passes it on if it has no replica.
-    package func submit(_ message: NATSPublish, _ slot: Int) {
+    package func submit(_ message: NATSPublish, _ slot: GroupSlot) {
         guard groups[slot].raft != nil, !topicSync.mayBeDeleted(slot) else {
             return publisher.submit(request: message, slot)
         }
@@ -42,7 +42,7 @@ package final class DirectGets {
     }
 
     /// Answers a request from this node's replica.
-    package func perform(_ message: NATSPublish, _ slot: Int) {
+    package func perform(_ message: NATSPublish, _ slot: GroupSlot) {
         guard let reply = message.reply else { return }
         guard groups[slot].configuration.stream.allowsDirectGet else {
             return context.output.sendNoResponders(for: message)

@@ -13,7 +13,7 @@ final class BacklogSearch: Job {
     let consumer: ConsumerRunner
     private let context: DeliveryContext
     private let groups: GroupTable
-    private let slot: Int
+    private let slot: GroupSlot
     private unowned let filters: FilterIndex
 
     /// The number of steps in one run.

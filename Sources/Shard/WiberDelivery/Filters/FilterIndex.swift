@@ -12,7 +12,7 @@ import WiberTopic
 /// messages would take too much of one turn (decision 49).
 final class FilterIndex: Job {
     let context: DeliveryContext
-    let slot: Int
+    let slot: GroupSlot
     let indexer: RangeIndexer
     private let groups: GroupTable
     private unowned let topic: TopicConsumers

@@ -24,20 +24,20 @@ final class RangeIndexCache {
 
     private let limit: Int
     /// The indexes of each topic, by slot.
-    private var shelves: [Int: Shelf] = [:]
+    private var shelves: [GroupSlot: Shelf] = [:]
     private(set) var byteCount = 0
 
     init(limit: Int) { self.limit = limit }
 
     /// Returns the index that covers a sequence, or else the next one.
-    func index(from sequence: Sequence, _ slot: Int) -> RangeIndex? {
+    func index(from sequence: Sequence, _ slot: GroupSlot) -> RangeIndex? {
         guard let shelf = shelves[slot] else { return nil }
         let position = shelf.position(of: sequence)
         return position < shelf.indexes.count ? shelf.indexes[position] : nil
     }
 
     /// Adds an index that overlaps no other, or returns `false` if there is no memory for it.
-    func insert(_ index: RangeIndex, _ slot: Int) -> Bool {
+    func insert(_ index: RangeIndex, _ slot: GroupSlot) -> Bool {
         let wanted = (shelves[slot]?.byteCount ?? 0) + index.byteCount
         while byteCount + index.byteCount > limit {
             let largest = shelves.max {
@@ -56,11 +56,11 @@ final class RangeIndexCache {
     }
 
     /// Drops the indexes of a topic that cover no sequence from `first` on.
-    func drop(before first: Sequence, _ slot: Int) {
+    func drop(before first: Sequence, _ slot: GroupSlot) {
         remove(from: slot) { 0..<$0.position(of: first) }
     }
 
-    private func remove(from slot: Int, positions: (Shelf) -> Range<Int>) {
+    private func remove(from slot: GroupSlot, positions: (Shelf) -> Range<Int>) {
         guard var shelf = shelves.removeValue(forKey: slot) else { return }
         let range = positions(shelf)
         let bytes = shelf.indexes[range].reduce(0) { $0 + $1.byteCount }

@@ -12,7 +12,7 @@ import WiberTopic
 final class RangeIndexer {
     private let context: DeliveryContext
     private let groups: GroupTable
-    private let slot: Int
+    private let slot: GroupSlot
 
     /// The work at which an index is complete.
     private static let workMax = 2 << 20
@@ -32,7 +32,7 @@ final class RangeIndexer {
     private var shared: RangeIndex?
     private var followers: Set<UInt64> = []
 
-    init(_ context: DeliveryContext, _ slot: Int) {
+    init(_ context: DeliveryContext, _ slot: GroupSlot) {
         self.context = context
         self.slot = slot
         groups = context.lower.replicas.groups

@@ -59,8 +59,12 @@ final class ChunkCache: Job {
     /// Returns the chunk with a message that exists, or `nil` if it must be read first.
     ///
     /// In that case `job` is woken later, and must ask again.
-    func chunk(containing sequence: Sequence, _ slot: Int, readsAhead: Bool, for job: Job) -> Chunk?
-    {
+    func chunk(
+        containing sequence: Sequence,
+        _ slot: GroupSlot,
+        readsAhead: Bool,
+        for job: Job
+    ) -> Chunk? {
         cached(sequence, slot, readsAhead: readsAhead)?.chunk(containing: sequence)
             ?? load(sequence, slot, byteBudget: readsAhead ? Self.readAheadBytes : 1, for: job)
     }
@@ -70,7 +74,7 @@ final class ChunkCache: Job {
     /// In that case `job` is woken later, and must ask again.
     func cursor(
         at sequence: Sequence,
-        _ slot: Int,
+        _ slot: GroupSlot,
         readsAhead: Bool,
         for job: Job
     ) -> MessageCursor? {
@@ -99,7 +103,7 @@ final class ChunkCache: Job {
 
     // MARK: Reading
 
-    private func cached(_ sequence: Sequence, _ slot: Int, readsAhead: Bool) -> Extent? {
+    private func cached(_ sequence: Sequence, _ slot: GroupSlot, readsAhead: Bool) -> Extent? {
         guard let extent = extents.use(groups[slot].id, sequence, now: shard.now) else {
             return nil
         }
@@ -108,7 +112,12 @@ final class ChunkCache: Job {
     }
 
     /// Returns a chunk that the log has in memory, or reads `byteBudget` bytes or else a page.
-    private func load(_ sequence: Sequence, _ slot: Int, byteBudget: Int?, for job: Job) -> Chunk? {
+    private func load(
+        _ sequence: Sequence,
+        _ slot: GroupSlot,
+        byteBudget: Int?,
+        for job: Job
+    ) -> Chunk? {
         switch groups.locate(of: sequence, slot, byteBudget: byteBudget ?? 1) {
         case .chunk(let chunk) where chunk.header.baseSequence <= sequence: return chunk
         case .plan(var plan):
@@ -128,7 +137,7 @@ final class ChunkCache: Job {
         read.waiters.append(job)
     }
 
-    private func readAhead(after extent: Extent, _ slot: Int) {
+    private func readAhead(after extent: Extent, _ slot: GroupSlot) {
         extent.hasReadAhead = true
         let next = groups.withTopic(slot) { $0.firstKept(from: extent.sequences.upperBound) }
         guard extents.use(extent.group, next, now: shard.now) == nil,

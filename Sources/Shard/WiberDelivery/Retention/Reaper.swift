@@ -13,7 +13,7 @@ import WiberTopic
 final class Reaper: Job {
     private let context: DeliveryContext
     private let groups: GroupTable
-    private let slot: Int
+    private let slot: GroupSlot
     private unowned let topic: TopicConsumers
     /// The consumers of an interest topic; `nil` for a work queue.
     let interest: InterestTable?
@@ -63,7 +63,7 @@ final class Reaper: Job {
         consumer.takeFinished(into: &messages)
         for message in messages where mayRemove(message.sequence) {
             if message.length > 0 {
-                groups[slot].topic.remove(message.sequence, length: message.length)
+                context.lower.broker.purger.remove(message.sequence, length: message.length, slot)
             } else {
                 unsized.insert(message.sequence)
                 context.scheduler.wake(self)
@@ -230,7 +230,7 @@ final class Reaper: Job {
             context.cache.retryLater(self)
             return false
         }
-        groups[slot].topic.remove(sequence, length: UInt32(clamping: length))
+        context.lower.broker.purger.remove(sequence, length: UInt32(clamping: length), slot)
         return true
     }
 }

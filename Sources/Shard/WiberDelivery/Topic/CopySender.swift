@@ -25,7 +25,7 @@ final class CopySender: Job {
     /// For each member with a complete copy, the link on which it was sent.
     private var copiedOn: [NodeID: ConnectionID] = [:]
 
-    init(_ context: DeliveryContext, _ slot: Int) {
+    init(_ context: DeliveryContext, _ slot: GroupSlot) {
         self.context = context
         peers = context.lower.transport.peers
         links = context.lower.transport.links
@@ -102,7 +102,7 @@ final class CopySender: Job {
     }
 
     /// The other members that take frames now.
-    private var recipients: [(member: NodeID, peerIndex: Int, link: ConnectionID)] {
+    private var recipients: [(member: NodeID, peerIndex: PeerIndex, link: ConnectionID)] {
         group.members.compactMap { member in
             guard let index = peers.index(of: member), peers[index].reach >= .congested,
                 let link = peers[index].openLink

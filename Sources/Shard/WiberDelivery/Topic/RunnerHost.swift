@@ -11,7 +11,7 @@ final class RunnerHost: DispatchHost {
     private let context: DeliveryContext
     private let shard: ShardContext
     private let groups: GroupTable
-    private let slot: Int
+    private let slot: GroupSlot
     private let name: ByteString
     private let isVolatile: Bool
     private let ownSubject: [UInt8]
@@ -27,7 +27,7 @@ final class RunnerHost: DispatchHost {
     private var cursor: MessageCursor?
     private var sent = (messages: UInt64(0), again: UInt64(0), bytes: 0)
 
-    init(_ context: DeliveryContext, _ slot: Int, _ configuration: ConsumerConfiguration) {
+    init(_ context: DeliveryContext, _ slot: GroupSlot, _ configuration: ConsumerConfiguration) {
         self.context = context
         self.slot = slot
         shard = context.shard

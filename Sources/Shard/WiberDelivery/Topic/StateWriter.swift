@@ -13,7 +13,7 @@ import WiberStorage
 final class StateWriter: Job {
     private let context: DeliveryContext
     private let consumerLog: ConsumerLog
-    private let slot: Int
+    private let slot: GroupSlot
     private let segmentSize: Int
     /// The source of the removals that must precede each entry, unless the topic has none.
     var reaper: Reaper?
@@ -42,11 +42,11 @@ final class StateWriter: Job {
     private var checkpointEnd: UInt64 = 0
     private var isCheckpointDue = false
 
-    init(_ context: DeliveryContext, _ slot: Int) {
+    init(_ context: DeliveryContext, _ slot: GroupSlot) {
         self.context = context
         self.slot = slot
         consumerLog = context.lower.broker.consumerLog
-        segmentSize = context.lower.storage.log.withStore { $0.segmentSize }
+        segmentSize = context.lower.storage.log.groups.segmentSize
         nextCheck = UInt64(segmentSize)
     }
 

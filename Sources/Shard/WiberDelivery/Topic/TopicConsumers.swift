@@ -12,7 +12,7 @@ import WiberTransport
 package final class TopicConsumers {
     let context: DeliveryContext
     private let groups: GroupTable
-    let slot: Int
+    let slot: GroupSlot
 
     private var consumers: [[UInt8]: ConsumerRunner] = [:]
     /// The consumers in the order of their arrival, including some that have ended.
@@ -39,7 +39,12 @@ package final class TopicConsumers {
     private(set) var reaper: Reaper?
 
     /// Takes over the consumers in the log, and the copies of volatile ones.
-    init(_ context: DeliveryContext, _ slot: Int, logged: ConsumerState, copied: ConsumerState) {
+    init(
+        _ context: DeliveryContext,
+        _ slot: GroupSlot,
+        logged: ConsumerState,
+        copied: ConsumerState
+    ) {
         self.context = context
         self.slot = slot
         groups = context.lower.replicas.groups

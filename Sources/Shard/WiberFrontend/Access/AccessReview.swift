@@ -1,9 +1,9 @@
 import WiberAuth
 import WiberBase
 import WiberClientProtocols
+import WiberJetStreamService
 import WiberReplica
 import WiberShardContext
-import WiberJetStreamService
 
 /// Applies changed users and changed topics to the connections that are open.
 final class AccessReview {

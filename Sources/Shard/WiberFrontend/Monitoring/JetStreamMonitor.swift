@@ -1,8 +1,8 @@
 import WiberBase
 import WiberCluster
+import WiberJetStreamService
 import WiberReplica
 import WiberShardContext
-import WiberJetStreamService
 import WiberTopic
 import WiberTransport
 
@@ -24,7 +24,7 @@ package final class JetStreamMonitor {
 
     /// The topics of the cluster that have consumers, in no particular order.
     package func consumerCounts() -> [ConsumerCount] {
-        groups.enumerated().compactMap { slot, group in
+        zip(groups.indices, groups).compactMap { slot, group in
             guard group.id != .meta, !group.isVacant else { return nil }
             let count = count(slot)
             return count.consumers > 0 ? count : nil
@@ -40,7 +40,7 @@ package final class JetStreamMonitor {
             storageMax: shard.configuration.diskQuota,
             requests: jetStream.requestCounts
         )
-        for (slot, group) in groups.enumerated() where !group.isVacant {
+        for (slot, group) in zip(groups.indices, groups) where !group.isVacant {
             if group.id == .meta, peers.present.count > 1 {
                 let leader = group.leader.map { peers.name(of: $0) }
                 summary.cluster = (shard.configuration.cluster, leader, peers.present.count)
@@ -54,7 +54,7 @@ package final class JetStreamMonitor {
         return summary
     }
 
-    private func count(_ slot: Int) -> ConsumerCount {
+    private func count(_ slot: GroupSlot) -> ConsumerCount {
         ConsumerCount(
             topic: groups[slot].configuration.name,
             consumers: reports.consumerCount(slot),

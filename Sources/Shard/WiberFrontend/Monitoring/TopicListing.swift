@@ -41,11 +41,12 @@ package final class TopicListing {
         search: String,
         offset: Int,
         limit: Int,
-        isVisible: (_ slot: Int) -> Bool = { _ in true }
+        isVisible: (_ slot: GroupSlot) -> Bool = { _ in true }
     ) -> (json: [UInt8], total: Int) {
         let wanted = Array(search.utf8)
-        var matches: [(name: ByteString, slot: Int)] = []
-        for (slot, group) in groups.enumerated() where group.id != .meta && !group.isVacant {
+        var matches: [(name: ByteString, slot: GroupSlot)] = []
+        for (slot, group) in zip(groups.indices, groups) where group.id != .meta && !group.isVacant
+        {
             let name = group.nameBytes
             guard name.indices.contains(where: { name[$0...].starts(with: wanted) }),
                 isVisible(slot)
@@ -93,7 +94,7 @@ package final class TopicListing {
         return json.bytes
     }
 
-    private func status(_ slot: Int) -> TopicStatus {
+    private func status(_ slot: GroupSlot) -> TopicStatus {
         var status = TopicStatus(configuration: groups[slot].configuration)
         let group = groups[slot]
         status.leader = group.leader.map { peers.name(of: $0) }
@@ -126,7 +127,7 @@ package final class TopicListing {
         status.subscribers = UInt64(subscriptions.subscribers(slot).count)
         status.consumers = UInt64(report?.consumers ?? 0)
         status.origins = report?.origins ?? []
-        status.publishRateThousandths = groups[slot].topic.publishRate(now: shard.now)
+        status.publishRateThousandths = groups.publishRate(slot, at: shard.now)
         return status
     }
 

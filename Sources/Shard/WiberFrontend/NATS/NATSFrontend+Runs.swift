@@ -92,7 +92,7 @@ extension NATSFrontend {
         return (input, payloads)
     }
 
-    private func storeRun(_ slot: Int, from client: NATSClient) {
+    private func storeRun(_ slot: GroupSlot, from client: NATSClient) {
         let group = groups[slot]
         client.acknowledgements.append(
             group.id,

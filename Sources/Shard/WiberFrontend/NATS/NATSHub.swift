@@ -39,11 +39,11 @@ struct NATSHub {
     /// Changes of local interest that other nodes have not been sent yet.
     var changes: [InterestChange] = []
     /// The interest of each node, by peer index.
-    private var remote: [RemoteInterest] = []
+    private var remote = TypedArray<PeerIndex, RemoteInterest>()
     /// How often each node's interest has been discarded, by peer index.
-    private var epochs: [UInt32] = []
+    private var epochs = TypedArray<PeerIndex, UInt32>()
     /// The messages to and from each node, by peer index.
-    var routes: [Route] = []
+    var routes = TypedArray<PeerIndex, Route>()
 
     /// An estimate of the output that this turn has produced for clients, in bytes.
     var pendingBytes = 0
@@ -279,7 +279,7 @@ struct NATSHub {
     }
 
     /// The peer index of the node that owns a subscription; `nil` if it is local or has ended.
-    func peer(of id: SubscriptionID) -> Int? {
+    func peer(of id: SubscriptionID) -> PeerIndex? {
         guard case .node(let peerIndex)? = self[id]?.target else { return nil }
         return peerIndex
     }
@@ -296,7 +296,7 @@ struct NATSHub {
     }
 
     /// Applies a change of another node's interest.
-    mutating func change(_ change: InterestChange, ofPeer peer: Int) {
+    mutating func change(_ change: InterestChange, ofPeer peer: PeerIndex) {
         let interest = Interest(subject: change.subject, queue: change.queue)
         if !change.isWanted {
             if let id = remote[peer].remove(interest) { remove(id) }
@@ -306,7 +306,7 @@ struct NATSHub {
     }
 
     /// Discards all interest of another node.
-    mutating func forget(peer: Int) {
+    mutating func forget(peer: PeerIndex) {
         routes[peer].isBehind = false
         guard remote[peer].count > 0 else { return }
         epochs[peer] &+= 1
@@ -315,7 +315,7 @@ struct NATSHub {
     }
 
     /// The number of distinct subjects and queue groups that another node has announced.
-    func interestCount(ofPeer peer: Int) -> Int { remote[peer].count }
+    func interestCount(ofPeer peer: PeerIndex) -> Int { remote[peer].count }
 
     /// This node's interest: each plain subject once, and each queue group once per worker.
     var localInterest: [InterestChange] {

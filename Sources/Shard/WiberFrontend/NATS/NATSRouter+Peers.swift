@@ -21,7 +21,7 @@ extension NATSRouter {
     private static let longNamesBytes = 4 << 10
 
     /// How well core messages reach a node, which is congested while it has asked for a pause.
-    func reach(ofPeer peerIndex: Int) -> Peer.Reach {
+    func reach(ofPeer peerIndex: PeerIndex) -> Peer.Reach {
         let reach = peers[peerIndex].reach
         return reach == .good && hub.routes[peerIndex].isBehind ? .congested : reach
     }
@@ -32,7 +32,7 @@ extension NATSRouter {
     package func growPeers(to count: Int) { hub.grow(to: count) }
 
     /// Sends this node's complete interest to a peer whose link has just opened.
-    package func sendInterest(to peerIndex: Int) {
+    package func sendInterest(to peerIndex: PeerIndex) {
         // The list includes the pending changes. Sending both would count workers twice.
         flushChanges(except: peerIndex)
         sendChanges(hub.localInterest, to: peerIndex)
@@ -52,9 +52,9 @@ extension NATSRouter {
     }
 
     /// Discards the interest of the peer at an index.
-    package func forgetPeer(_ peerIndex: Int) { hub.forget(peer: peerIndex) }
+    package func forgetPeer(_ peerIndex: PeerIndex) { hub.forget(peer: peerIndex) }
 
-    func flushChanges(except skipped: Int? = nil) {
+    func flushChanges(except skipped: PeerIndex? = nil) {
         guard !hub.changes.isEmpty else { return }
         let changes = hub.changes
         hub.changes = []
@@ -72,7 +72,7 @@ extension NATSRouter {
         }
     }
 
-    private func sendChanges(_ changes: [InterestChange], to peerIndex: Int) {
+    private func sendChanges(_ changes: [InterestChange], to peerIndex: PeerIndex) {
         var frame: [InterestChange] = []
         var length = 0
         for change in changes {
@@ -137,7 +137,7 @@ extension NATSRouter {
         for peerIndex in hub.routes.indices {
             flushRoute(peerIndex)
             // The peer table shrinks when a joining node learns the cluster's members.
-            guard peerIndex < peers.count else { continue }
+            guard peerIndex < peers.endIndex else { continue }
             if peers[peerIndex].isWritable { hub.routes[peerIndex].overflow.didDrain() }
             reportBacklog(to: peerIndex)
         }
@@ -145,7 +145,7 @@ extension NATSRouter {
 
     /// Counts a core message that cannot be sent to a node, and logs the first of a series.
     func dropRouted(
-        for peerIndex: Int,
+        for peerIndex: PeerIndex,
         _ text: StaticString = "dropping core messages for a node that is not responding"
     ) {
         sessions.counters.natsRoutedDropped += 1
@@ -164,7 +164,7 @@ extension NATSRouter {
         }
     }
 
-    private func append(_ routed: RoutedMessage, to peerIndex: Int, pausesSource: Bool) {
+    private func append(_ routed: RoutedMessage, to peerIndex: PeerIndex, pausesSource: Bool) {
         let length = routed.encodedLength
         guard peers[peerIndex].reach > .frozen,
             pausesSource || hub.routes[peerIndex].overflow.queueUnpaused(bytes: length)
@@ -177,7 +177,7 @@ extension NATSRouter {
         sessions.counters.natsRouted += 1
     }
 
-    private func flushRoute(_ peerIndex: Int) {
+    private func flushRoute(_ peerIndex: PeerIndex) {
         guard !hub.routes[peerIndex].out.isEmpty else { return }
         flushChanges()  // A request must not overtake the interest in its reply.
         let messages = hub.routes[peerIndex].out
@@ -210,7 +210,7 @@ extension NATSRouter {
     }
 
     /// Delivers a node's messages until the work meter reads `limit`.
-    private func deliverWaiting(of peerIndex: Int, until limit: Int) {
+    private func deliverWaiting(of peerIndex: PeerIndex, until limit: Int) {
         while let messages = hub.routes[peerIndex].waiting.first, !hub.hasPostponedOutput {
             let end = deliver(messages, from: hub.routes[peerIndex].waitingOffset, until: limit)
             hub.routes[peerIndex].waitingOffset = end
@@ -242,7 +242,7 @@ extension NATSRouter {
     /// Tells a node to pause its publishers or to resume them.
     ///
     /// This node cannot stop reading the link instead, because Raft uses it too.
-    private func reportBacklog(to peerIndex: Int) {
+    private func reportBacklog(to peerIndex: PeerIndex) {
         let hasAsked = hub.routes[peerIndex].hasAskedForPause
         let isBehind = hub.routes[peerIndex].waitingBytes > Self.pauseBytes / (hasAsked ? 2 : 1)
         guard isBehind != hasAsked, peers[peerIndex].openLink != nil else { return }

@@ -9,7 +9,7 @@ final class NATSSubscription {
         /// A client of this node, and the `sid` that it chose.
         case client(NATSClient, sid: [UInt8])
         /// Another node, by its peer index.
-        case node(Int)
+        case node(PeerIndex)
         /// A topic that captures the subject.
         case topic(GroupID)
     }

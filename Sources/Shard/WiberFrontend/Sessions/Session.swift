@@ -65,7 +65,7 @@ final class Session {
 
     /// The name in the last publish, cached with its slot to save a lookup.
     var lastTopicName: [UInt8] = []
-    var lastTopicSlot = -1
+    var lastTopicSlot: GroupSlot?
     /// The cache is valid while this equals the group table's `topicsVersion`.
     var lastTopicVersion: UInt64 = 0
     /// The missing topic that was last published to, so that its creation is audited once.

@@ -55,7 +55,7 @@ final class HistoryReader {
     }
 
     /// Starts a job from its beginning, once this replica has all committed messages.
-    private func confirm(_ id: UInt64, _ slot: Int) {
+    private func confirm(_ id: UInt64, _ slot: GroupSlot) {
         readIndex.request(slot) { [unowned self] result in
             switch result {
             case .applied: start(id, slot)
@@ -77,7 +77,7 @@ final class HistoryReader {
     }
 
     /// Passes the requests for a topic to another node, because the replica is leaving this one.
-    func proxyAll(_ slot: Int) {
+    func proxyAll(_ slot: GroupSlot) {
         let group = groups[slot]
         for id in jobs.keys.sorted() {
             guard let job = jobs[id], job.group == group.id else { continue }
@@ -101,7 +101,7 @@ final class HistoryReader {
     // MARK: Building the reply
 
     /// Sets the range of a job from the applied state, and begins to collect its messages.
-    private func start(_ id: UInt64, _ slot: Int) {
+    private func start(_ id: UInt64, _ slot: GroupSlot) {
         guard var job = jobs[id] else { return }
         let first = groups[slot].topic.firstSequence
         let end = groups[slot].topic.appliedNextSequence
@@ -173,7 +173,7 @@ final class HistoryReader {
         return false
     }
 
-    private func add(_ chunk: Chunk, to job: inout HistoryJob, _ slot: Int) {
+    private func add(_ chunk: Chunk, to job: inout HistoryJob, _ slot: GroupSlot) {
         let before = job.next
         let contents = groups[slot].topic.contents
         chunk.forEachMessage(from: before) { message in
@@ -248,7 +248,7 @@ final class HistoryReader {
         advance(id)
     }
 
-    private func readArchive(_ id: UInt64, _ before: HistoryJob, _ slot: Int) {
+    private func readArchive(_ id: UInt64, _ before: HistoryJob, _ slot: GroupSlot) {
         var job = before
         job.archiveEnd = groups[slot].topic.firstSequence
         jobs[id] = job

@@ -3,10 +3,10 @@ import WiberBase
 import WiberBroker
 import WiberClientProtocols
 import WiberCluster
+import WiberJetStreamService
 import WiberMeta
 import WiberReplica
 import WiberShardContext
-import WiberJetStreamService
 import WiberTransport
 
 /// Performs the commands of the text protocol.
@@ -138,7 +138,10 @@ final class LineRequests {
     }
 
     /// Like ``slot(named:)``, but without a lookup if the connection repeats its last name.
-    private func cachedSlot(_ name: UnsafeRawBufferPointer, _ connection: ConnectionID) -> Int? {
+    private func cachedSlot(
+        _ name: UnsafeRawBufferPointer,
+        _ connection: ConnectionID
+    ) -> GroupSlot? {
         guard let session = sessions[connection] else { return nil }
         if session.lastTopicVersion == groups.topicsVersion,
             session.lastTopicName.elementsEqual(name)
@@ -167,7 +170,7 @@ final class LineRequests {
     }
 
     private func beginSubscription(
-        _ slot: Int,
+        _ slot: GroupSlot,
         _ options: SubscribeOptions,
         _ connection: ConnectionID,
         at ticket: UInt64
@@ -247,7 +250,7 @@ final class LineRequests {
     }
 
     private func answerHistory(
-        _ slot: Int,
+        _ slot: GroupSlot,
         _ from: Sequence?,
         _ limit: UInt64?,
         _ connection: ConnectionID,
@@ -279,7 +282,7 @@ final class LineRequests {
         answerStats(slot, connection, at: clients.reserveReply(for: connection))
     }
 
-    private func answerStats(_ slot: Int, _ connection: ConnectionID, at ticket: UInt64) {
+    private func answerStats(_ slot: GroupSlot, _ connection: ConnectionID, at ticket: UInt64) {
         let name = groups[slot].configuration.name
         let isVisible = admit(connection, at: ticket) { access throws(Forbidden) in
             if !access.maySee(groups[slot].configuration) {
@@ -323,7 +326,8 @@ final class LineRequests {
         return true
     }
 
-    private func admitRead(_ slot: Int, _ connection: ConnectionID, at ticket: UInt64) -> Bool {
+    private func admitRead(_ slot: GroupSlot, _ connection: ConnectionID, at ticket: UInt64) -> Bool
+    {
         admit(connection, at: ticket) { access throws(Forbidden) in
             try access.checkSubscription(to: groups[slot].configuration.name)
         }
@@ -346,7 +350,7 @@ final class LineRequests {
     // MARK: Finding topics
 
     /// The slot of the topic with this name, or else of the topic that captures it as a subject.
-    private func slot(named name: UnsafeRawBufferPointer) -> Int? {
+    private func slot(named name: UnsafeRawBufferPointer) -> GroupSlot? {
         if let slot = groups.slotOfName[Array(name)] { return slot }
         return meta.state.group(capturing: text(name)).flatMap { groups.slotOfGroup[$0] }
     }

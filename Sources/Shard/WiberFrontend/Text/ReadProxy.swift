@@ -52,7 +52,7 @@ package final class ReadProxy {
     /// requests.
     func forward(
         _ purpose: ProxiedRead.Purpose,
-        _ slot: Int,
+        _ slot: GroupSlot,
         for session: ConnectionID,
         at ticket: UInt64? = nil
     ) {
@@ -95,7 +95,11 @@ package final class ReadProxy {
     }
 
     /// Continues a subscription through another node, after this node has already confirmed it.
-    func resumeSubscription(_ slot: Int, _ options: SubscribeOptions, for session: ConnectionID) {
+    func resumeSubscription(
+        _ slot: GroupSlot,
+        _ options: SubscribeOptions,
+        for session: ConnectionID
+    ) {
         guard router.hub.clients[session] == nil else { return }
         guard sessions[session]?.isProxied != true, !groups[slot].isLost,
             sessions.count + reads.count < shard.limits.clients.connections
@@ -262,7 +266,7 @@ package final class ReadProxy {
     ///
     /// A subscription starts locally if the replica is usable. Otherwise the read waits for a
     /// retry, or times out.
-    private func serveLocally(_ read: ProxiedRead, _ slot: Int) {
+    private func serveLocally(_ read: ProxiedRead, _ slot: GroupSlot) {
         if case .subscription(let options) = read.purpose, !groups[slot].proxiesReads {
             if !read.isAnswered {
                 subscriptions.confirmSubscription(

@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 import WiberClientProtocols
 import WiberCluster
 import WiberPeerProtocol
@@ -27,7 +27,7 @@ package final class TopicSubscriptions {
     /// The memory of all event-time subscriptions.
     private let reorderMemory = ReorderMemory()
     /// The state of each group, by slot.
-    private var states: ContiguousArray<State> = []
+    private var states = TypedArray<GroupSlot, State>()
 
     private final class State {
         var subscribers: [ConnectionID] = []
@@ -46,10 +46,10 @@ package final class TopicSubscriptions {
     // MARK: Subscribing
 
     /// The connections on this node that are subscribed to a topic.
-    package func subscribers(_ slot: Int) -> [ConnectionID] { states[slot].subscribers }
+    package func subscribers(_ slot: GroupSlot) -> [ConnectionID] { states[slot].subscribers }
 
     /// Starts a subscription, and replaces the connection's earlier one to the same topic.
-    func subscribe(_ connection: ConnectionID, _ slot: Int, _ options: SubscribeOptions) {
+    func subscribe(_ connection: ConnectionID, _ slot: GroupSlot, _ options: SubscribeOptions) {
         // The client may have disconnected while the topic was being created.
         guard sessions[connection] != nil else { return }
         let group = groups[slot]
@@ -89,7 +89,7 @@ package final class TopicSubscriptions {
     /// Ends a connection's subscription to a topic.
     ///
     /// - Returns: Whether there was one.
-    func unsubscribe(_ connection: ConnectionID, _ slot: Int) -> Bool {
+    func unsubscribe(_ connection: ConnectionID, _ slot: GroupSlot) -> Bool {
         let id = groups[slot].id
         let wasSubscribed = sessions[connection]?.subscriptions.contains { $0.group == id } ?? false
         sessions[connection]?.subscriptions.removeAll { $0.group == id }
@@ -117,12 +117,12 @@ package final class TopicSubscriptions {
     }
 
     /// Forgets the state of a slot, which now holds another group or none.
-    package func reset(_ slot: Int) { states.store(State(), at: slot) }
+    package func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
 
     // MARK: Delivery
 
     /// Sends newly committed messages to the subscribers of a topic.
-    package func deliver(_ slot: Int) {
+    package func deliver(_ slot: GroupSlot) {
         guard !states[slot].subscribers.isEmpty else { return }
         let subscribers = states[slot].subscribers
         let delivered = sessions.counters.delivered
@@ -138,7 +138,7 @@ package final class TopicSubscriptions {
         }
     }
 
-    private func deliver(_ slot: Int, to connection: ConnectionID) {
+    private func deliver(_ slot: GroupSlot, to connection: ConnectionID) {
         let id = groups[slot].id
         guard let session = sessions[connection], session.unwritableSince == nil,
             let index = session.subscriptions.firstIndex(where: { $0.group == id })
@@ -189,7 +189,7 @@ package final class TopicSubscriptions {
         _ chunk: Chunk,
         for subscription: Session.Subscription,
         to connection: ConnectionID,
-        _ slot: Int,
+        _ slot: GroupSlot,
         _ next: inout Sequence
     ) -> Int {
         let start = next
@@ -255,7 +255,7 @@ package final class TopicSubscriptions {
     private func endBatch(
         _ reader: OrderedReader,
         _ unread: Sequence,
-        _ slot: Int,
+        _ slot: GroupSlot,
         _ connection: ConnectionID
     ) {
         let end = groups[slot].topic.committed

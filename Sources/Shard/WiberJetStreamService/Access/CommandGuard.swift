@@ -11,7 +11,7 @@ package final class CommandGuard {
     private let admin: AdminService
     private let router: RequestRouter
 
-    init(_ lower: StreamsDependencies, _ router: RequestRouter) {
+    init(_ lower: JetStreamDependencies, _ router: RequestRouter) {
         shard = lower.shard
         groups = lower.replicas.groups
         lookups = lower.cluster.lookups

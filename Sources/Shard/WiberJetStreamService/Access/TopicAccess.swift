@@ -222,5 +222,5 @@ package struct TopicAccess {
         slot(topic).map { groups[$0].configuration }
     }
 
-    private func slot(_ topic: ByteString) -> Int? { groups.slotOfName[Array(topic.utf8)] }
+    private func slot(_ topic: ByteString) -> GroupSlot? { groups.slotOfName[Array(topic.utf8)] }
 }

@@ -23,7 +23,7 @@ final class ConsumerAPI {
     /// The size at which a page is cut, well below the 4 MiB of a frame.
     private static let pageBytes = 2 << 20
 
-    init(_ lower: StreamsDependencies, _ responder: Responder) {
+    init(_ lower: JetStreamDependencies, _ responder: Responder) {
         shard = lower.shard
         groups = lower.replicas.groups
         service = lower.consumers
@@ -33,7 +33,7 @@ final class ConsumerAPI {
     }
 
     /// Performs a request for which a majority has confirmed this node's leadership.
-    func perform(_ request: APIRequest, _ topic: TopicConsumers, _ slot: Int) {
+    func perform(_ request: APIRequest, _ topic: TopicConsumers, _ slot: GroupSlot) {
         do throws(APIError) {
             switch request.endpoint {
             case .consumerCreate, .consumerDurableCreate: try create(request, topic, slot)
@@ -55,7 +55,7 @@ final class ConsumerAPI {
         _ request: APIRequest,
         _ consumer: ConsumerRunner,
         _ topic: TopicConsumers,
-        _ slot: Int
+        _ slot: GroupSlot
     ) throws(APIError) {
         switch request.endpoint {
         case .consumerInfo:
@@ -83,7 +83,7 @@ final class ConsumerAPI {
     private func create(
         _ request: APIRequest,
         _ topic: TopicConsumers,
-        _ slot: Int
+        _ slot: GroupSlot
     ) throws(APIError) {
         var wanted = try ConsumerCreateRequest(
             payload: request.payload,
@@ -121,7 +121,7 @@ final class ConsumerAPI {
         foundStart: Sequence?,
         _ request: APIRequest,
         _ topic: TopicConsumers,
-        _ slot: Int
+        _ slot: GroupSlot
     ) throws(APIError) {
         let configuration = wanted.configuration
         if let existing = topic[configuration.name] {
@@ -149,7 +149,7 @@ final class ConsumerAPI {
         _ consumer: ConsumerRunner,
         _ wanted: ConsumerCreateRequest,
         _ topic: TopicConsumers,
-        _ slot: Int
+        _ slot: GroupSlot
     ) throws(APIError) {
         let old = consumer.definition.configuration
         var new = wanted.configuration
@@ -168,7 +168,7 @@ final class ConsumerAPI {
     private func checkWorkQueue(
         _ configuration: ConsumerConfiguration,
         _ topic: TopicConsumers,
-        _ slot: Int
+        _ slot: GroupSlot
     ) throws(APIError) {
         guard groups[slot].configuration.stream.retentionPolicy == .workQueue else { return }
         var (others, work) = ([[ByteString]](), 0)
@@ -184,7 +184,7 @@ final class ConsumerAPI {
     private func start(
         of configuration: ConsumerConfiguration,
         horizon: Sequence,
-        _ slot: Int
+        _ slot: GroupSlot
     ) -> (start: Sequence, latestBefore: Sequence) {
         groups.withTopic(slot) { topic in
             switch configuration.deliverPolicy {
@@ -226,7 +226,7 @@ final class ConsumerAPI {
         _ request: APIRequest,
         _ old: ConsumerRunner,
         _ topic: TopicConsumers,
-        _ slot: Int
+        _ slot: GroupSlot
     ) throws(APIError) {
         let requested = try ConsumerRequests.resetSequence(request.payload)
         if requested > 0 {
@@ -254,7 +254,7 @@ final class ConsumerAPI {
     private func describe(
         _ consumer: ConsumerRunner,
         _ topic: TopicConsumers,
-        _ slot: Int,
+        _ slot: GroupSlot,
         _ request: APIRequest,
         explains: Bool = false,
         resetTo start: Sequence? = nil,
@@ -273,8 +273,11 @@ final class ConsumerAPI {
         }
     }
 
-    private func list(_ request: APIRequest, _ topic: TopicConsumers, _ slot: Int) throws(APIError)
-    {
+    private func list(
+        _ request: APIRequest,
+        _ topic: TopicConsumers,
+        _ slot: GroupSlot
+    ) throws(APIError) {
         let query = try ConsumerQuery(payload: request.payload)
         whenDue(request, scanned: [], topic, slot) { [unowned self] error in
             if let error { return responder.fail(request, error) }
@@ -286,7 +289,7 @@ final class ConsumerAPI {
         _ request: APIRequest,
         _ query: ConsumerQuery,
         _ topic: TopicConsumers,
-        _ slot: Int
+        _ slot: GroupSlot
     ) {
         shard.work.charge(steps: 16 * topic.count)  // The consumers are sorted.
         let isNames = request.endpoint == .consumerNames
@@ -321,7 +324,7 @@ final class ConsumerAPI {
         _ request: APIRequest,
         scanned consumers: [ConsumerRunner],
         _ topic: TopicConsumers,
-        _ slot: Int,
+        _ slot: GroupSlot,
         completion: @escaping (APIError?) -> Void
     ) {
         topic.whenScanned(consumers) { [unowned self] isScanned in
@@ -345,7 +348,7 @@ final class ConsumerAPI {
 
     private func write(
         _ consumer: ConsumerRunner,
-        _ slot: Int,
+        _ slot: GroupSlot,
         _ stream: StreamInfo,
         explains: Bool,
         into json: inout JSONWriter

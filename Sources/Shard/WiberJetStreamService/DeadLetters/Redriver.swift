@@ -53,7 +53,7 @@ final class Redriver {
 
     private var pageCount = 0
 
-    init(_ lower: StreamsDependencies, _ responder: Responder, _ queue: CommandThrottle) {
+    init(_ lower: JetStreamDependencies, _ responder: Responder, _ queue: CommandThrottle) {
         groups = lower.replicas.groups
         commands = lower.cluster.commands
         messages = lower.broker.messages
@@ -62,7 +62,7 @@ final class Redriver {
         self.queue = queue
     }
 
-    func begin(_ request: APIRequest, _ query: RedriveRequest, _ slot: Int) throws(APIError) {
+    func begin(_ request: APIRequest, _ query: RedriveRequest, _ slot: GroupSlot) throws(APIError) {
         let topic = groups[slot].configuration
         guard query.topic != topic.name else { throw .badRequest }
         guard !topic.stream.deniesDelete, topic.keepFrom == nil else {
@@ -100,7 +100,7 @@ final class Redriver {
         }
     }
 
-    private func visit(_ chunk: Chunk, _ page: Page, _ slot: Int) {
+    private func visit(_ chunk: Chunk, _ page: Page, _ slot: GroupSlot) {
         let (query, ownSubject) = (page.query, groups[slot].ownSubject)
         var stop = chunk.header.nextSequence
         chunk.forEachMessage(from: page.position) { message in

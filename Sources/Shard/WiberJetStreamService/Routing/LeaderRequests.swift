@@ -47,13 +47,13 @@ package final class LeaderRequests: RequestHandler {
     }
 
     /// The requests that wait, by slot.
-    private var queues: [Int: Queue] = [:]
+    private var queues: [GroupSlot: Queue] = [:]
     private var waitingBytes = 0
     /// The queues with ready requests for which a turn had no budget, next first.
-    private var yielded = RingBuffer<(slot: Int, queue: Queue)>()
+    private var yielded = RingBuffer<(slot: GroupSlot, queue: Queue)>()
 
     init(
-        _ lower: StreamsDependencies,
+        _ lower: JetStreamDependencies,
         _ responder: Responder,
         _ streamAPI: StreamAPI,
         _ consumerAPI: ConsumerAPI
@@ -71,7 +71,7 @@ package final class LeaderRequests: RequestHandler {
 
     // MARK: - RequestHandler
 
-    package func perform(_ request: NATSPublish, _ slot: Int) {
+    package func perform(_ request: NATSPublish, _ slot: GroupSlot) {
         guard let subject = JetStreamSubject(request.subject) else { return }
         if subject.endpoint == .directGet { return consumers.directGets.perform(request, slot) }
         if subject.endpoint.isDataPath, let topic = consumers[slot] {
@@ -125,7 +125,7 @@ package final class LeaderRequests: RequestHandler {
     // MARK: - Waiting requests
 
     /// Performs the waiting requests of a topic that are ready, in order.
-    package func endTurn(of slot: Int) {
+    package func endTurn(of slot: GroupSlot) {
         guard !queues.isEmpty, let queue = queues[slot] else { return }
         confirm(queue, slot)
         if !queue.hasYielded { shard.work.perform(.requests) { performReady(queue, slot) } }
@@ -146,7 +146,7 @@ package final class LeaderRequests: RequestHandler {
         }
     }
 
-    private func performReady(_ queue: Queue, _ slot: Int) {
+    private func performReady(_ queue: Queue, _ slot: GroupSlot) {
         while queue.confirmedCount > 0, let first = queue.requests.first, isReady(first, slot) {
             guard !shard.work.isExhausted else {
                 queue.hasYielded = true
@@ -162,7 +162,7 @@ package final class LeaderRequests: RequestHandler {
     /// Passes the waiting requests on to the next leader.
     ///
     /// None of them has taken effect.
-    package func stopLeading(_ slot: Int) {
+    package func stopLeading(_ slot: GroupSlot) {
         guard !queues.isEmpty, let queue = queues[slot] else { return }
         while let first = queue.requests.first {
             popFirst(queue, slot)
@@ -183,7 +183,7 @@ package final class LeaderRequests: RequestHandler {
         }
     }
 
-    private func confirm(_ queue: Queue, _ slot: Int) {
+    private func confirm(_ queue: Queue, _ slot: GroupSlot) {
         guard queue.confirmingCount == nil, queue.confirmedCount < queue.requests.count else {
             return
         }
@@ -197,14 +197,14 @@ package final class LeaderRequests: RequestHandler {
         }
     }
 
-    private func isReady(_ waiting: Waiting, _ slot: Int) -> Bool {
+    private func isReady(_ waiting: Waiting, _ slot: GroupSlot) -> Bool {
         publisher.mayPerformRequests(slot) && consumers[slot]?.holdsCommands != true
             && (consumers[slot] != nil || groups[slot].configuration.isRestoring)
             && groups.withTopic(slot) { $0.appliedNextSequence } >= waiting.horizon
             && groups[slot].applied >= waiting.fence
     }
 
-    private func popFirst(_ queue: Queue, _ slot: Int) {
+    private func popFirst(_ queue: Queue, _ slot: GroupSlot) {
         waitingBytes -= queue.requests.popFirst()?.request.byteCount ?? 0
         queue.confirmedCount = max(0, queue.confirmedCount - 1)
         queue.confirmingCount = queue.confirmingCount.map { max(0, $0 - 1) }
@@ -213,7 +213,7 @@ package final class LeaderRequests: RequestHandler {
 
     // MARK: - Performing requests
 
-    private func performConfirmed(_ message: NATSPublish, horizon: Sequence, _ slot: Int) {
+    private func performConfirmed(_ message: NATSPublish, horizon: Sequence, _ slot: GroupSlot) {
         guard let subject = JetStreamSubject(message.subject) else { return }
         guard !subject.endpoint.isDataPath else {
             if let consumer = consumers[slot]?[subject.consumer] {

@@ -29,16 +29,16 @@ package final class RememberedPulls {
     }
 
     /// The requests for each topic, by slot.
-    private var topics: [Int: Pulls] = [:]
+    private var topics: [GroupSlot: Pulls] = [:]
 
-    init(_ lower: StreamsDependencies) {
+    init(_ lower: JetStreamDependencies) {
         groups = lower.replicas.groups
         reports = lower.cluster.reports
         output = lower.output
     }
 
     /// Remembers a pull request that is about to be sent to the topic's leader.
-    func remember(_ reply: UnsafeRawBufferPointer, inbox: UInt64, _ slot: Int) {
+    func remember(_ reply: UnsafeRawBufferPointer, inbox: UInt64, _ slot: GroupSlot) {
         checkTerm(slot)
         let pulls = topics[slot] ?? Pulls(term: term(slot))
         topics[slot] = pulls
@@ -52,7 +52,7 @@ package final class RememberedPulls {
     }
 
     /// Ends a topic's requests if a new term has begun since they were sent.
-    package func checkTerm(_ slot: Int) {
+    package func checkTerm(_ slot: GroupSlot) {
         guard let pulls = topics[slot] else { return }
         let term = term(slot)
         if pulls.term == .zero { pulls.term = term }
@@ -68,7 +68,7 @@ package final class RememberedPulls {
         }
     }
 
-    package func topicDeleted(_ slot: Int) { end(slot, with: .consumerDeleted) }
+    package func topicDeleted(_ slot: GroupSlot) { end(slot, with: .consumerDeleted) }
 
     /// Ends all requests, because this node is about to stop.
     package func shutDown() {
@@ -81,11 +81,11 @@ package final class RememberedPulls {
         for slot in remote.sorted() { checkTerm(slot) }
     }
 
-    private func term(_ slot: Int) -> Term {
+    private func term(_ slot: GroupSlot) -> Term {
         groups[slot].raft?.currentTerm ?? reports.received(slot)?.term ?? .zero
     }
 
-    private func end(_ slot: Int, with status: ConsumerStatus) {
+    private func end(_ slot: GroupSlot, with status: ConsumerStatus) {
         guard let pulls = topics.removeValue(forKey: slot) else { return }
         for (_, reply) in pulls.replies.sorted(by: { $0.key < $1.key }) {
             output.send(status, to: reply)

@@ -30,10 +30,10 @@ package final class RequestRouter {
     private let domain: [UInt8]
     private var lookupBytes = 0
     /// The result of the last lookup by name, because acknowledgements come in long series.
-    private var lastFound: (name: [UInt8], slot: Int, version: UInt64) = ([], 0, 0)
+    private var lastFound: (name: [UInt8], slot: GroupSlot, version: UInt64) = ([], .meta, 0)
 
     init(
-        _ lower: StreamsDependencies,
+        _ lower: JetStreamDependencies,
         _ responder: Responder,
         _ gateway: APIGateway,
         _ streams: StreamAPI,
@@ -170,7 +170,7 @@ package final class RequestRouter {
     private func submit(
         _ message: NATSPublish,
         _ endpoint: Endpoint,
-        _ slot: Int,
+        _ slot: GroupSlot,
         _ access: TopicAccess?,
         inbox: UInt64?
     ) {
@@ -188,13 +188,18 @@ package final class RequestRouter {
         }
     }
 
-    private func submit(_ message: NATSPublish, _ endpoint: Endpoint, _ slot: Int, inbox: UInt64?) {
+    private func submit(
+        _ message: NATSPublish,
+        _ endpoint: Endpoint,
+        _ slot: GroupSlot,
+        inbox: UInt64?
+    ) {
         if endpoint == .directGet { return directGets.submit(message, slot) }
         if let inbox, let reply = message.reply { pulls.remember(reply, inbox: inbox, slot) }
         publisher.submit(request: message, slot)
     }
 
-    private func slot(named name: UnsafeRawBufferPointer) -> Int? {
+    private func slot(named name: UnsafeRawBufferPointer) -> GroupSlot? {
         if lastFound.version == groups.topicsVersion, lastFound.name.isEqual(to: name) {
             return lastFound.slot
         }

@@ -33,7 +33,7 @@ final class CommandThrottle {
     /// Whether ``startWaiting()`` is on the stack, which a command that ends at once reenters.
     private var isStarting = false
 
-    init(_ lower: StreamsDependencies) { shard = lower.shard }
+    init(_ lower: JetStreamDependencies) { shard = lower.shard }
 
     /// Calls `start` with the token of an admin command, and `completion` once that has ended.
     func submit(start: @escaping (_ token: UInt64) -> Void, completion: @escaping (Outcome) -> Void)

@@ -17,7 +17,7 @@ final class LeaderStepDown {
     private let responder: Responder
     private let queue: CommandThrottle
 
-    init(_ lower: StreamsDependencies, _ responder: Responder, _ queue: CommandThrottle) {
+    init(_ lower: JetStreamDependencies, _ responder: Responder, _ queue: CommandThrottle) {
         shard = lower.shard
         groups = lower.replicas.groups
         meta = lower.cluster.meta
@@ -28,7 +28,8 @@ final class LeaderStepDown {
     }
 
     /// Responds once the other replica leads.
-    func begin(_ request: APIRequest, _ query: StepDownRequest, _ slot: Int) throws(APIError) {
+    func begin(_ request: APIRequest, _ query: StepDownRequest, _ slot: GroupSlot) throws(APIError)
+    {
         guard meta.state.nodes.count > 1 else { throw .clusterRequired }
         // Like nats-server, report success if no other replica exists.
         guard groups[slot].hasOtherVoters else { return succeed(request) }
@@ -47,7 +48,7 @@ final class LeaderStepDown {
     /// Returns the node with the longest log among the current replicas that the request allows.
     private func successor(
         _ wanted: StepDownRequest.Placement,
-        _ slot: Int
+        _ slot: GroupSlot
     ) throws(APIError) -> NodeID {
         let candidates = (reports.current(slot)?.replicas ?? []).filter { replica in
             guard replica.node != shard.selfID, replica.isCurrent,

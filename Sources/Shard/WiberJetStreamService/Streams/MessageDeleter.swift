@@ -20,7 +20,7 @@ final class MessageDeleter {
     private let queue: CommandThrottle
 
     init(
-        _ lower: StreamsDependencies,
+        _ lower: JetStreamDependencies,
         _ responder: Responder,
         _ scans: SubjectScans,
         _ queue: CommandThrottle
@@ -34,7 +34,11 @@ final class MessageDeleter {
 
     // MARK: Purging
 
-    func purge(_ request: APIRequest, _ query: StreamPurgeRequest, _ slot: Int) throws(APIError) {
+    func purge(
+        _ request: APIRequest,
+        _ query: StreamPurgeRequest,
+        _ slot: GroupSlot
+    ) throws(APIError) {
         let group = groups[slot]
         guard !group.configuration.stream.isSealed else { throw .streamSealed }
         guard !group.configuration.stream.deniesPurge else {
@@ -66,7 +70,7 @@ final class MessageDeleter {
         before end: Sequence,
         keep: UInt64,
         _ request: APIRequest,
-        _ slot: Int
+        _ slot: GroupSlot
     ) {
         var tally = PurgeTally(keep: Int(clamping: keep))
         scans.scan(pattern, in: .zero..<end, for: keep > 0 ? .all : .count, slot) {
@@ -86,7 +90,7 @@ final class MessageDeleter {
         _ request: APIRequest,
         _ command: TopicCommand,
         count: UInt64,
-        _ slot: Int
+        _ slot: GroupSlot
     ) {
         let respond = { [responder] in
             responder.respond(to: request) { json in
@@ -100,8 +104,11 @@ final class MessageDeleter {
 
     // MARK: Deleting one message
 
-    func delete(_ request: APIRequest, _ query: MessageDeleteRequest, _ slot: Int) throws(APIError)
-    {
+    func delete(
+        _ request: APIRequest,
+        _ query: MessageDeleteRequest,
+        _ slot: GroupSlot
+    ) throws(APIError) {
         guard let sequence = query.sequence.map({ Sequence($0) }) else { throw .badRequest }
         let group = groups[slot]
         guard !group.configuration.stream.isSealed else { throw .streamSealed }
@@ -126,7 +133,7 @@ final class MessageDeleter {
     private func submit(
         _ command: TopicCommand,
         _ request: APIRequest,
-        _ slot: Int,
+        _ slot: GroupSlot,
         done: @escaping () -> Void,
         refused: @escaping (String) -> APIError
     ) {

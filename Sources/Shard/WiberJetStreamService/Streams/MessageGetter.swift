@@ -24,14 +24,15 @@ final class MessageGetter {
     private let responder: Responder
     private let scans: SubjectScans
 
-    init(_ lower: StreamsDependencies, _ responder: Responder, _ scans: SubjectScans) {
+    init(_ lower: JetStreamDependencies, _ responder: Responder, _ scans: SubjectScans) {
         groups = lower.replicas.groups
         messages = lower.broker.messages
         self.responder = responder
         self.scans = scans
     }
 
-    func get(_ request: APIRequest, _ query: MessageGetRequest, _ slot: Int) throws(APIError) {
+    func get(_ request: APIRequest, _ query: MessageGetRequest, _ slot: GroupSlot) throws(APIError)
+    {
         guard query.lastSubject.utf8.count + query.nextSubject.utf8.count <= Self.subjectLengthMax
         else { throw .messageNotFound }
         let job = Job(request: request, group: groups[slot].id, query: query)
@@ -50,7 +51,7 @@ final class MessageGetter {
     }
 
     /// Finds the oldest or newest message from `start` on whose subject matches, and reads it.
-    private func search(_ job: Job, from start: Sequence, _ slot: Int) {
+    private func search(_ job: Job, from start: Sequence, _ slot: GroupSlot) {
         let isLast = job.query.nextSubject.isEmpty
         let subject = isLast ? job.query.lastSubject : job.query.nextSubject
         var best: Sequence?
@@ -67,7 +68,12 @@ final class MessageGetter {
     }
 
     /// Reads the result of a search, and searches again if that message has been deleted since.
-    private func read(_ sequence: Sequence, _ job: Job, searchedFrom start: Sequence, _ slot: Int) {
+    private func read(
+        _ sequence: Sequence,
+        _ job: Job,
+        searchedFrom start: Sequence,
+        _ slot: GroupSlot
+    ) {
         messages.find(.at(sequence), slot) { [unowned self] result in
             guard let slot = groups.slotOfGroup[job.group] else {
                 return responder.fail(job.request, .streamNotFound)
@@ -87,8 +93,8 @@ final class MessageGetter {
     private func find(
         _ query: MessageQuery,
         _ job: Job,
-        _ slot: Int,
-        found: @escaping (Chunk, Sequence, Int) -> Void
+        _ slot: GroupSlot,
+        found: @escaping (Chunk, Sequence, GroupSlot) -> Void
     ) {
         messages.find(query, slot) { [unowned self] result in
             switch (result, groups.slotOfGroup[job.group]) {
@@ -100,7 +106,7 @@ final class MessageGetter {
         }
     }
 
-    private func respond(_ job: Job, _ chunk: Chunk, _ sequence: Sequence, _ slot: Int) {
+    private func respond(_ job: Job, _ chunk: Chunk, _ sequence: Sequence, _ slot: GroupSlot) {
         var response: [UInt8]?
         chunk.forEachMessage(from: sequence) { message in
             guard message.sequence == sequence else { return false }

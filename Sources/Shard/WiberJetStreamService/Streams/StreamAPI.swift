@@ -1,3 +1,4 @@
+import WiberBase
 import WiberJetStream
 import WiberShardContext
 
@@ -14,7 +15,7 @@ final class StreamAPI {
     private let redriver: Redriver
     private let stepDowns: LeaderStepDown
 
-    init(_ lower: StreamsDependencies, _ responder: Responder) {
+    init(_ lower: JetStreamDependencies, _ responder: Responder) {
         self.responder = responder
         queue = CommandThrottle(lower)
         scans = SubjectScans(lower)
@@ -43,7 +44,7 @@ final class StreamAPI {
     /// Performs a request as the leader of the topic at `slot`.
     ///
     /// A majority has confirmed the leadership, and all earlier publishes are applied.
-    func perform(_ request: APIRequest, asLeaderOf slot: Int) {
+    func perform(_ request: APIRequest, asLeaderOf slot: GroupSlot) {
         run(request) { request, payload throws(APIError) in
             switch request.endpoint {
             case .streamInfo:
@@ -69,7 +70,7 @@ final class StreamAPI {
     }
 
     /// Transfers the leadership of a topic, and thereby of all its consumers, to another replica.
-    func stepDown(_ request: APIRequest, _ slot: Int) { perform(request, asLeaderOf: slot) }
+    func stepDown(_ request: APIRequest, _ slot: GroupSlot) { perform(request, asLeaderOf: slot) }
 
     /// Continues the requests that wait for a subject index.
     ///

@@ -18,7 +18,7 @@ final class StreamCatalog {
     private let responder: Responder
     private let describer: StreamDescriber
 
-    init(_ lower: StreamsDependencies, _ responder: Responder, _ describer: StreamDescriber) {
+    init(_ lower: JetStreamDependencies, _ responder: Responder, _ describer: StreamDescriber) {
         shard = lower.shard
         groups = lower.replicas.groups
         lookups = lower.cluster.lookups
@@ -52,26 +52,26 @@ final class StreamCatalog {
         }
     }
 
-    private func writeNames(_ page: ArraySlice<Int>, into json: inout JSONWriter) {
+    private func writeNames(_ page: ArraySlice<GroupSlot>, into json: inout JSONWriter) {
         json.key("streams")
         guard !page.isEmpty else { return json.null() }
         json.array(page) { $0.string(groups[$1].configuration.name) }
     }
 
-    private func writeInfos(_ page: ArraySlice<Int>, into json: inout JSONWriter) {
+    private func writeInfos(_ page: ArraySlice<GroupSlot>, into json: inout JSONWriter) {
         json.array("streams", page) { json, slot in
             guard json.bytes.count < StreamInfo.pageBytesMax else { return }
             json.object { describer.write(describer.info(slot), into: &$0) }
         }
     }
 
-    private var topicSlots: [Int] {
+    private var topicSlots: [GroupSlot] {
         shard.work.charge(steps: 8 * groups.count)
-        return groups.indices.filter { $0 != GroupTable.metaSlot && !groups[$0].isVacant }
+        return groups.indices.filter { $0 != .meta && !groups[$0].isVacant }
     }
 
     /// Returns the topics with a subject that overlaps `subject`, or all if it is empty, by name.
-    private func sortedSlots(capturing subject: ByteString) -> [Int] {
+    private func sortedSlots(capturing subject: ByteString) -> [GroupSlot] {
         let pattern = SubjectPattern(subject)
         return topicSlots.filter { slot in
             subject.isEmpty

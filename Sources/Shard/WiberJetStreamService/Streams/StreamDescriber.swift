@@ -18,7 +18,7 @@ struct StreamDescriber {
     private let meta: MetaStore
     private let reports: TopicReports
 
-    init(_ lower: StreamsDependencies) {
+    init(_ lower: JetStreamDependencies) {
         shard = lower.shard
         peers = lower.transport.peers
         groups = lower.replicas.groups
@@ -26,7 +26,7 @@ struct StreamDescriber {
         reports = lower.cluster.reports
     }
 
-    func info(_ slot: Int) -> StreamInfo {
+    func info(_ slot: GroupSlot) -> StreamInfo {
         let group = groups[slot]
         let report = reports.current(slot)
         var info = StreamInfo(
@@ -57,14 +57,14 @@ struct StreamDescriber {
     /// Describes a stream after a create or an update.
     ///
     /// A single nats-server omits `cluster` from these responses, and clients' tests rely on that.
-    func changedInfo(_ slot: Int) -> StreamInfo {
+    func changedInfo(_ slot: GroupSlot) -> StreamInfo {
         var info = info(slot)
         if peers.present.count == 1 { (info.leader, info.replicas) = (nil, []) }
         return info
     }
 
     /// Adds a stream to the account's totals.
-    func add(_ slot: Int, to account: inout AccountInfo) {
+    func add(_ slot: GroupSlot, to account: inout AccountInfo) {
         let (group, report) = (groups[slot], reports.current(slot))
         account.add(
             group.configuration,

@@ -41,7 +41,7 @@ final class StreamEditor {
     private var byteCount = 0
 
     init(
-        _ lower: StreamsDependencies,
+        _ lower: JetStreamDependencies,
         _ responder: Responder,
         _ describer: StreamDescriber,
         _ queue: CommandThrottle

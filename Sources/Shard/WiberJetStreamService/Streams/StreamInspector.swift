@@ -30,7 +30,7 @@ final class StreamInspector {
     private let scans: SubjectScans
 
     init(
-        _ lower: StreamsDependencies,
+        _ lower: JetStreamDependencies,
         _ responder: Responder,
         _ describer: StreamDescriber,
         _ scans: SubjectScans
@@ -44,7 +44,7 @@ final class StreamInspector {
         self.scans = scans
     }
 
-    func describe(_ request: APIRequest, _ query: StreamInfoRequest, _ slot: Int) {
+    func describe(_ request: APIRequest, _ query: StreamInfoRequest, _ slot: GroupSlot) {
         var job = Job(
             request: request,
             group: groups[slot].id,
@@ -72,8 +72,8 @@ final class StreamInspector {
     }
 
     /// Reads the oldest message if its time is not in memory, and then responds.
-    private func readFirstTime(_ job: Job, _ scanned: Result<Int, APIError>) {
-        let slot: Int
+    private func readFirstTime(_ job: Job, _ scanned: Result<GroupSlot, APIError>) {
+        let slot: GroupSlot
         do { slot = try scanned.get() } catch { return responder.fail(job.request, error) }
         guard groups[slot].topic.liveMessages > 0, reports.firstTime(slot) == nil else {
             return respond(job, slot)
@@ -87,7 +87,7 @@ final class StreamInspector {
         }
     }
 
-    private func respond(_ job: Job, _ slot: Int) {
+    private func respond(_ job: Job, _ slot: GroupSlot) {
         responder.scheduler.submit(job.request, keeping: 64 * job.subjects.count) {
             [unowned self] isAdmitted in
             guard isAdmitted else { return responder.fail(job.request, .tooManyRequests) }
@@ -98,7 +98,7 @@ final class StreamInspector {
         }
     }
 
-    private func write(_ job: Job, _ slot: Int) {
+    private func write(_ job: Job, _ slot: GroupSlot) {
         var info = describer.info(slot)
         info.subjectCount = subjectCount(slot)
         info.subjects = job.subjects.dropFirst(job.offset)
@@ -117,7 +117,7 @@ final class StreamInspector {
     /// Returns the number of subjects, or 0 without an index.
     ///
     /// In a large index, a subject whose last message was deleted still counts for a moment.
-    private func subjectCount(_ slot: Int) -> Int {
+    private func subjectCount(_ slot: GroupSlot) -> Int {
         let indexed = groups[slot].topic.subjectCount ?? 0
         guard indexed <= SubjectScan.stepMax else { return indexed }
         var scan = SubjectScan(pattern: Array(">".utf8), for: .ends)
@@ -129,7 +129,7 @@ final class StreamInspector {
         return scan.isDone ? count : indexed
     }
 
-    private func deletedSequences(_ slot: Int) -> [Sequence] {
+    private func deletedSequences(_ slot: GroupSlot) -> [Sequence] {
         let runs = groups[slot].topic.contents.removedRuns(from: .zero, most: Self.deletedMax)
         let all = runs.lazy.flatMap { $0.lowerBound.rawValue..<$0.upperBound.rawValue }
         var sequences: [Sequence] = []

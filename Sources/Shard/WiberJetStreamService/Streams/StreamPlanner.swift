@@ -31,7 +31,7 @@ struct StreamPlanner {
     private let meta: MetaStore
     private let placement: TopicPlacement
 
-    init(_ lower: StreamsDependencies) {
+    init(_ lower: JetStreamDependencies) {
         shard = lower.shard
         peers = lower.transport.peers
         groups = lower.replicas.groups

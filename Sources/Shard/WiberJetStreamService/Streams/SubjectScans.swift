@@ -7,7 +7,7 @@ import WiberTopic
 /// Walks over the subjects of topics that this node leads, a slice in each sweep.
 final class SubjectScans {
     /// Receives the topic's slot, or the reason why the walk has ended early.
-    typealias Completion = (Result<Int, APIError>) -> Void
+    typealias Completion = (Result<GroupSlot, APIError>) -> Void
 
     private final class Walk {
         let group: GroupID
@@ -38,7 +38,7 @@ final class SubjectScans {
     /// The walks in progress, in the order in which they get their next step.
     private var walks: [Walk] = []
 
-    init(_ lower: StreamsDependencies) {
+    init(_ lower: JetStreamDependencies) {
         shard = lower.shard
         groups = lower.replicas.groups
     }
@@ -54,7 +54,7 @@ final class SubjectScans {
         _ pattern: SubjectPattern,
         in range: Range<Sequence>,
         for use: SubjectScan.Use,
-        _ slot: Int,
+        _ slot: GroupSlot,
         visit: @escaping (SubjectMessages) -> Void,
         completion: @escaping Completion
     ) {
@@ -65,11 +65,11 @@ final class SubjectScans {
     }
 
     /// Waits a moment for the subject index, if the topic has one or is small enough to get one.
-    func awaitCheapIndex(_ slot: Int, completion: @escaping Completion) {
+    func awaitCheapIndex(_ slot: GroupSlot, completion: @escaping Completion) {
         guard groups[slot].topic.liveMessages > 0, walks.count < Self.walksMax else {
             return completion(.success(slot))
         }
-        groups[slot].topic.askForIndexIfSmall()
+        groups.askForIndexIfSmall(slot)
         groups.markActive(slot)
         begin(Walk(groups[slot].id, shard.now + Self.optionalTimeout, completion), most: 0)
     }
@@ -78,7 +78,7 @@ final class SubjectScans {
         let current = walks
         walks = []
         var steps = Self.stepsPerSweep
-        var ended: [(Walk, Result<Int, APIError>)] = []
+        var ended: [(Walk, Result<GroupSlot, APIError>)] = []
         var advanced: [Walk] = []
         for walk in current {
             if let result = advance(walk, most: steps > 0 ? SubjectScan.stepMax : 0) {
@@ -111,7 +111,7 @@ final class SubjectScans {
     }
 
     /// Looks at up to `most` subjects, and returns the walk's result if it has ended.
-    private func advance(_ walk: Walk, most: Int) -> Result<Int, APIError>? {
+    private func advance(_ walk: Walk, most: Int) -> Result<GroupSlot, APIError>? {
         guard let slot = groups.slotOfGroup[walk.group] else { return .failure(.streamNotFound) }
         let group = groups[slot]
         guard group.isLeader else { return .failure(.unavailable) }

@@ -5,6 +5,7 @@ import WiberCluster
 package import WiberConsumer
 import WiberDelivery
 import WiberFrontend
+import WiberJetStreamService
 package import WiberLog
 package import WiberMeta
 package import WiberRaft
@@ -12,7 +13,6 @@ import WiberRepair
 package import WiberReplica
 package import WiberShardContext
 import WiberStorage
-import WiberJetStreamService
 package import WiberTime
 import WiberTopic
 import WiberTransport
@@ -80,13 +80,13 @@ package final class ShardInspector {
     package var nodeNumber: NodeID { shard.selfID }
 
     /// The identity of this node's data directory.
-    package var storeID: UniqueID { storage.log.store.superblock.storeID }
+    package var storeID: UniqueID { storage.log.superblock.storeID }
 
     /// The number of this process among all that have used the data directory.
-    package var incarnation: UInt64 { storage.log.store.superblock.incarnation }
+    package var incarnation: UInt64 { storage.log.superblock.incarnation }
 
     /// Whether this node belongs to a cluster.
-    package var isFormed: Bool { storage.log.store.superblock.clusterID != .zero }
+    package var isFormed: Bool { storage.log.superblock.clusterID != .zero }
 
     /// Whether the disk makes this node refuse publishes and give up leadership.
     package var isDiskFull: Bool { storage.disk.fullDisk != nil }
@@ -176,7 +176,7 @@ package final class ShardInspector {
     package var levels: LevelView {
         LevelView(
             applied: cluster.meta.state.level,
-            onDisk: storage.log.store.superblock.level,
+            onDisk: storage.log.superblock.level,
             nodes: cluster.meta.state.nodes.map { node in
                 LevelView.Node(
                     id: node.id,
@@ -204,7 +204,7 @@ package final class ShardInspector {
 
     /// The groups that have a replica on this node's disk, and are not being removed.
     package var storedGroups: [GroupID] {
-        storage.log.store.registeredGroups.filter { !replicas.lifecycle.isRemoving($0) }
+        storage.log.groups.registeredGroups.filter { !replicas.lifecycle.isRemoving($0) }
     }
 
     /// The settings and members of the topics in the group table.
@@ -275,10 +275,10 @@ package final class ShardInspector {
     // MARK: Raft groups
 
     /// The number of slots in the group table.
-    package var groupCount: Int { replicas.groups.count }
+    package var slots: Range<GroupSlot> { replicas.groups.indices }
 
     /// The state of the group in a slot; `nil` if this node has no replica of it.
-    package func view(_ slot: Int) -> GroupView? {
+    package func view(_ slot: GroupSlot) -> GroupView? {
         guard let raft = replicas.groups[slot].raft else { return nil }
         return GroupView(
             id: replicas.groups[slot].id,
@@ -316,7 +316,7 @@ package final class ShardInspector {
     }
 
     /// The number of Raft steps of a group, whose Raft state changes only in a step.
-    package func stepCount(_ slot: Int) -> UInt64 { replicas.groups[slot].stepCount }
+    package func stepCount(_ slot: GroupSlot) -> UInt64 { replicas.groups[slot].stepCount }
 
     /// The number of Raft steps of all groups.
     package var totalStepCount: UInt64 { replicas.groups.reduce(0) { $0 &+ $1.stepCount } }
@@ -329,13 +329,13 @@ package final class ShardInspector {
     }
 
     /// The term of an entry; `nil` outside of this node's log.
-    package func term(_ slot: Int, at index: LogIndex) -> Term? {
+    package func term(_ slot: GroupSlot, at index: LogIndex) -> Term? {
         replicas.groups[slot].raft?.log.term(at: index)
     }
 
     /// An entry of a group; `nil` if it is not in memory.
     package func chunk(_ group: GroupID, at index: LogIndex) -> Chunk? {
-        storage.log.withStore { $0.chunk(group, at: index) }
+        storage.log.groups.chunk(group, at: index)
     }
 
     /// Reads a group's retained entries up to `end`, from memory and from disk.
@@ -345,12 +345,12 @@ package final class ShardInspector {
         _ group: GroupID,
         through end: LogIndex
     ) throws(LogError) -> [Chunk] {
-        guard var index = storage.log.store.firstIndex(group) else { return [] }
+        guard var index = storage.log.groups.firstIndex(group) else { return [] }
         var found: [Chunk] = []
         while index <= end {
-            if let chunk = storage.log.store.chunk(group, at: index) {
+            if let chunk = storage.log.groups.chunk(group, at: index) {
                 found.append(chunk)
-            } else if let plan = storage.log.store.plan(group, from: index, byteBudget: 1 << 20) {
+            } else if let plan = storage.log.groups.plan(group, from: index, byteBudget: 1 << 20) {
                 let read = try storage.log.readBlocking(plan).filter {
                     $0.header.index >= index && $0.header.index <= end
                 }

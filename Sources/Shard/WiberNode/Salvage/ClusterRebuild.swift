@@ -12,7 +12,7 @@ public struct ClusterRebuild {
     private static let pendingBytesMax = 4 << 20
 
     private let disk: any Disk
-    private var store: LogStore
+    private let store: LogStore
     private var meta = TopicState(configuration: TopicConfiguration(name: "meta", replicas: 1))
     private var pendingBytes = 0
     private let now: Timestamp
@@ -50,15 +50,15 @@ public struct ClusterRebuild {
         }
         for topic in salvage.topics { try copy(topic) }
         try drain()
-        store.flushAll()
+        store.segments.flushAll()
         try drain()
-        store.seal()
+        store.writer.seal()
         try drain()
         try disk.syncAll()
     }
 
     private mutating func form(_ salvage: NodeSalvage, _ clusterID: UniqueID) throws {
-        let name = store.superblock.nodeName
+        let name = store.writer.superblock.nodeName
         let old = salvage.catalog.state.node(named: name)
         // The node reports the address in its configuration when it starts.
         let record = NodeRecord(
@@ -68,13 +68,13 @@ public struct ClusterRebuild {
             port: old?.port ?? 0,
             rpcPort: old?.rpcPort ?? 0,
             httpPort: old?.httpPort ?? 0,
-            storeID: store.superblock.storeID
+            storeID: store.writer.superblock.storeID
         )
         let level = salvage.superblock?.level ?? LevelRange.supported.max
-        store.bind(clusterID: clusterID, nodeID: Self.node)
-        store.raise(to: level)
-        store.register(.meta, name: "")
-        store.persist(.meta, term: Self.term, votedFor: Self.node)
+        store.writer.bind(clusterID: clusterID, nodeID: Self.node)
+        store.writer.raise(to: level)
+        store.writer.register(.meta, name: "")
+        store.writer.persist(.meta, term: Self.term, votedFor: Self.node)
         try appendMeta(.form(clusterID: clusterID, nodes: [record]))
         try appendMeta(.announce(Self.node, .supported, software: nil))
         try appendMeta(.raise(level))
@@ -104,8 +104,8 @@ public struct ClusterRebuild {
         }
         configuration.replicas = 1
         let group = try appendMeta(.createTopic(configuration, replicas: [Self.node]))
-        store.register(group, name: configuration.name.text, since: LogIndex(group.rawValue))
-        store.persist(group, term: Self.term, votedFor: Self.node)
+        store.writer.register(group, name: configuration.name.text, since: LogIndex(group.rawValue))
+        store.writer.persist(group, term: Self.term, votedFor: Self.node)
         var state = TopicState.offline(configuration)
         let first = state.control(.noOp, [], group: group, entry: nextEntry(of: group), wall: now)
         state.adopt(first)
@@ -170,12 +170,12 @@ public struct ClusterRebuild {
     }
 
     private func nextEntry(of group: GroupID) -> EntryID {
-        EntryID(index: (store.lastIndex(group) ?? .zero).next, term: Self.term)
+        EntryID(index: (store.logs.lastIndex(group) ?? .zero).next, term: Self.term)
     }
 
     private mutating func append(_ chunk: Chunk) throws {
-        store.append(chunk.header.group, [chunk], tag: Self.term)
-        store.commit(chunk.header.group, through: chunk.header.index)
+        store.writer.append(chunk.header.group, [chunk], tag: Self.term)
+        store.writer.commit(chunk.header.group, through: chunk.header.index)
         pendingBytes += chunk.bytes.count
         if pendingBytes >= Self.pendingBytesMax { try drain() }
     }

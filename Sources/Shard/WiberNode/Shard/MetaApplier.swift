@@ -3,13 +3,13 @@ import WiberBroker
 import WiberCluster
 import WiberDelivery
 import WiberFrontend
+import WiberJetStreamService
 import WiberLog
 import WiberMeta
 import WiberRaft
 import WiberReplica
 import WiberShardContext
 import WiberStorage
-import WiberJetStreamService
 import WiberTopic
 import WiberTransport
 
@@ -56,7 +56,7 @@ final class MetaApplier {
         switch change {
         case .formed(let id): cluster.formation.formed(id)
         case .storeBound(let node, let store):
-            if node == shard.selfID, store == storage.log.store.superblock.storeID,
+            if node == shard.selfID, store == storage.log.superblock.storeID,
                 let id = cluster.meta.state.clusterID
             {
                 cluster.formation.bind(id)
@@ -119,11 +119,8 @@ final class MetaApplier {
     private func topicUpdated(_ id: GroupID, _ before: TopicConfiguration) {
         guard let slot = replicas.groups.slotOfGroup[id], let record = cluster.meta.state.topic(id)
         else { return }
-        replicas.groups[slot].configuration = record.configuration
-        replicas.groups[slot].topic.configure(
-            replicas.lifecycle.withLongestWindow(record.configuration, id)
-        )
-        replicas.groups.markActive(slot)
+        let effective = replicas.lifecycle.withLongestWindow(record.configuration, id)
+        replicas.groups.configure(slot, record.configuration, effective: effective)
         consumers.didUpdate(slot)
         copies.didUpdate(slot)
         if before.isRestoring, !record.configuration.isRestoring {
@@ -144,9 +141,7 @@ final class MetaApplier {
     private func topicMoved(_ id: GroupID, at index: LogIndex) {
         guard let slot = replicas.groups.slotOfGroup[id], let record = cluster.meta.state.topic(id)
         else { return }
-        replicas.groups.markActive(slot)
-        replicas.groups[slot].replicas = record.replicas
-        replicas.groups[slot].configuration.replicas = record.configuration.replicas
+        replicas.groups.place(slot, on: record.replicas, count: record.configuration.replicas)
         let nodes = (record.move?.target ?? record.replicas).map { transport.peers.name(of: $0) }
             .sorted()
         shard.trace(
@@ -167,7 +162,7 @@ final class MetaApplier {
         if Mutant.unlistedReplicaKept.isOn { return }
         var known = index.rawValue
         if Mutant.newerReplicaRemoved.isOn { known = .max }
-        for id in storage.log.store.registeredGroups where id != .meta && id.rawValue <= known {
+        for id in storage.log.groups.registeredGroups where id != .meta && id.rawValue <= known {
             guard let record = cluster.meta.state.topic(id) else {
                 replicas.lifecycle.removeDeletedReplica(id, at: max(index, LogIndex(id.rawValue)))
                 continue
@@ -184,11 +179,11 @@ final class MetaApplier {
     ///
     /// A restarting node replays old placements. These must not remove a replica that a later
     /// placement has brought back.
-    private func releaseIfMoved(_ slot: Int, _ record: TopicRecord, at index: LogIndex) {
+    private func releaseIfMoved(_ slot: GroupSlot, _ record: TopicRecord, at index: LogIndex) {
         let id = record.group
-        var isCurrent = storage.log.store.placement(of: id) <= index
+        var isCurrent = storage.log.groups.placement(of: id) <= index
         if Mutant.oldDecisionCarriedOut.isOn { isCurrent = true }
-        guard storage.log.store.isRegistered(id), isCurrent,
+        guard storage.log.groups.isRegistered(id), isCurrent,
             !record.replicas.contains(replicas.lifecycle.ownMember(of: id))
         else { return }
         // A checkpoint may show that the topic has left and returned. The removal then dates from

@@ -4,7 +4,7 @@ package import WiberCluster
 import WiberFrontend
 
 extension ShardCore: ClusterDelegate {
-    package func linkOpened(to peerIndex: Int) {
+    package func linkOpened(to peerIndex: PeerIndex) {
         frontend.router.sendInterest(to: peerIndex)
         cluster.reports.resendAll()
         frontend.announcer.nodesChanged()
@@ -14,12 +14,15 @@ extension ShardCore: ClusterDelegate {
 
     package func requestsReleased() { frontend.touchAll() }
 
-    package func receivedTopicCommand(_ command: [UInt8], in slot: Int, from origin: CommandOrigin)
-    {
+    package func receivedTopicCommand(
+        _ command: [UInt8],
+        in slot: GroupSlot,
+        from origin: CommandOrigin
+    ) {
         broker.perform(topicCommand: command, slot, for: origin)
     }
 
-    package func awaitCommit(of index: LogIndex, in slot: Int, for origin: CommandOrigin) {
+    package func awaitCommit(of index: LogIndex, in slot: GroupSlot, for origin: CommandOrigin) {
         broker.commits.wait(for: index, slot, answering: origin)
     }
 }

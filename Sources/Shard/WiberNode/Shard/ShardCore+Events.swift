@@ -18,7 +18,7 @@ extension ShardCore {
         for case .intact(let group) in completions { repair.walRepair.didRepair(group) }
         for completion in completions { handle(completion) }
         broker.publisher.resumePostponed()
-        if !storage.log.hasFlushJob, !storage.log.store.isOutOfSpace {
+        if !storage.log.hasFlushJob, !storage.log.isOutOfSpace {
             storage.disk.jobSucceeded(.flush)
         }
         storage.disk.checkBacklog()
@@ -44,7 +44,7 @@ extension ShardCore {
     /// Reports a finished flush to segments.
     func flushCompleted(_ job: FlushJob) {
         storage.log.complete(job)
-        if !storage.log.store.isOutOfSpace { storage.disk.jobSucceeded(.flush) }
+        if !storage.log.isOutOfSpace { storage.disk.jobSucceeded(.flush) }
         repair.flushCompleted(job)
     }
 
@@ -54,7 +54,7 @@ extension ShardCore {
         guard let peerIndex = transport.links.peerIndex(of: connection) else {
             return frontend.writable(connection, isWritable)
         }
-        transport.peers[peerIndex].isWritable = isWritable
+        transport.peers.setWritable(isWritable, peerIndex)
         if isWritable {
             replicas.consensus.resumeReplication(to: peerIndex)
             broker.publisher.retryQueued()

@@ -3,10 +3,10 @@ import WiberBroker
 import WiberCluster
 import WiberDelivery
 import WiberFrontend
+import WiberJetStreamService
 package import WiberRaft
 import WiberRepair
 package import WiberReplica
-import WiberJetStreamService
 
 extension ShardCore: ReplicaDelegate {
     package var mayCampaign: Bool { cluster.formation.mayCampaign }
@@ -15,17 +15,17 @@ extension ShardCore: ReplicaDelegate {
 
     package func countsVote(of node: NodeID) -> Bool { cluster.formation.countsVote(of: node) }
 
-    package func isAwaited(_ slot: Int) -> Bool {
+    package func isAwaited(_ slot: GroupSlot) -> Bool {
         broker.publisher.hasQueued(slot) || replicas.readIndex.hasReads(slot)
     }
 
-    package func didStepWithoutLeading(_ slot: Int) {
+    package func didStepWithoutLeading(_ slot: GroupSlot) {
         broker.didStepWithoutLeading(slot)
         copies.stopLeading(slot)
         consumers.stopLeading(slot)
     }
 
-    package func roleChanged(_ change: RoleChange, in slot: Int) {
+    package func roleChanged(_ change: RoleChange, in slot: GroupSlot) {
         if change.role != .leader { stopLeading(slot) }
         jetStream.pulls.checkTerm(slot)
         if let leader = change.leader {
@@ -33,60 +33,60 @@ extension ShardCore: ReplicaDelegate {
             replicas.readIndex.leaderChanged(slot)
         }
         if change.role == .leader { cluster.reports.didBecomeLeader(slot) }
-        if slot == GroupTable.metaSlot, change.role == .leader {
+        if slot == .meta, change.role == .leader {
             cluster.formation.didBecomeLeader()
         }
     }
 
-    package func willTransfer(_ slot: Int) { consumers.willHandOver(slot) }
+    package func willTransfer(_ slot: GroupSlot) { consumers.willHandOver(slot) }
 
-    package func transferEnded(in slot: Int) {
+    package func transferEnded(in slot: GroupSlot) {
         // The meta leader decides nothing during a transfer.
-        if slot == GroupTable.metaSlot { cluster.meta.requestDecision() }
+        if slot == .meta { cluster.meta.requestDecision() }
     }
 
-    package func didProposeMessages(at index: LogIndex, in slot: Int) {
+    package func didProposeMessages(at index: LogIndex, in slot: GroupSlot) {
         repair.catchUp.appended(index, of: replicas.groups[slot].id)
     }
 
-    package func didAcceptMessages(at index: LogIndex, in slot: Int) {
+    package func didAcceptMessages(at index: LogIndex, in slot: GroupSlot) {
         repair.didAcceptMessages(at: index, of: replicas.groups[slot].id)
     }
 
-    package func willCommit(through index: LogIndex, in slot: Int) {
+    package func willCommit(through index: LogIndex, in slot: GroupSlot) {
         repair.catchUp.committed(through: index, of: replicas.groups[slot].id)
     }
 
-    package func didApply(_ chunk: Chunk, in slot: Int) {
+    package func didApply(_ chunk: Chunk, in slot: GroupSlot) {
         // Idle time is also measured on the monotonic clock, because log time can jump.
         if chunk.header.count > 0 { broker.idle.markUsed(slot) }
-        if slot == GroupTable.metaSlot { applier.apply(chunk) }
+        if slot == .meta { applier.apply(chunk) }
         broker.consumerLog.didApply(chunk, in: slot)
         consumers.didApply(chunk, in: slot)
         copies.didApply(chunk, in: slot)
         if chunk.header.kind == .trim { broker.retention.applyTrim(slot, chunk) }
     }
 
-    package func didCommit(in slot: Int) {
+    package func didCommit(in slot: GroupSlot) {
         broker.didCommit(in: slot)
         consumers.didCommit(in: slot)
         copies.didCommit(in: slot)
         replicas.readIndex.answer(slot)
     }
 
-    package func readIndexConfirmed(_ index: LogIndex, context: UInt64, in slot: Int) {
+    package func readIndexConfirmed(_ index: LogIndex, context: UInt64, in slot: GroupSlot) {
         replicas.readIndex.confirmed(slot, context, index)
     }
 
-    package func readIndexFailed(context: UInt64, in slot: Int) {
+    package func readIndexFailed(context: UInt64, in slot: GroupSlot) {
         replicas.readIndex.failed(slot, context)
     }
 
-    package func needsSnapshot(_ node: NodeID, in slot: Int) {
+    package func needsSnapshot(_ node: NodeID, in slot: GroupSlot) {
         repair.snapshots.send(slot, to: node)
     }
 
-    package func offersSegments(for replication: Replication, in slot: Int) -> Bool {
+    package func offersSegments(for replication: Replication, in slot: GroupSlot) -> Bool {
         repair.catchUp.offersSegments(slot, replication)
     }
 
@@ -107,7 +107,7 @@ extension ShardCore: ReplicaDelegate {
         applier.replay(committed)
     }
 
-    package func slotWasReset(_ slot: Int) {
+    package func slotWasReset(_ slot: GroupSlot) {
         replicas.readIndex.reset(slot)
         repair.eraser.reset(slot)
         cluster.reset(slot)
@@ -119,9 +119,9 @@ extension ShardCore: ReplicaDelegate {
 
     package func activationFailed(_ group: GroupID) { repair.segmentRepair.retryLater(group) }
 
-    package func willRetire(_ slot: Int) { stopLeading(slot) }
+    package func willRetire(_ slot: GroupSlot) { stopLeading(slot) }
 
-    package func didRetire(_ slot: Int) {
+    package func didRetire(_ slot: GroupSlot) {
         cluster.meta.invalidateCache()
         repair.eraser.didRetire(slot)
         broker.didRetire(slot)
@@ -129,7 +129,7 @@ extension ShardCore: ReplicaDelegate {
 
     package func willRemoveReplica(of group: GroupID) { repair.forget(group) }
 
-    private func stopLeading(_ slot: Int) {
+    private func stopLeading(_ slot: GroupSlot) {
         broker.stopLeading(slot)
         copies.stopLeading(slot)
         consumers.stopLeading(slot)

@@ -3,12 +3,12 @@ import WiberBroker
 import WiberCluster
 import WiberDelivery
 import WiberFrontend
+import WiberJetStreamService
 package import WiberPeerProtocol
 import WiberRaft
 import WiberRepair
 import WiberReplica
 package import WiberShardContext
-import WiberJetStreamService
 package import WiberTransport
 
 extension ShardCore: TransportDelegate {
@@ -16,7 +16,7 @@ extension ShardCore: TransportDelegate {
 
     package var featureLevel: FeatureLevel { cluster.meta.level }
 
-    package func hello(to peerIndex: Int) -> Hello { cluster.handshake.hello(to: peerIndex) }
+    package func hello(to peerIndex: PeerIndex) -> Hello { cluster.handshake.hello(to: peerIndex) }
 
     package func received(_ hello: Hello, on connection: ConnectionID) {
         cluster.handshake.receive(hello, connection)
@@ -74,7 +74,7 @@ extension ShardCore: TransportDelegate {
 
     package func peerTableGrew(to count: Int) { frontend.router.growPeers(to: count) }
 
-    package func outgoingLinkReset(_ peerIndex: Int) {
+    package func outgoingLinkReset(_ peerIndex: PeerIndex) {
         replicas.consensus.dropHeldReplications(to: peerIndex)
         repair.catchUp.dropOffers(to: peerIndex)
         frontend.announcer.nodesChanged()
@@ -95,7 +95,7 @@ extension ShardCore: TransportDelegate {
         frontend.router.forgetInterest(of: node)
     }
 
-    package func linksDropped(_ peerIndex: Int) {
+    package func linksDropped(_ peerIndex: PeerIndex) {
         broker.publisher.failForwards(to: transport.peers[peerIndex].id)
         jetStream.pulls.linkEnded(transport.peers[peerIndex].id)
         copies.linkEnded(transport.peers[peerIndex].id)
@@ -125,7 +125,7 @@ extension ShardCore: TransportDelegate {
 
     package func peerEligibilityChanged() { cluster.meta.decideSoon() }
 
-    package func peerAnnounced(_ level: FeatureLevel, by peerIndex: Int) {
+    package func peerAnnounced(_ level: FeatureLevel, by peerIndex: PeerIndex) {
         guard let connection = transport.peers[peerIndex].incoming else { return }
         cluster.levels.activate(level, announcedOn: connection)
     }

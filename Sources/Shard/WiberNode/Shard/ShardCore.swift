@@ -4,12 +4,12 @@ import WiberBroker
 import WiberCluster
 import WiberDelivery
 import WiberFrontend
+import WiberJetStreamService
 public import WiberLog
 import WiberRepair
 import WiberReplica
 public import WiberShardContext
 import WiberStorage
-import WiberJetStreamService
 public import WiberTopic
 import WiberTransport
 
@@ -64,16 +64,16 @@ public final class ShardCore {
         shard = ShardContext(
             configuration: configuration,
             limits: limits,
-            superblock: store.superblock,
+            superblock: store.writer.superblock,
             digester: digester,
             seed: seed,
             time: time
         )
         storage = Storage(shard, store: store, reader: reader)
         transport = Transport(shard, storage)
-        replicas = Replicas(shard, storage, transport, seed: seed)
-        repair = Repair(shard, storage, transport, replicas)
-        cluster = Cluster(shard, storage, transport, replicas)
+        replicas = Replicas(shard, storage, store.writer, transport, seed: seed)
+        repair = Repair(shard, storage, store.maintenance, transport, replicas)
+        cluster = Cluster(shard, storage, store.writer, transport, replicas)
         broker = Broker(shard, storage, transport, replicas, repair, cluster)
         consumers = ConsumerService(shard, storage, transport, replicas, cluster, broker)
         copies = CopyService(consumers)
@@ -101,6 +101,7 @@ public final class ShardCore {
         let lower = NodeDependencies(
             shard: shard,
             storage: storage,
+            writer: store.writer,
             transport: transport,
             replicas: replicas,
             repair: repair,
@@ -252,8 +253,8 @@ public final class ShardCore {
         replicas.clocks.updateClock()
     }
 
-    private func endTurn(of slot: Int) {
-        replicas.groups[slot].isDirty = false
+    private func endTurn(of slot: GroupSlot) {
+        replicas.groups.markClean(slot)
         cluster.endTurn(of: slot)
         consumers.endTurn(of: slot)
         copies.endTurn(of: slot)

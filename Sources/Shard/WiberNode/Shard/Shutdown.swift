@@ -3,12 +3,12 @@ import WiberBroker
 import WiberCluster
 import WiberDelivery
 import WiberFrontend
+import WiberJetStreamService
 import WiberLog
 import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
 import WiberStorage
-import WiberJetStreamService
 import WiberTransport
 
 /// Stops the node, at once or after lame duck mode.
@@ -20,6 +20,7 @@ import WiberTransport
 final class Shutdown {
     private let shard: ShardContext
     private let storage: Storage
+    private let writer: LogWriter
     private let transport: Transport
     private let replicas: Replicas
     private let cluster: Cluster
@@ -58,6 +59,7 @@ final class Shutdown {
 
     init(_ lower: NodeDependencies) {
         shard = lower.shard
+        writer = lower.writer
         storage = lower.storage
         transport = lower.transport
         replicas = lower.replicas
@@ -164,7 +166,7 @@ final class Shutdown {
     private func sayGoodbye() {
         progress?.hasSaidGoodbye = true
         transport.links.broadcast(.goodbye)
-        storage.log.store.flushAll()
+        storage.log.segments.flushAll()
         shard.requestSweep()
     }
 
@@ -175,13 +177,13 @@ final class Shutdown {
         if storage.log.hasFlushJob { return }
         if !state.isSealed {
             progress?.isSealed = true
-            return storage.log.store.seal()
+            return writer.seal()
         }
         guard !storage.log.hasLogJob else { return }
         // Leaders may keep sending entries, so the node does not wait for later batches.
-        let batch = state.lastBatch ?? storage.log.store.durableMark.batch
+        let batch = state.lastBatch ?? writer.durableMark.batch
         progress?.lastBatch = batch
-        if storage.log.store.durableMark.syncedBatch >= batch { end() }
+        if writer.durableMark.syncedBatch >= batch { end() }
     }
 
     private func end() {

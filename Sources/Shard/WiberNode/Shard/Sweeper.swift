@@ -3,11 +3,11 @@ import WiberBroker
 import WiberCluster
 import WiberDelivery
 import WiberFrontend
+import WiberJetStreamService
 import WiberRepair
 import WiberReplica
 import WiberShardContext
 import WiberStorage
-import WiberJetStreamService
 import WiberTopic
 import WiberTransport
 
@@ -119,7 +119,7 @@ final class Sweeper {
     }
 
     /// Advances the timeouts, retention and moves of one topic.
-    private func sweepTopic(_ slot: Int) {
+    private func sweepTopic(_ slot: GroupSlot) {
         broker.publisher.expireQueued(slot)
         replicas.readIndex.expire(slot)
         broker.retention.deleteExpiredFiles(slot)
@@ -144,7 +144,7 @@ final class Sweeper {
     }
 
     /// Whether a topic must stay active, because it has work at every sweep even without traffic.
-    private func isBusy(_ slot: Int) -> Bool {
+    private func isBusy(_ slot: GroupSlot) -> Bool {
         let isAwaited =
             broker.hasWaitingRequests(slot) || replicas.readIndex.hasReads(slot)
             || repair.eraser.isErasing(slot)

@@ -6,6 +6,7 @@ import WiberCluster
 import WiberDelivery
 import WiberFrontend
 import WiberJSON
+import WiberJetStreamService
 import WiberLog
 import WiberMeta
 import WiberPeerProtocol
@@ -14,7 +15,6 @@ import WiberRepair
 import WiberReplica
 import WiberShardContext
 import WiberStorage
-import WiberJetStreamService
 import WiberTime
 import WiberTopic
 import WiberTransport
@@ -118,7 +118,7 @@ final class NodeStatus {
         }
         return ClusterStatus(
             cluster: shard.configuration.cluster,
-            clusterID: storage.log.store.superblock.clusterID,
+            clusterID: storage.log.superblock.clusterID,
             node: shard.configuration.nodeName,
             metaLeader: replicas.groups.meta.leader.map { transport.peers.name(of: $0) },
             level: cluster.meta.level,
@@ -157,8 +157,8 @@ final class NodeStatus {
             downNodes: down.map(\.id),
             defaultReplicas: cluster.meta.defaultReplicas
         )
-        for (slot, group) in replicas.groups.enumerated() where group.id != .meta && !group.isVacant
-        {
+        for (slot, group) in zip(replicas.groups.indices, replicas.groups)
+        where group.id != .meta && !group.isVacant {
             totals.add(
                 group,
                 report: cluster.reports.received(slot),
@@ -170,7 +170,7 @@ final class NodeStatus {
     }
 
     /// The leader's view of a topic's replicas; `nil` if the leader has not reported it.
-    private func replicaProgress(_ slot: Int) -> [TopicReport.Replica]? {
+    private func replicaProgress(_ slot: GroupSlot) -> [TopicReport.Replica]? {
         guard replicas.groups[slot].isLeader else {
             return cluster.reports.received(slot)?.replicas
         }
@@ -198,7 +198,7 @@ final class NodeStatus {
 
     private func topicMetrics() -> [Metric] {
         var metrics: [Metric] = []
-        for (slot, group) in replicas.groups.enumerated() where group.raft != nil {
+        for (slot, group) in zip(replicas.groups.indices, replicas.groups) where group.raft != nil {
             // No topic can have this name.
             let labels = [("topic", group.id == .meta ? "$meta" : group.configuration.name.text)]
             func add(_ name: String, _ help: String, _ value: UInt64) {
@@ -252,7 +252,7 @@ final class NodeStatus {
             help: "Replicas on this node with committed entries that their leader has lost.",
             kind: .gauge,
             labels: [],
-            value: Double(storage.log.store.divergences.count)
+            value: Double(storage.log.groups.divergences.count)
         )
         return peersUp + totals.metrics + [diverged] + replicas.groups.flatMap(lagMetrics)
     }

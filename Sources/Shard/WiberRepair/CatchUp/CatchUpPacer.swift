@@ -22,7 +22,7 @@ package final class CatchUpPacer {
     private var publishLoad = PublishLoad()
     private var pace = CatchUpPace()
     /// The offers that this node has made as a leader, by peer index and group.
-    private var offers: [Int: [GroupID: FetchOffer]] = [:]
+    private var offers: [PeerIndex: [GroupID: FetchOffer]] = [:]
     private var counters = Counters()
 
     private struct Counters {
@@ -43,10 +43,10 @@ package final class CatchUpPacer {
     /// Offers closed segments to a follower, now or after a pause.
     ///
     /// - Returns: `false` if the leader must send the entries itself.
-    package func offersSegments(_ slot: Int, _ replication: Replication) -> Bool {
+    package func offersSegments(_ slot: GroupSlot, _ replication: Replication) -> Bool {
         let id = groups[slot].id
         guard let peerIndex = peers.index(of: replication.node), peers[peerIndex].openLink != nil,
-            let gap = log.store.closedSpan(id, from: replication.first),
+            let gap = log.groups.closedSpan(id, from: replication.first),
             gap.bytes >= UInt64(shard.limits.catchUpBytes)
         else { return false }
         var offer =
@@ -104,7 +104,7 @@ package final class CatchUpPacer {
     }
 
     /// Forgets the offers to a peer whose link has been reset.
-    package func dropOffers(to peerIndex: Int) { offers[peerIndex] = nil }
+    package func dropOffers(to peerIndex: PeerIndex) { offers[peerIndex] = nil }
 
     /// Forgets the offers of a replica that is being removed.
     func forget(_ group: GroupID) {
@@ -118,7 +118,7 @@ package final class CatchUpPacer {
 
     /// Measures the publish load, adapts the rate, and makes the offers that were postponed.
     func sweep() {
-        publishLoad.sample(log.store.appendedBytes, at: shard.now)
+        publishLoad.sample(log.appendedBytes, at: shard.now)
         pace.sweep(at: shard.now)
         retryPostponedOffers()
     }
@@ -142,7 +142,7 @@ package final class CatchUpPacer {
     /// Whether a peer has recently advanced in any offered topic.
     ///
     /// A peer fetches only a few topics at once, so the others may be waiting for their turn.
-    private func isMakingProgress(_ peerIndex: Int) -> Bool {
+    private func isMakingProgress(_ peerIndex: PeerIndex) -> Bool {
         (offers[peerIndex] ?? [:]).values.contains { [now = shard.now] offer in
             now.since(offer.since) <= shard.limits.catchUpPatience
         }

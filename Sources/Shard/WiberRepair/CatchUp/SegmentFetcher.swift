@@ -60,7 +60,7 @@ package final class SegmentFetcher {
             task.bytesLeft = offer.bytes
             task.offeredAt = shard.now
             if task.request == nil, offer.previous.index >= task.next,
-                log.store.term(offer.group, at: offer.previous.index) == offer.previous.term
+                log.groups.term(offer.group, at: offer.previous.index) == offer.previous.term
             {
                 // The leader has sent some entries itself.
                 task.next = offer.previous.index.next
@@ -69,7 +69,7 @@ package final class SegmentFetcher {
             return advance(offer.group)
         }
         guard offer.previous.index < offer.through,
-            log.store.term(offer.group, at: offer.previous.index) == offer.previous.term,
+            log.groups.term(offer.group, at: offer.previous.index) == offer.previous.term,
             fetches.count < SegmentFetch.countMax
         else { return }
         fetches[offer.group] = SegmentFetch(
@@ -114,9 +114,9 @@ package final class SegmentFetcher {
         fetches[reply.group]?.fetchedBytes += bytes
         fetches[reply.group]?.bytesLeft -= min(task.bytesLeft, bytes)
         // The source reads the next entries while this node writes these.
-        if last < task.through, !log.store.isOverBudget { requestEntries(reply.group) }
+        if last < task.through, !log.groups.isOverBudget { requestEntries(reply.group) }
         consensus.step(slot, .received(.append(request), from: task.leader), chunks: chunks)
-        if log.store.term(reply.group, at: last) != chunks.last?.header.term {
+        if log.groups.term(reply.group, at: last) != chunks.last?.header.term {
             end(reply.group)
         }
         advance(reply.group)
@@ -142,7 +142,7 @@ package final class SegmentFetcher {
             guard shard.now.since(request.at) > repairClient.replyTimeout else { return }
             return requestFailed(group)
         }
-        guard task.next <= task.through, task.nextRequestAt <= shard.now, !log.store.isOverBudget,
+        guard task.next <= task.through, task.nextRequestAt <= shard.now, !log.groups.isOverBudget,
             disk.fullDisk == nil
         else { return }
         requestEntries(group)
@@ -193,7 +193,7 @@ package final class SegmentFetcher {
                     groups.slotOfGroup[group].map { groups[$0].configuration.name.text }
                         ?? "\(group)"
                 ),
-                ("last", "\(log.store.lastIndex(group) ?? .zero)"),
+                ("last", "\(log.groups.lastIndex(group) ?? .zero)"),
                 ("bytes", "\(task.fetchedBytes)"),
                 ("ms", "\(milliseconds)"),
             ]
@@ -209,7 +209,7 @@ package final class SegmentFetcher {
     ///
     /// Raft takes fetched entries as messages from the leader, so fetching must not hide its
     /// failure.
-    private func isOfferValid(_ task: SegmentFetch, _ slot: Int) -> Bool {
+    private func isOfferValid(_ task: SegmentFetch, _ slot: GroupSlot) -> Bool {
         guard let raft = groups[slot].raft, raft.role == .follower,
             raft.currentTerm == task.term, raft.leader == task.leader, !raft.isLeaderGone,
             let lastHeard = peers.liveness[task.leader],
@@ -221,11 +221,11 @@ package final class SegmentFetcher {
     /// The append that the leader would have sent, or `nil` if the chunks do not continue the log.
     private func appendRequest(
         for chunks: [Chunk],
-        _ slot: Int,
+        _ slot: GroupSlot,
         _ task: SegmentFetch
     ) -> (request: AppendRequest, last: LogIndex)? {
         let group = groups[slot].id
-        guard let term = log.store.term(group, at: task.next.previous),
+        guard let term = log.groups.term(group, at: task.next.previous),
             let last = chunks.last?.header.index, last <= task.request?.through ?? .zero
         else { return nil }
         var previous = EntryID(index: task.next.previous, term: term)

@@ -15,6 +15,7 @@ import WiberTransport
 package final class SnapshotTransfer {
     private let shard: ShardContext
     private let log: LogScheduler
+    private let maintenance: SegmentMaintenance
     private let diskReads: DiskReads
     private let peers: PeerTable
     private let links: PeerTransport
@@ -24,7 +25,7 @@ package final class SnapshotTransfer {
     private let walRepair: WALRepair
 
     /// When each peer was last sent a snapshot, by peer index and group.
-    private var sentAt: [Int: [GroupID: Instant]] = [:]
+    private var sentAt: [PeerIndex: [GroupID: Instant]] = [:]
     private var counters = Counters()
 
     private struct Counters {
@@ -34,6 +35,7 @@ package final class SnapshotTransfer {
 
     init(_ lower: RepairDependencies, _ segmentRepair: SegmentRepair, _ walRepair: WALRepair) {
         shard = lower.shard
+        maintenance = lower.maintenance
         log = lower.storage.log
         diskReads = lower.storage.diskReads
         peers = lower.transport.peers
@@ -49,14 +51,14 @@ package final class SnapshotTransfer {
     /// Reads the start of the log, and sends it to a replica as a snapshot.
     ///
     /// It does nothing if the link is not writable, or if the replica was sent a snapshot recently.
-    package func send(_ slot: Int, to node: NodeID) {
+    package func send(_ slot: GroupSlot, to node: NodeID) {
         let node = node.node
         guard let peerIndex = peers.index(of: node), peers[peerIndex].openLink != nil,
             peers[peerIndex].isWritable,
             shard.now.since(sentAt[peerIndex]?[groups[slot].id] ?? .zero)
                 >= shard.limits.snapshotPause,
             let raft = groups[slot].raft,
-            let plan = log.store.snapshotPlan(groups[slot].id)
+            let plan = log.groups.snapshotPlan(groups[slot].id)
         else { return }
         let (id, term) = (groups[slot].id, raft.currentTerm)
         sentAt[peerIndex, default: [:]][id] = shard.now
@@ -75,7 +77,7 @@ package final class SnapshotTransfer {
     ) {
         guard let slot = groups.slotOfGroup[group], groups[slot].raft?.currentTerm == term,
             let peerIndex = peers.index(of: node),
-            var snapshot = chunks.first.flatMap({ log.store.snapshot(group, from: $0) })
+            var snapshot = chunks.first.flatMap({ log.groups.snapshot(group, from: $0) })
         else { return }
         if Mutant.snapshotOfUncommitted.isOn {
             snapshot = snapshot.withNewestConfiguration(of: groups[slot])
@@ -116,12 +118,12 @@ package final class SnapshotTransfer {
         if let raft {
             guard raft.role != .leader, message.term >= raft.currentTerm else { return }
         }
-        if !log.store.isImpaired(message.group) {
+        if !log.groups.isImpaired(message.group) {
             // This includes a replica that is inactive because it cannot read earlier entries.
-            replaceLog(slot, raft?.commitIndex ?? log.store.commitIndex(message.group), snapshot)
+            replaceLog(slot, raft?.commitIndex ?? log.groups.commitIndex(message.group), snapshot)
         } else if !segmentRepair.repairStart(snapshot, of: message.group),
             !segmentRepair.isRecovering(message.group),
-            log.store.install(snapshot)
+            maintenance.install(snapshot)
         {
             traceInstalling(slot, snapshot)
         }
@@ -132,8 +134,8 @@ package final class SnapshotTransfer {
         counters.installed += 1
         // The damaged entries are no longer part of the log.
         segmentRepair.cancelRepairs(of: group)
-        if log.store.recovery(of: group) != nil { return segmentRepair.startRecovery(group) }
-        guard let summary = log.store.describe(group) else {
+        if log.groups.recovery(of: group) != nil { return segmentRepair.startRecovery(group) }
+        guard let summary = log.groups.describe(group) else {
             return walRepair.retrySoon(group)
         }
         walRepair.forget(group)
@@ -141,23 +143,23 @@ package final class SnapshotTransfer {
         lifecycle.activate(group: group)
     }
 
-    private func replaceLog(_ slot: Int, _ commit: LogIndex, _ snapshot: LogSnapshot) {
+    private func replaceLog(_ slot: GroupSlot, _ commit: LogIndex, _ snapshot: LogSnapshot) {
         // An active replica needs no snapshot if it has the entry before it, because appends then
         // fit. An inactive one accepts no appends, and can skip damage only if it has the
         // snapshot's own entry.
         let entry = groups[slot].raft == nil ? snapshot.entry : snapshot.previous
-        let localTerm = log.store.term(groups[slot].id, at: entry.index)
+        let localTerm = log.groups.term(groups[slot].id, at: entry.index)
         var isNeeded = localTerm != entry.term && snapshot.previous.index >= commit
         if Mutant.snapshotTakenAnyway.isOn { isNeeded = true }
         guard isNeeded else { return }
-        guard log.store.install(snapshot) else {
+        guard maintenance.install(snapshot) else {
             return shard.trace(.error, "cannot install snapshot", [("group", "\(groups[slot].id)")])
         }
         lifecycle.retire(slot)
         traceInstalling(slot, snapshot)
     }
 
-    private func traceInstalling(_ slot: Int, _ snapshot: LogSnapshot) {
+    private func traceInstalling(_ slot: GroupSlot, _ snapshot: LogSnapshot) {
         shard.trace(
             .info,
             "replacing log with snapshot",

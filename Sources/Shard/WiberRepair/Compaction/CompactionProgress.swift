@@ -13,7 +13,7 @@ struct CompactionProgress {
 
     var task: CompactionTask?
     /// The group that is being searched.
-    var slot = 0
+    var slot = GroupSlot.meta
     /// The first index of the last segment that was examined.
     var after = LogIndex.zero
     /// The earliest time at which the search continues.

@@ -19,6 +19,7 @@ import WiberTopic
 final class Compactor {
     private let shard: ShardContext
     private let log: LogScheduler
+    private let maintenance: SegmentMaintenance
     private let disk: DiskHealth
     private let diskReads: DiskReads
     private let groups: GroupTable
@@ -41,6 +42,7 @@ final class Compactor {
         _ eraser: Eraser
     ) {
         shard = lower.shard
+        maintenance = lower.maintenance
         log = lower.storage.log
         disk = lower.storage.disk
         diskReads = lower.storage.diskReads
@@ -76,7 +78,7 @@ final class Compactor {
     /// Starts the next read or request, unless one is in progress.
     func advance() {
         guard let task = progress.task else { return }
-        guard log.store.isCompacting else { return finish() }
+        guard maintenance.isCompacting else { return finish() }
         let mustEnd = !isDiskWritable || !task.isRepair && isBackedUp(task.group)
         let isStalled = shard.now.since(task.since) > repairClient.repairTimeout
         if isStalled { progress.avoid(task.segment.path, at: shard.now) }
@@ -86,7 +88,7 @@ final class Compactor {
         if task.request != nil { return requestEntries() }
         let budget =
             task.isCompressed ? CompactionTask.compressedStepBytes : CompactionTask.stepBytes
-        guard let plan = log.store.compactionPlan(byteBudget: budget) else { return }
+        guard let plan = maintenance.compactionPlan(byteBudget: budget) else { return }
         progress.task?.isReading = true
         diskReads.read(plan, .forCompaction) { [unowned self] chunks in
             guard let chunks else { return readFailed(task.group) }
@@ -119,7 +121,7 @@ final class Compactor {
             where pending.pass != nil {
                 let erasure = pending.erasure
                 let found = eraser.segments(holding: erasure, slot).first { segment in
-                    !log.store.isErased(segment, through: erasure.entry)
+                    !log.groups.isErased(segment, through: erasure.entry)
                         && progress.avoided[segment.path] ?? .zero <= shard.now
                         && eraser.erasableIndex(segment, slot) >= erasure.entry
                 }
@@ -132,8 +134,8 @@ final class Compactor {
     /// The next segment that is at least half deleted, or that should be compressed.
     private func nextSegment() -> (group: GroupID, segment: SegmentSummary)? {
         for _ in 0..<CompactionProgress.scanMax {
-            guard progress.slot < groups.count else {
-                progress.slot = 0
+            guard progress.slot < groups.endIndex else {
+                progress.slot = groups.startIndex
                 progress.after = .zero
                 progress.due = shard.now + shard.limits.compactionPause
                 return nil
@@ -142,9 +144,9 @@ final class Compactor {
             let group = groups[slot].id
             let after = progress.after
             guard mayCompact(slot),
-                let segment = log.withStore({ $0.closedSegment(group, after: after) })
+                let segment = log.groups.closedSegment(group, after: after)
             else {
-                progress.slot += 1
+                progress.slot = slot.advanced(by: 1)
                 progress.after = .zero
                 continue
             }
@@ -166,7 +168,7 @@ final class Compactor {
 
     private var isDiskWritable: Bool { disk.fullDisk?.isOnlyLow ?? true }
 
-    private func mayCompact(_ slot: Int) -> Bool {
+    private func mayCompact(_ slot: GroupSlot) -> Bool {
         groups[slot].raft != nil && groups[slot].id != .meta
             && (groups[slot].topic.hasGone || isCompressing(slot))
             && !groups[slot].configuration.isRestoring && !isBackedUp(groups[slot].id)
@@ -179,21 +181,21 @@ final class Compactor {
         delegate?.isBackedUp(group) == true
     }
 
-    private func isCompressing(_ slot: Int) -> Bool {
+    private func isCompressing(_ slot: GroupSlot) -> Bool {
         groups[slot].configuration.compression == .zstd
     }
 
     /// Whether a segment should be compressed.
     ///
     /// One without live messages is not worth it.
-    private func needsCompression(_ segment: SegmentSummary, _ slot: Int) -> Bool {
+    private func needsCompression(_ segment: SegmentSummary, _ slot: GroupSlot) -> Bool {
         guard isCompressing(slot), !segment.isCompressed else { return false }
         let topic = groups[slot].topic
         return topic.liveCount(from: segment.baseSequence, to: segment.nextSequence) > 0
             || topic.relocations.hasEntry(in: segment.indices)
     }
 
-    private func isSparse(_ segment: SegmentSummary, _ slot: Int) -> Bool {
+    private func isSparse(_ segment: SegmentSummary, _ slot: GroupSlot) -> Bool {
         let topic = groups[slot].topic
         // A restart reloads message IDs from the bodies, so keep those in the deduplication window.
         guard topic.hasGone, segment.indices.upperBound < topic.oldestIDIndex ?? LogIndex(.max),
@@ -216,7 +218,7 @@ final class Compactor {
         eraser.takeErasures(slot)
         let isCompressed = isCompressing(slot)
         guard
-            log.store.beginCompaction(
+            maintenance.beginCompaction(
                 group,
                 segment.path,
                 erasedThrough: eraser.erasableIndex(segment, slot),
@@ -266,7 +268,7 @@ final class Compactor {
             erased += UInt64(rest.header.erasedCount - chunk.header.erasedCount)
             return rest
         }
-        guard log.store.appendCompacted(entries) > 0 else { return false }
+        guard maintenance.appendCompacted(entries) > 0 else { return false }
         progress.task?.erased += erased
         progress.task?.attempts = 0
         progress.task?.request = nil
@@ -280,7 +282,7 @@ final class Compactor {
     /// Requests the next entries from another replica, in round-robin order.
     private func requestEntries() {
         guard let task = progress.task else { return }
-        guard let next = log.store.compactionNext else { return }
+        guard let next = maintenance.compactionNext else { return }
         let sources = repairClient.sources(of: task.group)
         progress.task?.request = nil
         guard !sources.isEmpty else {
@@ -318,7 +320,7 @@ final class Compactor {
 
     /// Cancels the compaction, and keeps the old file.
     private func abandon() {
-        log.store.cancelCompaction()
+        maintenance.cancelCompaction()
         progress.task = nil
         progress.due = shard.now + .seconds(1)
         counters.abandoned += 1
@@ -328,7 +330,7 @@ final class Compactor {
     private func finish() {
         guard let task = progress.task else { return }
         let base = task.segment.indices.lowerBound
-        guard log.store.closedSegment(task.group, holding: base)?.path != task.segment.path else {
+        guard log.groups.closedSegment(task.group, holding: base)?.path != task.segment.path else {
             return abandon()
         }
         progress.task = nil

@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 import WiberLog
 import WiberReplica
 import WiberShardContext
@@ -16,11 +16,12 @@ import WiberTopic
 package final class Eraser {
     private let shard: ShardContext
     private let log: LogScheduler
+    private let maintenance: SegmentMaintenance
     private let groups: GroupTable
 
     private var overwrite = WALOverwrite()
     /// The state of each group, by slot.
-    private var states: ContiguousArray<State> = []
+    private var states = TypedArray<GroupSlot, State>()
     private var counters = Counters()
 
     private final class State {
@@ -34,6 +35,7 @@ package final class Eraser {
 
     init(_ lower: RepairDependencies) {
         shard = lower.shard
+        maintenance = lower.maintenance
         log = lower.storage.log
         groups = lower.replicas.groups
     }
@@ -41,16 +43,16 @@ package final class Eraser {
     // MARK: Pending erasures
 
     /// Whether an erasure or an overwrite is in progress.
-    var isErasing: Bool { log.store.hasOverwrites || overwrite.isPending }
+    var isErasing: Bool { maintenance.hasOverwrites || overwrite.isPending }
 
     /// Whether a replica has erasures in progress.
-    package func isErasing(_ slot: Int) -> Bool { !states[slot].erasures.isEmpty }
+    package func isErasing(_ slot: GroupSlot) -> Bool { !states[slot].erasures.isEmpty }
 
     /// The ranges of messages that a replica has yet to erase, oldest first.
-    func erasures(_ slot: Int) -> [PendingErasure] { states[slot].erasures }
+    func erasures(_ slot: GroupSlot) -> [PendingErasure] { states[slot].erasures }
 
     /// The number of ranges left to erase, including any that the next sweep will collect.
-    package func pendingCount(_ slot: Int) -> Int {
+    package func pendingCount(_ slot: GroupSlot) -> Int {
         states[slot].erasures.count + (groups[slot].topic.hasErasures ? 1 : 0)
     }
 
@@ -63,7 +65,7 @@ package final class Eraser {
     ///
     /// Messages in the deduplication window must wait, because a restart reloads their IDs from the
     /// bodies.
-    func erasableIndex(_ segment: SegmentSummary, _ slot: Int) -> LogIndex {
+    func erasableIndex(_ segment: SegmentSummary, _ slot: GroupSlot) -> LogIndex {
         var through = groups[slot].applied
         for pending in states[slot].erasures {
             let first = max(pending.erasure.first, segment.baseSequence)
@@ -77,13 +79,13 @@ package final class Eraser {
     }
 
     /// The closed segments that may hold the messages of an erasure, or relocated copies of them.
-    func segments(holding erasure: Erasure, _ slot: Int) -> [SegmentSummary] {
+    func segments(holding erasure: Erasure, _ slot: GroupSlot) -> [SegmentSummary] {
         let group = groups[slot].id
-        var segments = log.store.closedSegments(group, from: erasure.first, to: erasure.end)
+        var segments = log.groups.closedSegments(group, from: erasure.first, to: erasure.end)
         if Mutant.relocatedNotErased.isOn { return segments }
         for index in groups[slot].topic.relocations.indices(from: erasure.first, to: erasure.end)
         where index < erasure.entry && segments.last?.indices.contains(index) != true {
-            if let segment = log.store.closedSegment(group, holding: index) {
+            if let segment = log.groups.closedSegment(group, holding: index) {
                 segments.append(segment)
             }
         }
@@ -111,15 +113,15 @@ package final class Eraser {
         overwrite.isRequested = false
         overwrite.passesBegun += 1
         overwrite.due = shard.now + shard.limits.erasePause
-        log.store.overwriteLog()
+        maintenance.overwriteLog()
     }
 
     /// Collects newly applied erasures from a topic.
     ///
     /// Those beyond the limit are merged into the last.
-    func takeErasures(_ slot: Int) {
+    func takeErasures(_ slot: GroupSlot) {
         guard groups[slot].topic.hasErasures else { return }
-        for erasure in groups[slot].topic.takeErasures() {
+        for erasure in groups.takeErasures(slot) {
             if states[slot].erasures.count < PendingErasure.countMax {
                 states[slot].erasures.append(PendingErasure(erasure: erasure))
             } else {
@@ -130,49 +132,51 @@ package final class Eraser {
     }
 
     /// Prepares a trim, so that deleted files are overwritten if they may hold erased messages.
-    package func willTrim(_ slot: Int) {
+    package func willTrim(_ slot: GroupSlot) {
         takeErasures(slot)
         guard let entry = states[slot].erasures.map(\.erasure.entry).max() else { return }
-        _ = log.store.flushForErasure(groups[slot].id, through: entry)
+        _ = maintenance.flushForErasure(groups[slot].id, through: entry)
     }
 
     /// Schedules an overwrite of the write-ahead log for a retired replica.
     ///
     /// The log that replaces it may start after erasures that this replica never saw.
-    package func didRetire(_ slot: Int) { states[slot].erasures = [PendingErasure.walOnly] }
+    package func didRetire(_ slot: GroupSlot) { states[slot].erasures = [PendingErasure.walOnly] }
 
     /// Forgets the state of a slot, which now holds another group or none.
-    package func reset(_ slot: Int) { states.store(State(), at: slot) }
+    package func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
 
     // MARK: Helpers
 
     /// Grants the log store the bytes that the rate limit has accrued since the last sweep.
     private func allowOverwriting() {
-        guard log.store.hasOverwrites, shard.limits.compactionBytesPerSecond > 0 else {
+        guard maintenance.hasOverwrites, shard.limits.compactionBytesPerSecond > 0 else {
             overwrite.allowedAt = shard.now
-            return log.store.allowOverwriting(0)
+            return maintenance.allowOverwriting(0)
         }
         let elapsed = min(shard.now.since(overwrite.allowedAt).nanoseconds, 1_000_000_000)
         overwrite.allowedAt = shard.now
         let bytes = UInt64(shard.limits.compactionBytesPerSecond) * elapsed / 1_000_000_000
-        log.store.allowOverwriting(max(4_096, Int(bytes)))
+        maintenance.allowOverwriting(max(4_096, Int(bytes)))
     }
 
     private func finishPass() {
-        guard overwrite.passesBegun > overwrite.passesDone, !log.store.isOverwritingLog else {
+        guard overwrite.passesBegun > overwrite.passesDone, !maintenance.isOverwritingLog else {
             return
         }
         overwrite.passesDone = overwrite.passesBegun
     }
 
     /// Advances the erasures of a topic, and drops the completed ones.
-    private func advance(_ slot: Int) {
+    private func advance(_ slot: GroupSlot) {
         let group = groups[slot].id
         let scanCount = min(states[slot].erasures.count, PendingErasure.scanMax)
         var done: [Int] = []
         for index in 0..<scanCount {
             let pending = states[slot].erasures[index]
-            guard log.store.flushForErasure(group, through: pending.erasure.entry) else { continue }
+            guard maintenance.flushForErasure(group, through: pending.erasure.entry) else {
+                continue
+            }
             if let pass = pending.pass {
                 if overwrite.passesDone >= pass, isErased(pending.erasure, slot) {
                     done.append(index)
@@ -182,7 +186,7 @@ package final class Eraser {
                 overwrite.isRequested = true
             }
         }
-        guard !done.isEmpty, !log.store.isOverwriting(group) else { return }
+        guard !done.isEmpty, !maintenance.isOverwriting(group) else { return }
         for index in done.reversed() { states[slot].erasures.remove(at: index) }
         counters.erasures += UInt64(done.count)
         shard.trace(
@@ -195,9 +199,9 @@ package final class Eraser {
         )
     }
 
-    private func isErased(_ erasure: Erasure, _ slot: Int) -> Bool {
+    private func isErased(_ erasure: Erasure, _ slot: GroupSlot) -> Bool {
         segments(holding: erasure, slot).allSatisfy {
-            log.store.isErased($0, through: erasure.entry)
+            log.groups.isErased($0, through: erasure.entry)
         }
     }
 

@@ -54,7 +54,7 @@ package final class RepairServer {
         else { return }
         if request.last == .zero { return serveStart(request, to: node) }
         var request = request
-        if !log.store.isImpaired(request.group), let start = log.store.firstIndex(request.group),
+        if !log.groups.isImpaired(request.group), let start = log.groups.firstIndex(request.group),
             request.first < start
         {
             // Retention has deleted the requested entries. Send a snapshot, and reply with the
@@ -65,16 +65,16 @@ package final class RepairServer {
             request.first = start
             request.last = start
         }
-        let last = min(request.last, log.store.commitIndex(request.group))
+        let last = min(request.last, log.groups.commitIndex(request.group))
         guard request.first > .zero, request.first <= last else {
             return sendReply([], for: request, to: node)
         }
-        if log.store.chunk(request.group, at: request.first) != nil {
+        if log.groups.chunk(request.group, at: request.first) != nil {
             return sendReply(chunksInMemory(request, through: last), for: request, to: node)
         }
         let budget = min(Int(request.byteBudget), Self.replyBytesMax)
         guard activeReads < shard.limits.repairReads,
-            let plan = log.store.plan(request.group, from: request.first, byteBudget: budget)
+            let plan = log.groups.plan(request.group, from: request.first, byteBudget: budget)
         else { return sendReply([], for: request, to: node) }
         activeReads += 1
         diskReads.read(plan, .forPeer) { [unowned self, request] chunks in
@@ -93,7 +93,7 @@ package final class RepairServer {
         var bytes = 0
         for entry in request.entries {
             let name = LostEntry(index: entry.index, term: entry.term, checksum: entry.checksum)
-            guard let chunk = log.store.entry(request.group, name) else { continue }
+            guard let chunk = log.groups.entry(request.group, name) else { continue }
             guard chunks.isEmpty || bytes + chunk.bytes.count <= Self.replyBytesMax else { break }
             chunks.append(chunk)
             bytes += chunk.bytes.count
@@ -108,12 +108,12 @@ package final class RepairServer {
     /// that still exist, so it is sent as a reply, which only the requesting process accepts.
     private func serveStart(_ request: RepairRequest, to node: NodeID) {
         guard let slot = groups.slotOfGroup[request.group], groups[slot].raft != nil,
-            let start = log.store.firstIndex(request.group),
-            request.first <= log.store.commitIndex(request.group)
+            let start = log.groups.firstIndex(request.group),
+            request.first <= log.groups.commitIndex(request.group)
         else { return sendReply([], for: request, to: node) }
         if request.first <= start { return snapshots.send(slot, to: node) }
         guard activeReads < shard.limits.repairReads,
-            let plan = log.store.snapshotPlan(request.group, from: request.first)
+            let plan = log.groups.snapshotPlan(request.group, from: request.first)
         else { return sendReply([], for: request, to: node) }
         activeReads += 1
         diskReads.read(plan, .forPeer) { [unowned self] chunks in
@@ -126,7 +126,7 @@ package final class RepairServer {
         var chunks: [Chunk] = []
         var bytes = 0
         var index = request.first
-        while index <= last, let chunk = log.store.chunk(request.group, at: index),
+        while index <= last, let chunk = log.groups.chunk(request.group, at: index),
             chunks.isEmpty || bytes + chunk.bytes.count <= budget
         {
             chunks.append(chunk)
@@ -142,7 +142,7 @@ package final class RepairServer {
     private func finishRead(_ request: RepairRequest, _ chunks: [Chunk], for node: NodeID) {
         activeReads -= 1
         if request.last == .zero { return sendStart(request, chunks, to: node) }
-        let last = min(request.last, log.store.commitIndex(request.group))
+        let last = min(request.last, log.groups.commitIndex(request.group))
         let wanted = chunks.filter { chunk in
             chunk.header.index >= request.first && chunk.header.index <= last
         }
@@ -153,7 +153,7 @@ package final class RepairServer {
         guard let slot = groups.slotOfGroup[request.group],
             let term = groups[slot].raft?.currentTerm,
             let peerIndex = peers.index(of: node), chunks.first?.header.index == request.first,
-            let snapshot = chunks.first.flatMap({ log.store.snapshot(request.group, from: $0) })
+            let snapshot = chunks.first.flatMap({ log.groups.snapshot(request.group, from: $0) })
         else { return sendReply([], for: request, to: node) }
         counters.repliesSent += 1
         let start = InstallSnapshot(snapshot, of: request.group, term)

@@ -41,7 +41,7 @@ struct RepairTask {
     var group: GroupID { repairAction.group }
     /// Whether the damaged entry is in a compacted file, which only another compaction can repair.
     var isInCompactedSegment: Bool {
-        if case .entry = repairAction { return LogStore.isCompacted(damage.path) }
+        if case .entry = repairAction { return GroupLogs.isCompacted(damage.path) }
         return false
     }
 

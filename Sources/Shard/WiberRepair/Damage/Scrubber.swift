@@ -53,8 +53,8 @@ package final class Scrubber {
         }
         while let group = currentGroup {
             // Retention may have overtaken the scrub.
-            nextIndex = max(nextIndex, log.store.firstIndex(group) ?? .zero)
-            let plan = log.store.scrubPlan(group, from: nextIndex, byteBudget: Self.stepBytes)
+            nextIndex = max(nextIndex, log.groups.firstIndex(group) ?? .zero)
+            let plan = log.groups.scrubPlan(group, from: nextIndex, byteBudget: Self.stepBytes)
             if let plan {
                 isReading = true
                 diskReads.read(plan, .trimmable) { [unowned self] chunks in
@@ -104,7 +104,7 @@ package final class Scrubber {
         isReading = false
         due = shard.now + .seconds(1)
         guard currentGroup == group else { return }
-        if let next = log.store.nextSegment(group, after: nextIndex) {
+        if let next = log.groups.nextSegment(group, after: nextIndex) {
             nextIndex = next
         } else {
             nextIndex = LogIndex(.max)

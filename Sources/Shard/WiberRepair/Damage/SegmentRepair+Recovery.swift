@@ -21,7 +21,7 @@ extension SegmentRepair {
     /// It does nothing while a snapshot is being installed, because the scan would delete files
     /// that the old log does not need. The end of the installation starts the recovery again.
     func startRecovery(_ group: GroupID, span: UInt64 = 1) {
-        guard let plan = log.store.recovery(of: group), !log.store.isInstalling(group) else {
+        guard let plan = log.groups.recovery(of: group), !log.groups.isInstalling(group) else {
             return
         }
         let token = shard.token()
@@ -34,7 +34,8 @@ extension SegmentRepair {
         _ token: UInt64,
         _ result: Result<GroupRecovery.Outcome, LogError>
     ) {
-        guard let (group, span) = recoveries.removeValue(forKey: token), !log.store.isRemoved(group)
+        guard let (group, span) = recoveries.removeValue(forKey: token),
+            !log.groups.isRemoved(group)
         else { return }
         switch result {
         case .success(let outcome): finishRecovery(group, outcome)
@@ -61,9 +62,9 @@ extension SegmentRepair {
         let pending = groupsToRecover.sorted()
         groupsToRecover = []
         // Rotate the list, because it may be longer than the limit on concurrent repairs.
-        recoveryCursor = (recoveryCursor + LogStore.repairsMax / 2) % pending.count
+        recoveryCursor = (recoveryCursor + SegmentMaintenance.repairsMax / 2) % pending.count
         for group in pending[recoveryCursor...] + pending[..<recoveryCursor] {
-            if log.store.isImpaired(group) {
+            if log.groups.isImpaired(group) {
                 startRecovery(group)
             } else if let slot = groups.slotOfGroup[group] {
                 lifecycle.activate(slot)
@@ -72,9 +73,9 @@ extension SegmentRepair {
     }
 
     private func finishRecovery(_ group: GroupID, _ outcome: GroupRecovery.Outcome) {
-        guard let summary = log.store.heal(group, outcome) else {
+        guard let summary = maintenance.heal(group, outcome) else {
             // The segments are intact, and the write-ahead log is repaired next.
-            if log.store.recovery(of: group) == nil { return }
+            if log.groups.recovery(of: group) == nil { return }
             return postponeRecovery(group, "its segments do not match its write-ahead log")
         }
         counters.groupsRepaired += 1

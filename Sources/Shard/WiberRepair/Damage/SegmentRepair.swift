@@ -14,6 +14,7 @@ import WiberTransport
 package final class SegmentRepair {
     let shard: ShardContext
     let log: LogScheduler
+    let maintenance: SegmentMaintenance
     private let diskReads: DiskReads
     private let peers: PeerTable
     private let links: PeerTransport
@@ -43,6 +44,7 @@ package final class SegmentRepair {
 
     init(_ lower: RepairDependencies, _ repairClient: RepairClient) {
         shard = lower.shard
+        maintenance = lower.maintenance
         log = lower.storage.log
         diskReads = lower.storage.diskReads
         peers = lower.transport.peers
@@ -66,7 +68,7 @@ package final class SegmentRepair {
     package func hold(_ read: PendingRead, _ error: LogError) -> Bool {
         guard case .damaged(let list) = error, let damage = list.first,
             let repairAction = damage.repairAction,
-            let offset = damage.offset, offset >= read.repairedBelow, log.store.holds(damage)
+            let offset = damage.offset, offset >= read.repairedBelow, log.groups.holds(damage)
         else { return false }
         let isForPeer = read.kind == .forPeer
         var read = read
@@ -81,7 +83,7 @@ package final class SegmentRepair {
             repairs[token]?.waiters.append(read)
             return true
         }
-        guard !log.store.isImpaired(repairAction.group) else { return false }
+        guard !log.groups.isImpaired(repairAction.group) else { return false }
         var task = RepairTask(damage, repairAction, span: span, at: shard.now)
         if !isForPeer { task.waiters = [read] }
         return add(task) && !isForPeer
@@ -89,7 +91,7 @@ package final class SegmentRepair {
 
     /// Starts a repair, or returns `false` if too many are in progress.
     func add(_ task: RepairTask) -> Bool {
-        guard repairs.count < LogStore.repairsMax else { return false }
+        guard repairs.count < SegmentMaintenance.repairsMax else { return false }
         let token = shard.token()
         repairs[token] = task
         counters.damageFound += 1
@@ -102,7 +104,7 @@ package final class SegmentRepair {
         guard let task = repairs[token] else { return }
         switch task.repairAction {
         case .bytes(let group, let offset, let bytes):
-            repairs[token]?.isWriting = log.store.repair(
+            repairs[token]?.isWriting = maintenance.repair(
                 group,
                 task.damage.path,
                 offset: offset,
@@ -114,7 +116,7 @@ package final class SegmentRepair {
         // The next sweep compacts the file again.
         case .entry where task.isInCompactedSegment: break
         case .entry(let group, let position):
-            if let chunk = log.store.chunk(group, at: position.index), write([chunk], for: token) {
+            if let chunk = log.groups.chunk(group, at: position.index), write([chunk], for: token) {
                 return
             }
             requestEntries(token)
@@ -131,7 +133,7 @@ package final class SegmentRepair {
             return
         }
         let damaged = task.damage.path
-        repairs[token]?.isWriting = log.store.replace(
+        repairs[token]?.isWriting = maintenance.replace(
             group,
             damaged,
             by: path,
@@ -184,7 +186,7 @@ package final class SegmentRepair {
         for token in repairs.keys.sorted() {
             guard let task = repairs[token], case .start(group, _) = task.repairAction,
                 !task.isWriting,
-                log.store.repairStart(snapshot, task.damage, token: token)
+                maintenance.repairStart(snapshot, task.damage, token: token)
             else { continue }
             repairs[token]?.isWriting = true
             repairs[token]?.requestedAt = nil
@@ -244,7 +246,7 @@ package final class SegmentRepair {
     private func write(_ chunks: [Chunk], for token: UInt64) -> Bool {
         guard let task = repairs[token], !task.isWriting,
             case .entry(let group, let position) = task.repairAction,
-            log.store.repair(group, task.damage.path, at: position, with: chunks, token: token)
+            maintenance.repair(group, task.damage.path, at: position, with: chunks, token: token)
         else { return false }
         repairs[token]?.isWriting = true
         repairs[token]?.requestedAt = nil
@@ -282,7 +284,7 @@ package final class SegmentRepair {
     private func giveUp(_ token: UInt64) {
         if let task = repairs[token], task.isForRecovery {
             repairs[token]?.since = shard.now
-            if repairs.count > LogStore.repairsMax / 2 {
+            if repairs.count > SegmentMaintenance.repairsMax / 2 {
                 // Free the capacity for other repairs. The group is retried later.
                 repairs[token] = nil
                 groupsToRecover.insert(task.group)
@@ -307,7 +309,7 @@ package final class SegmentRepair {
         for token in repairs.keys.sorted() {
             guard let task = repairs[token], !task.isWriting, task.isInCompactedSegment,
                 case .entry(_, let position) = task.repairAction, position.index > .zero,
-                let segment = log.store.closedSegment(task.group, holding: position.index),
+                let segment = log.groups.closedSegment(task.group, holding: position.index),
                 segment.path == task.damage.path
             else { continue }
             return (task.group, segment)
@@ -345,7 +347,7 @@ package final class SegmentRepair {
         guard let start, case .entry(let group, let position) = task.repairAction,
             start.header.group == group, start.header.index > position.index,
             let slot = groups.slotOfGroup[group], groups[slot].raft == nil,
-            !log.store.isImpaired(group),
+            !log.groups.isImpaired(group),
             // Skipping to the same entry again would not help.
             start.header.index > groups[slot].skippedTo,
             hasEntry(start)
@@ -367,7 +369,7 @@ package final class SegmentRepair {
         let header = chunk.header
         let recovered = lifecycle.recoveredGroups[header.group]
         if let end = recovered?.segmentEnd, header.index <= end { return true }
-        let local = log.store.chunk(header.group, at: header.index)?.header
+        let local = log.groups.chunk(header.group, at: header.index)?.header
         return local?.id == header.id && local?.checksum == header.checksum
     }
 
@@ -378,7 +380,7 @@ package final class SegmentRepair {
             .gauge(
                 "wiber_groups_impaired",
                 "Raft groups that are unavailable because of corruption.",
-                log.store.impairedGroups.count
+                log.groups.impairedGroups.count
             ),
             .gauge("wiber_repairs", "Repairs in progress.", repairs.count),
             .counter(

@@ -20,6 +20,7 @@ import WiberTransport
 package final class WALRepair {
     private let shard: ShardContext
     private let log: LogScheduler
+    private let maintenance: SegmentMaintenance
     private let links: PeerTransport
     private let lifecycle: ReplicaLifecycle
     private let repairClient: RepairClient
@@ -38,6 +39,7 @@ package final class WALRepair {
 
     init(_ lower: RepairDependencies, _ repairClient: RepairClient) {
         shard = lower.shard
+        maintenance = lower.maintenance
         log = lower.storage.log
         links = lower.transport.links
         lifecycle = lower.replicas.lifecycle
@@ -56,7 +58,7 @@ package final class WALRepair {
     func sweep() {
         for group in tasks.keys.sorted() {
             guard let task = tasks[group] else { continue }
-            guard log.store.isImpaired(group) else {
+            guard log.groups.isImpaired(group) else {
                 tasks[group] = nil
                 continue
             }
@@ -85,7 +87,7 @@ package final class WALRepair {
     /// Ends the repair of a group whose log is intact and durable again.
     package func didRepair(_ group: GroupID) {
         tasks[group] = nil
-        guard let summary = log.store.describe(group) else { return }
+        guard let summary = log.groups.describe(group) else { return }
         counters.groupsRepaired += 1
         shard.trace(.info, "group repaired", [("group", "\(group)"), ("last", "\(summary.last)")])
         lifecycle.setRecovered(summary, for: group)
@@ -105,12 +107,12 @@ package final class WALRepair {
     /// then for a barrier. A suspect log needs only the barrier.
     private func advance(_ group: GroupID) {
         guard let task = tasks[group], task.request == nil, task.nextRequestAt <= shard.now,
-            log.store.recovery(of: group) == nil, !log.store.isInstalling(group)
+            log.groups.recovery(of: group) == nil, !log.groups.isInstalling(group)
         else { return }
         if task.isExtending {
             extend(group, task)
         } else if let source = nextSource(group) {
-            if log.store.isSuspect(group) || task.attempts % 3 == 2 {
+            if log.groups.isSuspect(group) || task.attempts % 3 == 2 {
                 requestBarrier(group, source)
             } else {
                 requestLost(group, source, isCommitted: task.attempts % 3 == 1)
@@ -121,11 +123,11 @@ package final class WALRepair {
     /// Fetches committed entries up to the barrier, and then returns the replica to service.
     private func extend(_ group: GroupID, _ task: WALRepairTask) {
         guard let barrier = task.barrier else { return }
-        let last = log.store.lastIndex(group) ?? log.store.firstIndexInMemory(group).previous
+        let last = log.groups.lastIndex(group) ?? log.groups.firstIndexInMemory(group).previous
         if last >= barrier {
             // This fails until the entries are durable, and a later sweep repeats it.
-            _ = log.store.trust(group)
-        } else if !log.store.mustWait(group), let source = nextSource(group) {
+            _ = maintenance.trust(group)
+        } else if !log.groups.mustWait(group), let source = nextSource(group) {
             let request = shard.token()
             recordRequest(group, request)
             requestCommitted(group, last.next, barrier, request, source)
@@ -133,13 +135,13 @@ package final class WALRepair {
     }
 
     /// The index of the next peer to ask, in round-robin order with a pause after each round.
-    private func nextSource(_ group: GroupID) -> Int? {
+    private func nextSource(_ group: GroupID) -> PeerIndex? {
         let sources = repairClient.sources(of: group)
         guard let task = tasks[group], !sources.isEmpty else {
             tasks[group]?.nextRequestAt = shard.now + shard.limits.repairPause
             return nil
         }
-        let cursor = log.store.isSuspect(group) ? task.attempts : task.attempts / 3
+        let cursor = log.groups.isSuspect(group) ? task.attempts : task.attempts / 3
         tasks[group]?.attempts += 1
         if (cursor + 1) % sources.count == 0 {
             tasks[group]?.nextRequestAt = shard.now + shard.limits.repairPause
@@ -148,8 +150,8 @@ package final class WALRepair {
     }
 
     /// Requests the lost entries themselves, or the committed entries at their indices.
-    private func requestLost(_ group: GroupID, _ source: Int, isCommitted: Bool) {
-        let lost = log.store.lostEntries(group, max: Self.lostEntriesMax)
+    private func requestLost(_ group: GroupID, _ source: PeerIndex, isCommitted: Bool) {
+        let lost = log.groups.lostEntries(group, max: Self.lostEntriesMax)
         guard let first = lost.first, let last = lost.last else { return }
         let request = shard.token()
         recordRequest(group, request)
@@ -172,7 +174,7 @@ package final class WALRepair {
         _ first: LogIndex,
         _ last: LogIndex,
         _ request: UInt64,
-        _ source: Int
+        _ source: PeerIndex
     ) {
         repairClient.send(
             .repairRequest(
@@ -188,7 +190,7 @@ package final class WALRepair {
         )
     }
 
-    private func requestBarrier(_ group: GroupID, _ source: Int) {
+    private func requestBarrier(_ group: GroupID, _ source: PeerIndex) {
         let request = shard.token()
         recordRequest(group, request)
         links.send(
@@ -205,7 +207,7 @@ package final class WALRepair {
     private func reportStall(_ group: GroupID) {
         tasks[group]?.since = shard.now
         let fields = [
-            ("group", "\(group)"), ("lost", "\(log.store.lostEntries(group, max: 8).count)"),
+            ("group", "\(group)"), ("lost", "\(log.groups.lostEntries(group, max: 8).count)"),
         ]
         shard.trace(.error, "group waiting for entries that no live node has", fields)
     }
@@ -221,8 +223,8 @@ package final class WALRepair {
     /// `index` is `nil` if the peer could not confirm one.
     private func receiveBarrier(_ group: GroupID, _ index: LogIndex?) {
         tasks[group]?.request = nil
-        if let index, tasks[group]?.isExtending == false, log.store.distrust(group) {
-            let needed = log.store.neededIndex(group)
+        if let index, tasks[group]?.isExtending == false, maintenance.distrust(group) {
+            let needed = log.groups.neededIndex(group)
             tasks[group]?.barrier = max(index, needed)
             if Mutant.barrierSkipped.isOn { tasks[group]?.barrier = needed }
             tasks[group]?.isExtending = true
@@ -244,9 +246,9 @@ package final class WALRepair {
         tasks[group]?.request = nil
         var count = 0
         if tasks[group]?.isExtending == true, let barrier = tasks[group]?.barrier {
-            count = log.store.extend(group, chunks, through: barrier)
+            count = maintenance.extend(group, chunks, through: barrier)
         } else {
-            for chunk in chunks where log.store.fill(group, chunk) { count += 1 }
+            for chunk in chunks where maintenance.fill(group, chunk) { count += 1 }
         }
         if count > 0 {
             counters.repairs += UInt64(count)

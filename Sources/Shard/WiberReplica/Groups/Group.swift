@@ -5,19 +5,19 @@ public import WiberTopic
 
 /// A Raft group as this node sees it: its placement, its Raft state and its topic state.
 ///
-/// Every node has a group for each topic, whether or not it has a replica. Only the owning shard
-/// holds a reference. This is a class because reading one field of a struct often copied all 2.5 KB
-/// of it.
+/// Every node has a group for each topic, whether or not it has a replica. Other targets can only
+/// read it, and change it through ``GroupTable`` or ``TopicWriter``. This is a class because reading
+/// one field of a struct often copied all 2.5 KB of it.
 @usableFromInline
 package final class Group {
     package let id: GroupID
-    package var configuration: TopicConfiguration
+    package internal(set) var configuration: TopicConfiguration
     /// The topic's name in UTF-8.
     ///
     /// It is empty in a vacant slot.
     package let nameBytes: [UInt8]
     /// The members that the metadata assigns a replica to, including those still being added.
-    package var replicas: [NodeID]
+    package internal(set) var replicas: [NodeID]
     /// The voters with which the group was created.
     ///
     /// Later replicas learn the voters from the log.
@@ -27,15 +27,15 @@ package final class Group {
     /// It may still wait for a repair.
     package internal(set) var wasActivated = false
     /// The Raft state machine, or `nil` if this node has no active replica.
-    package var raft: Raft?
+    package internal(set) var raft: Raft?
     /// The state derived from the log.
     ///
     /// It is empty if this node has no active replica.
-    @usableFromInline package var topic: TopicState
+    @usableFromInline package internal(set) var topic: TopicState
     /// The last entry that ``topic`` has applied.
     package internal(set) var applied = LogIndex.zero
     /// Whether the meta group has skipped entries, and lacks the checkpoint that replaces them.
-    package var awaitsCheckpoint = false
+    package internal(set) var awaitsCheckpoint = false
     /// The last entry whose effect a read on this node is sure to see.
     package var visible: LogIndex { awaitsCheckpoint ? .zero : applied }
     /// The first entry that activation reads, or zero to read the whole log.
@@ -50,7 +50,7 @@ package final class Group {
     /// The timestamp of the last committed message, or `nil` if there is none.
     package internal(set) var lastMessageTime: Timestamp?
     /// Whether the group has work to do before the event-loop turn ends.
-    package var isDirty = false
+    var isDirty = false
     /// A counter that grows whenever ``raft`` is stepped or replaced.
     ///
     /// The simulator's checkers use it to skip unchanged groups.
@@ -60,11 +60,11 @@ package final class Group {
     /// The time at which the group lost its leader, for error messages.
     var leaderlessSince: Timestamp?
     /// The last known leader, on a node without an active replica.
-    package var leaderHint: NodeID?
+    package internal(set) var leaderHint: NodeID?
     /// When this node became the leader; `nil` if it does not lead.
     package internal(set) var electedAt: Instant?
     /// The topic's time, which ``TopicClocks`` keeps up to date.
-    package var clock = TopicClock()
+    package internal(set) var clock = TopicClock()
 
     /// Creates a group without an active replica.
     init(

@@ -1,4 +1,4 @@
-package import WiberBase
+public import WiberBase
 import WiberLog
 import WiberRaft
 package import WiberShardContext
@@ -21,18 +21,16 @@ package final class GroupTable {
 
     /// How long a group stays active after ``markActive(_:)``.
     private static let activeSpan = Instant.Span.seconds(1)
-    /// The slot of the meta group.
-    package static let metaSlot = 0
 
     /// Groups are references, so no access to this array can overlap another.
     @usableFromInline @exclusivity(unchecked)
-    private(set) var groups: ContiguousArray<Group> = []
+    private(set) var groups = TypedArray<GroupSlot, Group>()
     /// The slot of each group, including the meta group.
-    package private(set) var slotOfGroup: [GroupID: Int] = [:]
+    package private(set) var slotOfGroup: [GroupID: GroupSlot] = [:]
     /// The slot of each topic, by its name in UTF-8.
-    package private(set) var slotOfName: [[UInt8]: Int] = [:]
+    package private(set) var slotOfName: [[UInt8]: GroupSlot] = [:]
     /// The slots of deleted topics, available for reuse.
-    private var freeSlots: [Int] = []
+    private var freeSlots: [GroupSlot] = []
     /// The memory limit for message IDs, shared by all topics.
     let dedupBudget: DedupBudget
     /// The memory limit for subject indexes, shared by all topics.
@@ -42,12 +40,12 @@ package final class GroupTable {
     /// The number of sweeps so far, which selects the quiescent groups to visit.
     private var sweepCount = 0
     /// The time until which every sweep visits a group, by slot.
-    private var activeUntil: ContiguousArray<Instant> = []
-    private var dirtySlots: [Int] = []
+    private var activeUntil = TypedArray<GroupSlot, Instant>()
+    private var dirtySlots: [GroupSlot] = []
     /// Groups whose forwarded publishes were refused.
     ///
     /// The next sweep retries them.
-    private var retrySlots: Set<Int> = []
+    private var retrySlots: Set<GroupSlot> = []
     /// A counter that grows whenever a name or a subject may resolve to a different topic.
     package private(set) var topicsVersion: UInt64 = 1
     private var counters = Counters()
@@ -69,12 +67,12 @@ package final class GroupTable {
     // MARK: Groups
 
     /// The meta group.
-    package var meta: Group { groups[Self.metaSlot] }
+    package var meta: Group { groups[GroupSlot.meta] }
 
     /// Adds a group in a free slot, and returns the slot.
-    func insert(_ group: Group) -> Int {
-        let slot = freeSlots.popLast() ?? groups.count
-        if slot == groups.count {
+    func insert(_ group: Group) -> GroupSlot {
+        let slot = freeSlots.popLast() ?? groups.endIndex
+        if slot == groups.endIndex {
             groups.append(group)
             activeUntil.append(shard.now)
         } else {
@@ -87,7 +85,7 @@ package final class GroupTable {
     }
 
     /// Frees the slot of a deleted topic.
-    func remove(at slot: Int) {
+    func remove(at slot: GroupSlot) {
         let group = groups[slot]
         slotOfGroup[group.id] = nil
         if slotOfName[group.nameBytes] == slot { slotOfName[group.nameBytes] = nil }
@@ -104,8 +102,10 @@ package final class GroupTable {
     ///
     /// `body` must not call another component, because it holds exclusive access.
     @inlinable
-    package func withTopic<Value>(_ slot: Int, _ body: (inout TopicState) -> Value) -> Value {
-        body(&groups[slot].topic)
+    package func withTopic<Value>(_ slot: GroupSlot, _ body: (TopicState) -> Value) -> Value {
+        // An argument that is read from an `inout` parameter is passed in place.
+        func lend(_ topic: inout TopicState) -> Value { body(topic) }
+        return lend(&groups[slot].topic)
     }
 
     /// Finds the committed message with a sequence.
@@ -114,7 +114,7 @@ package final class GroupTable {
     /// messages which have been deleted since passes the `relocations` of that time.
     package func locate(
         of sequence: Sequence,
-        _ slot: Int,
+        _ slot: GroupSlot,
         byteBudget: Int = 1 << 20,
         relocations: RelocationTable? = nil
     ) -> SequenceLocation {
@@ -127,13 +127,13 @@ package final class GroupTable {
             return kept > sequence ? .gap(next: kept) : .end
         case nil: break
         }
-        switch log.withStore({ $0.index(id, of: sequence, byteBudget: byteBudget) }) {
+        switch log.groups.index(id, of: sequence, byteBudget: byteBudget) {
         case .memory(let index):
             if Mutant.deliveredBeforeCommit.isOn {
-                return log.withStore { $0.chunk(id, at: index) }.map { .chunk($0) } ?? .end
+                return log.groups.chunk(id, at: index).map { .chunk($0) } ?? .end
             }
             guard index <= groups[slot].applied,
-                let chunk = log.withStore({ $0.chunk(id, at: index) })
+                let chunk = log.groups.chunk(id, at: index)
             else {
                 return .end
             }
@@ -152,11 +152,11 @@ package final class GroupTable {
         of id: GroupID,
         _ byteBudget: Int
     ) -> SequenceLocation {
-        if let chunk = log.withStore({ $0.chunk(id, at: index) }) {
+        if let chunk = log.groups.chunk(id, at: index) {
             let run = Relocation(chunk)?.chunks(from: sequence, byteBudget: 1).first
             return run.map { .chunk($0) } ?? .end
         }
-        guard var plan = log.withStore({ $0.plan(id, from: index, byteBudget: 1) }) else {
+        guard var plan = log.groups.plan(id, from: index, byteBudget: 1) else {
             return .end
         }
         plan.relocated = (sequence, byteBudget)
@@ -166,42 +166,36 @@ package final class GroupTable {
     // MARK: Activity
 
     /// Makes every sweep visit a group for the next second.
-    package func markActive(_ slot: Int) { activeUntil[slot] = shard.now + Self.activeSpan }
+    package func markActive(_ slot: GroupSlot) { activeUntil[slot] = shard.now + Self.activeSpan }
 
     /// Marks every group as active, after an event that may affect any topic.
     package func markAllActive() { for slot in groups.indices { markActive(slot) } }
 
     /// Whether a group was marked as active within the last second.
-    package func isActive(_ slot: Int) -> Bool { activeUntil[slot] >= shard.now }
+    package func isActive(_ slot: GroupSlot) -> Bool { activeUntil[slot] >= shard.now }
 
     /// The slots of the groups that are active.
-    package var activeSlots: [Int] {
+    package var activeSlots: [GroupSlot] {
         let (now, until) = (shard.now, activeUntil)
         return until.indices.filter { until[$0] >= now }
     }
 
     /// The slots of the active groups, and of a tenth of the quiescent ones in rotation.
-    package var dueSlots: [Int] {
+    package var dueSlots: [GroupSlot] {
         let (now, until, turn) = (shard.now, activeUntil, sweepCount)
-        return until.indices.filter { until[$0] >= now || ($0 &+ turn).isMultiple(of: 10) }
+        return until.indices.filter { until[$0] >= now || ($0.offset &+ turn).isMultiple(of: 10) }
     }
 
     /// Advances the rotation, and calls `body` for each of the ``dueSlots``.
-    package func forEachDue(_ body: (_ slot: Int) -> Void) {
+    package func forEachDue(_ body: (_ slot: GroupSlot) -> Void) {
         sweepCount &+= 1
         for slot in dueSlots { body(slot) }
-    }
-
-    /// Requests a topic's subject index, which the next sweep starts to build.
-    package func askForIndex(_ slot: Int) {
-        groups[slot].topic.askForIndex()
-        markActive(slot)
     }
 
     // MARK: Pending work
 
     /// Marks a group as active, and as having work to do before the turn ends.
-    package func markDirty(_ slot: Int) {
+    package func markDirty(_ slot: GroupSlot) {
         markActive(slot)
         let group = groups[slot]
         guard !group.isDirty else { return }
@@ -217,15 +211,18 @@ package final class GroupTable {
 
     /// Empties the list of groups with work to do.
     ///
-    /// The caller resets ``Group/isDirty``.
-    package func takeDirty() -> [Int] {
+    /// The caller passes each to ``markClean(_:)`` just before it does the work.
+    package func takeDirty() -> [GroupSlot] {
         let slots = dirtySlots
         dirtySlots.removeAll(keepingCapacity: true)
         return slots
     }
 
+    /// Lets ``markDirty(_:)`` list a group again.
+    package func markClean(_ slot: GroupSlot) { groups[slot].isDirty = false }
+
     /// Marks a group as dirty at the next sweep.
-    package func retryLater(_ slot: Int) { retrySlots.insert(slot) }
+    package func retryLater(_ slot: GroupSlot) { retrySlots.insert(slot) }
 
     /// Whether a group is waiting for ``retryNow()``.
     package var hasRetries: Bool { !retrySlots.isEmpty }
@@ -241,7 +238,7 @@ package final class GroupTable {
     /// Redirects a request to a node with a replica, preferring connected nodes and the leader.
     ///
     /// - Returns: A refusal if the topic is lost, or `nil` if no member's address is known.
-    package func redirect(_ slot: Int) -> AdminOutcome? {
+    package func redirect(_ slot: GroupSlot) -> AdminOutcome? {
         guard !groups[slot].isLost else { return .refused(groups[slot].lostText) }
         let nodes = [groups[slot].leader].compactMap { $0 } + groups[slot].members
         let peerIndices = nodes.compactMap { peers.index(of: $0) }
@@ -258,7 +255,7 @@ package final class GroupTable {
     /// Whether a commit in this node's group needs a replica that has no space for messages.
     ///
     /// The leader must then admit none, because a purge could not commit behind them.
-    package func needsExhaustedReplica(_ slot: Int) -> Bool {
+    package func needsExhaustedReplica(_ slot: GroupSlot) -> Bool {
         guard peers.isAnyShortOfSpace, groups[slot].members.contains(where: peers.isExhausted)
         else { return false }
         let isStorable = groups[slot].raft?.configuration.isQuorum {
@@ -268,27 +265,27 @@ package final class GroupTable {
     }
 
     /// The error message for a publish while ``needsExhaustedReplica(_:)`` holds.
-    package func exhaustedText(_ slot: Int) -> String {
+    package func exhaustedText(_ slot: GroupSlot) -> String {
         let nodes = groups[slot].members.filter(peers.isExhausted).map { peers.name(of: $0) }
         let subject =
-            slot == Self.metaSlot ? "The cluster" : "Topic \(self[slot].configuration.name)"
+            slot == .meta ? "The cluster" : "Topic \(self[slot].configuration.name)"
         return "\(subject) has no majority with disk space: the disk is full on"
             + " \(nodes.joined(separator: " and ")). The message was not stored. To resume"
             + " publishing, free disk space there."
     }
 
     /// The error message for a publish or a command that finds no leader.
-    package func noLeaderText(_ slot: Int) -> String {
+    package func noLeaderText(_ slot: GroupSlot) -> String {
         leaderlessText(slot, outcome: " The request was not stored.")
     }
 
     /// The error message for a read that finds no leader.
-    package func unreadableText(_ slot: Int) -> String { leaderlessText(slot) }
+    package func unreadableText(_ slot: GroupSlot) -> String { leaderlessText(slot) }
 
-    private func leaderlessText(_ slot: Int, outcome: String = "") -> String {
+    private func leaderlessText(_ slot: GroupSlot, outcome: String = "") -> String {
         groups[slot].leaderlessText(
             down: groups[slot].members.filter { !peers.isUp($0) }.map { peers.name(of: $0) },
-            isDamaged: groups[slot].raft == nil && log.store.isRegistered(groups[slot].id),
+            isDamaged: groups[slot].raft == nil && log.groups.isRegistered(groups[slot].id),
             outcome: outcome
         )
     }
@@ -338,8 +335,8 @@ package final class GroupTable {
 }
 
 extension GroupTable: RandomAccessCollection {
-    @inlinable package var startIndex: Int { 0 }
-    @inlinable package var endIndex: Int { groups.count }
+    @inlinable package var startIndex: GroupSlot { groups.startIndex }
+    @inlinable package var endIndex: GroupSlot { groups.endIndex }
 
-    @inlinable package subscript(slot: Int) -> Group { groups[slot] }
+    @inlinable package subscript(slot: GroupSlot) -> Group { groups[slot] }
 }

@@ -41,7 +41,7 @@ package final class TopicClocks {
     }
 
     /// The earliest timestamp for a topic's next message.
-    package func messageTime(_ slot: Int) -> Timestamp {
+    package func messageTime(_ slot: GroupSlot) -> Timestamp {
         shard.clock.timestamp(for: updatedClock(slot))
     }
 
@@ -49,26 +49,26 @@ package final class TopicClocks {
     ///
     /// In a topic, it advances only by elapsed time. A wrong clock therefore reaches a topic only
     /// through a publish to it, and never through an election or a restart.
-    package func logTime(_ slot: Int) -> Timestamp {
+    package func logTime(_ slot: GroupSlot) -> Timestamp {
         let now = agingTime(of: groups.withTopic(slot) { $0.newestTime }, slot)
-        return slot == GroupTable.metaSlot ? now : min(now, updatedClock(slot).time(at: shard.now))
+        return slot == .meta ? now : min(now, updatedClock(slot).time(at: shard.now))
     }
 
     /// The time against which the oldest message ages.
     ///
     /// Later messages age at least as fast.
-    package func expiryTime(_ slot: Int) -> Timestamp {
+    package func expiryTime(_ slot: GroupSlot) -> Timestamp {
         if Mutant.expiryByWallClock.isOn { return shard.time.wall }
         return agingTime(of: groups.withTopic(slot) { $0.headTime } ?? .zero, slot)
     }
 
     /// The current time, for measuring the age of a message with the timestamp `stamp`.
-    package func agingTime(of stamp: Timestamp, _ slot: Int) -> Timestamp {
+    package func agingTime(of stamp: Timestamp, _ slot: GroupSlot) -> Timestamp {
         shard.clock.agingTime(of: stamp, in: updatedClock(slot))
     }
 
     /// Deletes the messages whose TTL has expired, and returns their number.
-    package func expireMessages(_ slot: Int) -> Int {
+    package func expireMessages(_ slot: GroupSlot) -> Int {
         guard groups[slot].topic.deadlineCount > 0 else { return 0 }
         let topic = updatedClock(slot)
         let latest = agingTime(of: groups[slot].topic.newestTime, slot)
@@ -79,7 +79,7 @@ package final class TopicClocks {
 
     /// Brings a topic's clock up to date with its log.
     @discardableResult
-    package func updatedClock(_ slot: Int) -> TopicClock {
+    package func updatedClock(_ slot: GroupSlot) -> TopicClock {
         let newest = groups.withTopic(slot) { $0.newestTime }
         let group = groups[slot]
         group.clock.follow(newest, at: shard.now)
@@ -87,7 +87,7 @@ package final class TopicClocks {
     }
 
     /// Merges the end of a topic's log into the node's logical clocks.
-    func mergeLogEnd(_ slot: Int) {
+    func mergeLogEnd(_ slot: GroupSlot) {
         let tail = groups[slot].topic.tail
         shard.clock.merge(LogicalTime(hlc: tail.lastTime, lamport: tail.nextLamport &- 1))
         updatedClock(slot)
@@ -101,11 +101,16 @@ package final class TopicClocks {
                 shard.clock.status(of: peer.id, named: peer.address.name)
             }
         )
-        for slot in groups.indices where slot != GroupTable.metaSlot && groups[slot].raft != nil {
+        for slot in groups.indices where slot != .meta && groups[slot].raft != nil {
             guard let lead = shard.clock.lead(of: updatedClock(slot)) else { continue }
             status.topicsAhead.append((groups[slot].configuration.name, lead))
         }
         return status
+    }
+
+    /// Records whether a topic's timestamps are ahead, and returns whether that has changed.
+    package func setAlarm(_ isRaised: Bool, _ slot: GroupSlot) -> Bool {
+        groups[slot].clock.setAlarm(isRaised)
     }
 
     var metrics: [Metric] { timeStatus.metrics + shard.clock.metrics }

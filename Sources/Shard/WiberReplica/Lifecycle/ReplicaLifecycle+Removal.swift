@@ -12,7 +12,7 @@ extension ReplicaLifecycle {
     /// Deactivates a replica, and leaves its files in place.
     ///
     /// The node behaves as if it had no replica until ``activate(_:)`` is called.
-    package func retire(_ slot: Int) {
+    package func retire(_ slot: GroupSlot) {
         delegate?.willRetire(slot)
         let leader = groups[slot].leader
         groups[slot].raft = nil
@@ -32,7 +32,7 @@ extension ReplicaLifecycle {
     /// Frees the slot of a deleted topic, and schedules the removal of its files.
     ///
     /// - Precondition: The replica is retired. `index` is the meta entry that deleted the topic.
-    package func deleteGroup(_ slot: Int, at index: LogIndex) {
+    package func deleteGroup(_ slot: GroupSlot, at index: LogIndex) {
         let id = groups[slot].id
         groups.remove(at: slot)
         delegate?.slotWasReset(slot)
@@ -42,8 +42,8 @@ extension ReplicaLifecycle {
     /// Schedules the removal of the files of a deleted topic, which has no slot.
     package func removeDeletedReplica(_ id: GroupID, at index: LogIndex) {
         let hasFiles =
-            log.store.openSegment(id) != nil || log.store.closedSpan(id, from: .zero) != nil
-            || log.store.isImpaired(id)
+            log.groups.openSegment(id) != nil || log.groups.closedSpan(id, from: .zero) != nil
+            || log.groups.isImpaired(id)
         let delay = hasFiles ? shard.configuration.cleanup.trashDelay : .seconds(0)
         removeReplica(id, at: index, keepingFilesFor: delay)
     }
@@ -52,18 +52,18 @@ extension ReplicaLifecycle {
     ///
     /// A follower without disk space can take neither those entries nor a snapshot. Like a replica
     /// that has installed a snapshot, it serves no reads until it has caught up.
-    package func followTrim(through trimmed: LogIndex, _ slot: Int) {
+    package func followTrim(through trimmed: LogIndex, _ slot: GroupSlot) {
         let (id, isActive) = (groups[slot].id, groups[slot].raft != nil)
-        guard isActive || log.store.isInstalling(id) && log.store.recovery(of: id) == nil else {
+        guard isActive || log.groups.isInstalling(id) && log.groups.recovery(of: id) == nil else {
             return
         }
         let limit = isActive ? min(trimmed, groups[slot].applied) : trimmed
-        log.store.trim(id, below: Sequence(.max), index: limit.next)
+        log.segments.trim(id, below: Sequence(.max), index: limit.next)
         if isActive { findMissingMessages(slot) }
     }
 
     /// Retires and removes a replica that the meta entry `index` has moved to another node.
-    package func removeMovedReplica(_ slot: Int, at index: LogIndex) {
+    package func removeMovedReplica(_ slot: GroupSlot, at index: LogIndex) {
         groups[slot].wasActivated = false
         retire(slot)
         removeReplica(groups[slot].id, at: index, keepingFilesFor: .seconds(0))
@@ -71,7 +71,7 @@ extension ReplicaLifecycle {
 
     /// Schedules the deletion of a replica's files, now that its removal is durable.
     package func didRemove(_ id: GroupID) {
-        guard let removal = removals[id] else { return log.store.discard(id) }
+        guard let removal = removals[id] else { return log.segments.discard(id) }
         removals[id]?.discardAt = shard.now + removal.delay
         shard.trace(.info, "replica removed from this node", [("group", "\(id)")])
     }
@@ -88,9 +88,9 @@ extension ReplicaLifecycle {
         for id in removals.keys.sorted() {
             guard let removal = removals[id] else { continue }
             if !removal.hasBegun {
-                removals[id]?.hasBegun = log.store.remove(id, since: removal.cause)
+                removals[id]?.hasBegun = log.segments.remove(id, since: removal.cause)
             } else if let end = removal.discardAt, end <= due || disk.lacksSpace {
-                log.store.discard(id)
+                log.segments.discard(id)
                 removals[id] = nil
             }
         }
@@ -104,11 +104,11 @@ extension ReplicaLifecycle {
     ) {
         recoveredGroups[id] = nil
         delegate?.willRemoveReplica(of: id)
-        guard log.store.isRegistered(id) else { return }
+        guard log.groups.isRegistered(id) else { return }
         removals[id] = ReplicaRemoval(
             delay: disk.lacksSpace ? .seconds(0) : delay,
             cause: cause,
-            hasBegun: log.store.remove(id, since: cause)
+            hasBegun: log.segments.remove(id, since: cause)
         )
     }
 }

@@ -14,6 +14,7 @@ import WiberTransport
 package final class ReplicaLifecycle {
     let shard: ShardContext
     let log: LogScheduler
+    let writer: LogWriter
     let disk: DiskHealth
     private let diskReads: DiskReads
     private let peers: PeerTable
@@ -36,6 +37,7 @@ package final class ReplicaLifecycle {
         _ consensus: RaftDriver
     ) {
         shard = lower.shard
+        writer = lower.writer
         log = lower.storage.log
         disk = lower.storage.disk
         diskReads = lower.storage.diskReads
@@ -51,7 +53,7 @@ package final class ReplicaLifecycle {
     ///
     /// This is the first step of startup.
     package func load(_ recovery: Recovery) {
-        if !log.store.isRegistered(.meta) { log.store.register(.meta, name: "meta") }
+        if !log.groups.isRegistered(.meta) { writer.register(.meta, name: "meta") }
         for group in recovery.groups { recoveredGroups[group.id] = group }
         if !recovery.impaired.isEmpty, !recovery.impairedBy.isEmpty, peers.present.count == 1 {
             // No other node has a copy, so the damage cannot be repaired.
@@ -63,14 +65,14 @@ package final class ReplicaLifecycle {
     package func openMetaGroup(_ recovery: Recovery) {
         let meta = TopicConfiguration(name: "meta", replicas: shard.configuration.nodes.count)
         _ = addGroup(.meta, meta, replicas: peers.present.map(\.id), first: [])
-        for group in log.store.removedGroups { log.store.discard(group) }
+        for group in log.groups.removedGroups { log.segments.discard(group) }
         for summary in recovery.groups where summary.id != .meta {
             shard.trace(
                 .info,
                 "group recovered",
                 [
                     ("group", "\(summary.id)"),
-                    ("last_index", "\(log.store.lastIndex(summary.id) ?? .zero)"),
+                    ("last_index", "\(log.groups.lastIndex(summary.id) ?? .zero)"),
                     ("term", "\(summary.term)"),
                 ]
             )
@@ -88,7 +90,7 @@ package final class ReplicaLifecycle {
         _ configuration: TopicConfiguration,
         replicas: [NodeID],
         first: [NodeID]
-    ) -> Int {
+    ) -> GroupSlot {
         let group = Group(
             id: id,
             configuration: configuration,
@@ -110,7 +112,7 @@ package final class ReplicaLifecycle {
     /// It does nothing until the metadata names this node's store. Otherwise a replacement disk
     /// could forget the votes and acknowledgements of a lost one (docs/invariants.md, "Cluster
     /// formation").
-    package func openReplica(_ slot: Int) {
+    package func openReplica(_ slot: GroupSlot) {
         let id = groups[slot].id
         guard groups[slot].raft == nil, id != .meta,
             let member = groups[slot].replicas.first(where: { $0.node == shard.selfID }),
@@ -119,13 +121,13 @@ package final class ReplicaLifecycle {
         // Sweeps try again while an earlier replica of the group is being removed.
         groups.markActive(slot)
         guard removals[id] == nil else { return }
-        let isNew = !log.store.isRegistered(id)
+        let isNew = !log.groups.isRegistered(id)
         // A log job that could not extend the `groups` file would block all deletions.
         if isNew, disk.lacksSpace, !disk.hasSpace(toFreeWith: 0) { return }
         if isNew, !register(slot, member) { return }
         guard ownMember(of: id) == member, !groups[slot].wasActivated else { return }
         groups[slot].wasActivated = true
-        if isNew, let summary = log.store.describe(id), member.since > .zero {
+        if isNew, let summary = log.groups.describe(id), member.since > .zero {
             recoveredGroups[id] = summary
         }
         activate(slot)
@@ -135,14 +137,14 @@ package final class ReplicaLifecycle {
     ///
     /// A replica that was added after the group's creation is a new member (decision 9).
     package func ownMember(of id: GroupID) -> NodeID {
-        let since = log.store.placement(of: id)
+        let since = log.groups.placement(of: id)
         return id == .meta || since.rawValue <= id.rawValue
             ? shard.selfID : NodeID(shard.selfID, since: since)
     }
 
-    private func register(_ slot: Int, _ member: NodeID) -> Bool {
+    private func register(_ slot: GroupSlot, _ member: NodeID) -> Bool {
         let first = LogIndex(groups[slot].id.rawValue)
-        return log.store.register(
+        return writer.register(
             groups[slot].id,
             name: groups[slot].configuration.name.text,
             since: member.since > .zero ? member.since : first
@@ -160,11 +162,11 @@ package final class ReplicaLifecycle {
     ///
     /// If an entry cannot be read, activation is repeated after the repair. Until then the node
     /// behaves as if it had no replica: it neither votes nor acknowledges.
-    package func activate(_ slot: Int) {
+    package func activate(_ slot: GroupSlot) {
         let id = groups[slot].id
         // A replica that is removed during a snapshot installation stays registered until that
         // ends.
-        guard groups[slot].raft == nil, log.store.isRegistered(id), !log.store.isImpaired(id),
+        guard groups[slot].raft == nil, log.groups.isRegistered(id), !log.groups.isImpaired(id),
             removals[id] == nil
         else { return }
         let recovered = recoveredGroups[id]
@@ -182,7 +184,7 @@ package final class ReplicaLifecycle {
         }
         clocks.mergeLogEnd(slot)
         var options = RaftOptions(seed: seed)
-        options.uncommittedBytesMax = log.store.uncommittedBytesMax
+        options.uncommittedBytesMax = log.groups.uncommittedBytesMax
         groups[slot].raft = Raft(
             id: ownMember(of: id),
             options: options,
@@ -197,7 +199,7 @@ package final class ReplicaLifecycle {
         if Mutant.appliedPastSnapshot.isOn, recovered?.base ?? .zero > .zero {
             groups[slot].applied = committed.next
         }
-        groups[slot].raft?.areTermsDivided = id == .meta && log.store.superblock.clusterID == .zero
+        groups[slot].raft?.areTermsDivided = id == .meta && log.superblock.clusterID == .zero
         groups[slot].leaderHint = nil
         groups[slot].stepCount &+= 1
         consensus.setDeadline(slot, groups[slot].raft?.nextDeadline ?? .distantFuture)
@@ -216,12 +218,12 @@ package final class ReplicaLifecycle {
     }
 
     /// Makes the next activation ignore the entries before `start`, which retention has deleted.
-    package func skipEntries(before start: ChunkHeader, in slot: Int) {
+    package func skipEntries(before start: ChunkHeader, in slot: GroupSlot) {
         groups[slot].skippedTo = start.index
         groups[slot].missingBefore = start.baseSequence
     }
 
-    private func raftLog(_ slot: Int, first: Configuration) -> RaftLog {
+    private func raftLog(_ slot: GroupSlot, first: Configuration) -> RaftLog {
         let id = groups[slot].id
         let recovered = recoveredGroups[id]
         let base = recovered?.base ?? .zero
@@ -235,7 +237,7 @@ package final class ReplicaLifecycle {
         return RaftLog(
             base: base,
             runs: recovered?.termRuns ?? [],
-            last: log.store.lastIndex(id) ?? .zero,
+            last: log.groups.lastIndex(id) ?? .zero,
             initial: below ?? first,
             configurations: configurations
         )
@@ -245,7 +247,7 @@ package final class ReplicaLifecycle {
     ///
     /// A replica that was added later starts without voters, and learns them from the log
     /// (docs/invariants.md, "Replica identity").
-    private func firstConfiguration(_ slot: Int, _ committed: [Chunk]) -> Configuration {
+    private func firstConfiguration(_ slot: GroupSlot, _ committed: [Chunk]) -> Configuration {
         let group = groups[slot]
         if group.id == .meta {
             let entries = committed + metaTail(after: group.applied)
@@ -260,7 +262,7 @@ package final class ReplicaLifecycle {
     /// - Returns: `nil` if a chunk cannot be read. Its repair has then been started.
     private func committedMeta(through committed: LogIndex) -> [Chunk]? {
         var found: [Chunk] = []
-        var index = max(log.store.firstIndex(.meta) ?? LogIndex(1), groups.meta.skippedTo)
+        var index = max(log.groups.firstIndex(.meta) ?? LogIndex(1), groups.meta.skippedTo)
         while index <= committed {
             guard let chunks = readChunks(.meta, from: index, through: committed),
                 let last = chunks.last
@@ -275,7 +277,7 @@ package final class ReplicaLifecycle {
     private func metaTail(after committed: LogIndex) -> [Chunk] {
         var chunks: [Chunk] = []
         var index = committed.next
-        while chunks.count < 1_024, let chunk = log.store.chunk(.meta, at: index) {
+        while chunks.count < 1_024, let chunk = log.groups.chunk(.meta, at: index) {
             chunks.append(chunk)
             index = index.next
         }
@@ -291,8 +293,8 @@ package final class ReplicaLifecycle {
         through: LogIndex,
         bodiesFrom: LogIndex = .zero
     ) -> [Chunk]? {
-        if let chunk = log.store.chunk(id, at: from) { return [chunk] }
-        guard var plan = log.store.plan(id, from: from, byteBudget: 1 << 20) else { return nil }
+        if let chunk = log.groups.chunk(id, at: from) { return [chunk] }
+        guard var plan = log.groups.plan(id, from: from, byteBudget: 1 << 20) else { return nil }
         plan.bodiesFrom = bodiesFrom
         guard let chunks = try? log.readBlocking(plan) else {
             // Repeat the read asynchronously, because only that path repairs damage.
@@ -335,9 +337,9 @@ package final class ReplicaLifecycle {
     /// Rebuilds a topic's state by replaying its log.
     ///
     /// - Returns: `false` if a chunk cannot be read.
-    private func rebuildTopic(_ slot: Int) -> Bool {
+    private func rebuildTopic(_ slot: GroupSlot) -> Bool {
         let id = groups[slot].id
-        guard let last = log.store.lastIndex(id), let first = log.store.firstIndex(id) else {
+        guard let last = log.groups.lastIndex(id), let first = log.groups.firstIndex(id) else {
             return true
         }
         let committed = groups[slot].applied
@@ -370,8 +372,8 @@ package final class ReplicaLifecycle {
     }
 
     /// Holds back reads if the log lacks messages that the applied entries have not deleted yet.
-    func findMissingMessages(_ slot: Int) {
-        if case .belowStart(let start) = log.store.index(groups[slot].id, of: .zero) {
+    func findMissingMessages(_ slot: GroupSlot) {
+        if case .belowStart(let start) = log.groups.index(groups[slot].id, of: .zero) {
             groups[slot].missingBefore = max(groups[slot].missingBefore, start)
         }
         groups[slot].checkMissing()
@@ -379,23 +381,23 @@ package final class ReplicaLifecycle {
 
     private func firstRemovals(_ id: GroupID, from index: LogIndex) -> LogIndex? {
         if Mutant.removalsForgotten.isOn { return nil }
-        return log.store.firstRemovals(id, from: index)
+        return log.groups.firstRemovals(id, from: index)
     }
 
     /// The first entry whose message IDs may still be in the deduplication window.
-    private func dedupStart(_ slot: Int, first: LogIndex, last: LogIndex) -> LogIndex? {
+    private func dedupStart(_ slot: GroupSlot, first: LogIndex, last: LogIndex) -> LogIndex? {
         let id = groups[slot].id
         // Measure from committed time, because the uncommitted tail may yet be truncated.
         let applied = groups[slot].applied
         guard applied > .zero,
-            let end = log.store.header(id, at: applied) ?? log.store.lastHeader(id),
+            let end = log.groups.header(id, at: applied) ?? log.groups.lastHeader(id),
             let start = groups[slot].topic.recoveryNeeds(committed: end)
         else { return nil }
-        return max(first, log.store.firstIndex(id, since: start) ?? last)
+        return max(first, log.groups.firstIndex(id, since: start) ?? last)
     }
 
     /// Looks up the last message's timestamp, which later entries without messages do not record.
-    private func findLastMessageTime(_ slot: Int) {
+    private func findLastMessageTime(_ slot: GroupSlot) {
         let next = groups[slot].topic.appliedNextSequence
         guard groups[slot].id != .meta, next > Sequence(1) else { return }
         // After a restore, the last sequences may have no message.
@@ -405,7 +407,7 @@ package final class ReplicaLifecycle {
     }
 
     /// The timestamp of the last message in the chunk that contains `sequence`, if there is one.
-    private func lastMessageTime(of sequence: Sequence, _ slot: Int) -> Timestamp? {
+    private func lastMessageTime(of sequence: Sequence, _ slot: GroupSlot) -> Timestamp? {
         switch groups.locate(of: sequence, slot) {
         case .chunk(let chunk): return recoverLastMessage(chunk, slot)
         case .plan(let plan):
@@ -418,7 +420,7 @@ package final class ReplicaLifecycle {
     }
 
     /// Restores the topic's last message ID from `chunk`, and returns that message's timestamp.
-    private func recoverLastMessage(_ chunk: Chunk, _ slot: Int) -> Timestamp? {
+    private func recoverLastMessage(_ chunk: Chunk, _ slot: GroupSlot) -> Timestamp? {
         groups[slot].topic.findLastID(in: chunk)
         return chunk.lastMessageTime
     }
@@ -430,7 +432,7 @@ package final class ReplicaLifecycle {
             .counter(
                 "wiber_replicas_removed_total",
                 "Replicas removed from this node.",
-                log.store.counters.removals
+                log.groups.counters.removals
             ),
             .gauge(
                 "wiber_replicas_leaving",

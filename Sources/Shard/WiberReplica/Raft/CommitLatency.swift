@@ -11,17 +11,17 @@ package struct CommitLatency {
     /// The latencies of all groups since startup.
     package internal(set) var histogram = LatencyHistogram()
     /// The uncommitted chunks of each group that this node leads, by the group's slot.
-    private var appends: [RingBuffer<Append>] = []
+    private var appends = TypedArray<GroupSlot, RingBuffer<Append>>()
 
     /// Starts timing a chunk that this node appended as the leader.
-    mutating func appended(_ index: LogIndex, inGroupAt slot: Int, at now: Instant) {
-        while appends.count <= slot { appends.append(RingBuffer()) }
+    mutating func appended(_ index: LogIndex, inGroupAt slot: GroupSlot, at now: Instant) {
+        while appends.endIndex <= slot { appends.append(RingBuffer()) }
         appends[slot].append(Append(index: index, time: now))
     }
 
     /// Records the commit latency of all timed chunks up to and including `index`.
-    mutating func committed(through index: LogIndex, inGroupAt slot: Int, at now: Instant) {
-        guard slot < appends.count else { return }
+    mutating func committed(through index: LogIndex, inGroupAt slot: GroupSlot, at now: Instant) {
+        guard slot < appends.endIndex else { return }
         while let append = appends[slot].first, append.index <= index {
             appends[slot].popFirst()
             histogram.record(now.since(append.time))
@@ -29,7 +29,7 @@ package struct CommitLatency {
     }
 
     /// Stops timing a group's chunks after a role change, because a new leader may replace them.
-    mutating func forgetAppends(inGroupAt slot: Int) {
-        if slot < appends.count { appends[slot].removeAll() }
+    mutating func forgetAppends(inGroupAt slot: GroupSlot) {
+        if slot < appends.endIndex { appends[slot].removeAll() }
     }
 }

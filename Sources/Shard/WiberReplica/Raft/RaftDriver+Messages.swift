@@ -37,7 +37,7 @@ extension RaftDriver {
         }
         if case .append(var request) = message,
             diverges(group, request, chunks)
-                || log.store.isOverrun && group != .meta && log.store.hurry(group)
+                || log.groups.isOverrun && group != .meta && log.segments.hurry(group)
         {
             // Drop the entries, but keep the append as a sign of life from the leader. The leader
             // resends unacknowledged entries after its next timeout.
@@ -63,7 +63,7 @@ extension RaftDriver {
     /// Probes a replica whose vote has arrived after the group's first election.
     ///
     /// The replica may have been created after the leader's first append reached its node.
-    private func probeLateVoter(_ node: NodeID, _ slot: Int) {
+    private func probeLateVoter(_ node: NodeID, _ slot: GroupSlot) {
         guard groups[slot].id != .meta, groups[slot].raft?.currentTerm == Term(1),
             let progress = groups[slot].raft?.progress(of: node), progress.state == .probe,
             progress.isReachable
@@ -75,13 +75,14 @@ extension RaftDriver {
     ///
     /// This verifies in the contents what Raft infers from index and term (Raft §5.3). It returns
     /// `true` if the previous entry is not in the log, because Raft then rejects the append itself.
-    package func continuesLog(_ slot: Int, _ message: RaftMessage, _ chunks: [Chunk]) -> Bool {
+    package func continuesLog(_ slot: GroupSlot, _ message: RaftMessage, _ chunks: [Chunk]) -> Bool
+    {
         guard case .append(let request) = message, let first = chunks.first else { return true }
         let id = groups[slot].id
         for (before, after) in zip(chunks, chunks.dropFirst()) {
             guard after.header.previousChecksum == before.header.checksum else { return false }
         }
-        guard let local = log.withStore({ $0.header(id, at: request.previous.index) }),
+        guard let local = log.groups.header(id, at: request.previous.index),
             local.id == request.previous
         else { return true }
         return first.header.previousChecksum == local.checksum
@@ -91,7 +92,7 @@ extension RaftDriver {
     ///
     /// Each divergence is logged once.
     private func diverges(_ group: GroupID, _ request: AppendRequest, _ chunks: [Chunk]) -> Bool {
-        let found = log.store.checkAppend(
+        let found = log.segments.checkAppend(
             group,
             leader: request.term,
             previous: request.previous,
@@ -105,7 +106,7 @@ extension RaftDriver {
 
     // MARK: Sending
 
-    func send(_ message: RaftMessage, _ slot: Int, to node: NodeID) {
+    func send(_ message: RaftMessage, _ slot: GroupSlot, to node: NodeID) {
         guard let peerIndex = peers.index(of: node), peers[peerIndex].openLink != nil else {
             return
         }
@@ -116,7 +117,7 @@ extension RaftDriver {
     ///
     /// Raft tells a follower only after its acknowledgement. A new topic waits for every node, so
     /// the slowest disk would delay it.
-    func announceCommit(_ slot: Int) {
+    func announceCommit(_ slot: GroupSlot) {
         guard let raft = groups[slot].raft, raft.role == .leader,
             let entry = raft.log.entry(at: raft.commitIndex)
         else { return }
@@ -130,16 +131,16 @@ extension RaftDriver {
     }
 
     /// Sends entries from memory, or starts reading them from a segment.
-    func replicate(_ slot: Int, _ replication: Replication) {
+    func replicate(_ slot: GroupSlot, _ replication: Replication) {
         let id = groups[slot].id
-        guard let chunk = log.withStore({ $0.chunk(id, at: replication.first) }) else {
+        guard let chunk = log.groups.chunk(id, at: replication.first) else {
             return readForReplication(slot, replication)
         }
         var chunks = [chunk]
         var bytes = chunk.bytes.count
         var index = replication.first.next
         while index <= replication.last, chunks.count < RaftMessageCodec.entriesMax,
-            let next = log.withStore({ $0.chunk(id, at: index) }),
+            let next = log.groups.chunk(id, at: index),
             bytes + next.bytes.count <= min(replication.byteBudget, 2 << 20)
         {
             chunks.append(next)
@@ -150,7 +151,7 @@ extension RaftDriver {
     }
 
     /// Sends the appends that were waiting for a peer's link to become writable.
-    package func resumeReplication(to peerIndex: Int) {
+    package func resumeReplication(to peerIndex: PeerIndex) {
         let held = heldReplications.removeValue(forKey: peerIndex) ?? [:]
         for (group, replication) in held.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
             guard let slot = groups.slotOfGroup[group] else { continue }
@@ -164,14 +165,14 @@ extension RaftDriver {
     /// Drops the appends that wait for a link that has been reset.
     ///
     /// The caller must also report the reset to Raft.
-    package func dropHeldReplications(to peerIndex: Int) { heldReplications[peerIndex] = nil }
+    package func dropHeldReplications(to peerIndex: PeerIndex) { heldReplications[peerIndex] = nil }
 
-    private func readForReplication(_ slot: Int, _ replication: Replication) {
+    private func readForReplication(_ slot: GroupSlot, _ replication: Replication) {
         if delegate?.offersSegments(for: replication, in: slot) == true {
             return reportNotSent(slot, replication)
         }
         let budget = min(replication.byteBudget, 1 << 20)
-        let plan = log.store.plan(groups[slot].id, from: replication.first, byteBudget: budget)
+        let plan = log.groups.plan(groups[slot].id, from: replication.first, byteBudget: budget)
         guard let plan else { return reportNotSent(slot, replication) }
         let id = groups[slot].id
         diskReads.read(plan) { [unowned self] chunks in
@@ -194,7 +195,7 @@ extension RaftDriver {
         sendChunks(slot, replication, Array(wanted))
     }
 
-    private func sendChunks(_ slot: Int, _ replication: Replication, _ chunks: [Chunk]) {
+    private func sendChunks(_ slot: GroupSlot, _ replication: Replication, _ chunks: [Chunk]) {
         guard let peerIndex = peers.index(of: replication.node), peers[peerIndex].openLink != nil,
             let last = chunks.last
         else { return reportNotSent(slot, replication) }
@@ -222,7 +223,7 @@ extension RaftDriver {
     }
 
     /// Tells Raft that no entries were sent, so that it can try again.
-    private func reportNotSent(_ slot: Int, _ replication: Replication) {
+    private func reportNotSent(_ slot: GroupSlot, _ replication: Replication) {
         step(
             slot,
             .sent(
@@ -235,7 +236,11 @@ extension RaftDriver {
     }
 
     /// Encodes a message in the format of ``RaftEnvelope``.
-    private func encodeEnvelope(_ message: RaftMessage, _ slot: Int, to node: NodeID) -> [UInt8] {
+    private func encodeEnvelope(
+        _ message: RaftMessage,
+        _ slot: GroupSlot,
+        to node: NodeID
+    ) -> [UInt8] {
         var bytes: [UInt8] = []
         bytes.reserveCapacity(96)
         bytes.appendInteger(groups[slot].memberID?.rawValue ?? 0)

@@ -14,6 +14,7 @@ import WiberTransport
 package final class RaftDriver {
     let shard: ShardContext
     let log: LogScheduler
+    let writer: LogWriter
     let diskReads: DiskReads
     let peers: PeerTable
     let links: PeerTransport
@@ -34,17 +35,17 @@ package final class RaftDriver {
     /// The simulator's checkers use it.
     package var watcher: ((RaftStep) -> Void)?
     /// The slot at which ``runDeadlines()`` resumes, so that all groups get to campaign in turn.
-    private var nextCampaignSlot: Int?
+    private var nextCampaignSlot: GroupSlot?
     /// The next Raft deadline of each group, by slot.
     ///
     /// It is the distant future if there is none.
-    private var deadlines: ContiguousArray<Instant> = []
+    private var deadlines = TypedArray<GroupSlot, Instant>()
     /// A lower bound for the time at which ``runDeadlines()`` next has work to do.
     package private(set) var nextDeadline = Instant.zero
     /// The appends that wait for a peer's link to become writable, by peer index and group.
     ///
     /// Raft has one outstanding per group and term, and the latest term wins.
-    var heldReplications: [Int: [GroupID: Replication]] = [:]
+    var heldReplications: [PeerIndex: [GroupID: Replication]] = [:]
     /// The time that this node's proposals took to commit.
     package private(set) var commitLatency = CommitLatency()
     var counters = Counters()
@@ -62,6 +63,7 @@ package final class RaftDriver {
 
     init(_ lower: ReplicaDependencies, _ groups: GroupTable, _ clocks: TopicClocks) {
         shard = lower.shard
+        writer = lower.writer
         log = lower.storage.log
         diskReads = lower.storage.diskReads
         peers = lower.transport.peers
@@ -77,7 +79,7 @@ package final class RaftDriver {
     /// It does nothing without an active replica.
     ///
     /// If `input` is an append from the leader, `chunks` are its entries.
-    package func step(_ slot: Int, _ input: Input, chunks: [Chunk] = []) {
+    package func step(_ slot: GroupSlot, _ input: Input, chunks: [Chunk] = []) {
         guard groups[slot].raft != nil else { return }
         if case .transfer = input { delegate?.willTransfer(slot) }
         var effects: [Effect] = []
@@ -104,7 +106,7 @@ package final class RaftDriver {
     }
 
     /// Appends a chunk that this node created as the leader, and starts its replication.
-    package func propose(_ slot: Int, _ chunk: Chunk) {
+    package func propose(_ slot: GroupSlot, _ chunk: Chunk) {
         if chunk.header.kind == .messages {
             delegate?.didProposeMessages(at: chunk.header.index, in: slot)
             commitLatency.appended(chunk.header.index, inGroupAt: slot, at: shard.now)
@@ -117,16 +119,16 @@ package final class RaftDriver {
     /// Tells Raft that retention has deleted the start of the log.
     ///
     /// A follower that needs the deleted entries then gets a snapshot.
-    package func compact(_ slot: Int) {
+    package func compact(_ slot: GroupSlot) {
         let id = groups[slot].id
-        guard let first = log.withStore({ $0.firstIndex(id) }), first.previous > .zero,
+        guard let first = log.groups.firstIndex(id), first.previous > .zero,
             let base = groups[slot].raft?.log.base.index, first.previous > base
         else { return }
         step(slot, .compacted(through: first.previous))
     }
 
     private func step(
-        _ slot: Int,
+        _ slot: GroupSlot,
         _ input: Input,
         _ effects: inout [Effect],
         watchedBy watcher: (RaftStep) -> Void
@@ -163,14 +165,12 @@ package final class RaftDriver {
         var campaigns = 0
         var awaited = 0
         // Each node starts at a different slot, so that nodes do not split each other's votes.
-        let first = min(
-            nextCampaignSlot ?? groups.count / max(1, peers.count) * ownPeerIndex,
-            groups.count
-        )
+        let share = GroupSlot(offset: groups.count / max(1, peers.count) * ownRank)
+        let first = min(nextCampaignSlot ?? share, groups.endIndex)
         nextCampaignSlot = nil
         let (now, soon) = (shard.now, shard.now + .milliseconds(10))
         let idleBound = hearsAllPeers ? max(soon, shard.nextSweep) : soon
-        for slots in [first..<groups.count, 0..<first] {
+        for slots in [first..<groups.endIndex, groups.startIndex..<first] {
             for slot in slots {
                 let deadline = deadlines[slot]
                 guard deadline <= now else {
@@ -185,7 +185,7 @@ package final class RaftDriver {
                     step(slot, .deadline)
                     guard groups[slot].isCampaigning else { continue }
                     campaigns += 1
-                    nextCampaignSlot = slot + 1
+                    nextCampaignSlot = slot.advanced(by: 1)
                 } else if mayStart, awaited < Self.campaignsMax,
                     delegate?.isAwaited(slot) == true
                 {
@@ -207,22 +207,22 @@ package final class RaftDriver {
     }
 
     /// Records the time at which a group must next be stepped.
-    func setDeadline(_ slot: Int, _ deadline: Instant) {
+    func setDeadline(_ slot: GroupSlot, _ deadline: Instant) {
         deadlines[slot] = deadline
         nextDeadline = min(nextDeadline, deadline)
     }
 
     /// Forgets the deadline of a slot, whose replica is new or no longer active.
-    func clearDeadline(_ slot: Int) { deadlines.store(.distantFuture, at: slot) }
+    func clearDeadline(_ slot: GroupSlot) { deadlines.store(.distantFuture, at: slot) }
 
-    /// This node's index in the peer table, estimated from its ID.
-    private var ownPeerIndex: Int { max(0, min(Int(shard.selfID.rawValue), peers.count) - 1) }
+    /// This node's position among the peers, estimated from its ID.
+    private var ownRank: Int { max(0, min(Int(shard.selfID.rawValue), peers.count) - 1) }
 
     /// Whether this node leaves an election to the others because its clock is an outlier.
     ///
     /// Consensus must not depend on clocks. The node therefore waits only if a voter with a good
     /// clock is up, and only before its first attempt.
-    private func abstains(_ slot: Int) -> Bool {
+    private func abstains(_ slot: GroupSlot) -> Bool {
         guard shard.clock.isUnfitToLead(shard.selfID), !groups[slot].isCampaigning else {
             return false
         }
@@ -236,11 +236,11 @@ package final class RaftDriver {
 
     // MARK: Effects
 
-    private func perform(_ effect: Effect, _ slot: Int, _ chunks: [Chunk]) {
+    private func perform(_ effect: Effect, _ slot: GroupSlot, _ chunks: [Chunk]) {
         let id = groups[slot].id
         switch effect {
         case .persist(let state):
-            log.store.persist(id, term: state.term, votedFor: state.votedFor)
+            writer.persist(id, term: state.term, votedFor: state.votedFor)
         case .appendControl(let entry, let kind):
             appendControl(slot, entry, kind)
         case .accept(let first, let last):
@@ -276,7 +276,7 @@ package final class RaftDriver {
         }
     }
 
-    private func applyCommitted(_ slot: Int, through: LogIndex) {
+    private func applyCommitted(_ slot: GroupSlot, through: LogIndex) {
         let id = groups[slot].id
         delegate?.willCommit(through: through, in: slot)
         if groups[slot].isLeader {
@@ -284,7 +284,7 @@ package final class RaftDriver {
         }
         while groups[slot].applied < through {
             let index = groups[slot].applied.next
-            guard let chunk = log.withStore({ $0.chunk(id, at: index) }) else {
+            guard let chunk = log.groups.chunk(id, at: index) else {
                 invariant(false, "entry \(index) of group \(id) is committed and not in memory")
                 return
             }
@@ -300,13 +300,13 @@ package final class RaftDriver {
             delegate?.didApply(chunk, in: slot)
         }
         groups[slot].checkMissing()
-        log.store.commit(id, through: through)
+        writer.commit(id, through: through)
         if id == .meta { announceCommit(slot) }
         delegate?.didCommit(in: slot)
         groups.markDirty(slot)
     }
 
-    private func appendControl(_ slot: Int, _ entry: EntryID, _ kind: EntryKind) {
+    private func appendControl(_ slot: GroupSlot, _ entry: EntryID, _ kind: EntryKind) {
         var control: [UInt8] = []
         let chunkKind: ChunkKind
         switch kind {
@@ -326,22 +326,22 @@ package final class RaftDriver {
     }
 
     /// Appends a chunk that this node created as the leader, without telling Raft.
-    private func append(_ slot: Int, _ chunk: Chunk) {
+    private func append(_ slot: GroupSlot, _ chunk: Chunk) {
         groups[slot].topic.appended(chunk, digester: shard.digester)
         clocks.mergeLogEnd(slot)
-        log.store.append(groups[slot].id, [chunk], tag: groups[slot].raft?.currentTerm ?? .zero)
+        writer.append(groups[slot].id, [chunk], tag: groups[slot].raft?.currentTerm ?? .zero)
         counters.chunksAppended += 1
     }
 
     /// Appends a leader's entries to a follower's log, replacing any that conflict.
-    private func accept(_ slot: Int, _ indices: ClosedRange<LogIndex>, _ chunks: [Chunk]) {
+    private func accept(_ slot: GroupSlot, _ indices: ClosedRange<LogIndex>, _ chunks: [Chunk]) {
         let accepted = chunks.filter { indices.contains($0.header.index) }
         invariant(
             UInt64(accepted.count) == indices.upperBound.rawValue - indices.lowerBound.rawValue + 1,
             "\(accepted.count) chunks for \(indices)"
         )
         let id = groups[slot].id
-        if let last = log.withStore({ $0.lastIndex(id) }), indices.lowerBound <= last {
+        if let last = log.groups.lastIndex(id), indices.lowerBound <= last {
             groups[slot].topic.truncated(
                 from: indices.lowerBound,
                 last: chunkBefore(slot, indices.lowerBound)
@@ -353,22 +353,24 @@ package final class RaftDriver {
         if let last = accepted.last?.header, last.kind == .messages {
             delegate?.didAcceptMessages(at: last.index, in: slot)
         }
-        log.store.append(id, accepted, tag: groups[slot].raft?.currentTerm ?? .zero)
+        writer.append(id, accepted, tag: groups[slot].raft?.currentTerm ?? .zero)
         counters.chunksAppended += UInt64(accepted.count)
     }
 
     /// The chunk before `index`, which becomes the last one after a truncation.
     ///
     /// It is normally in memory. The read blocks only if it is the last chunk in the segments.
-    private func chunkBefore(_ slot: Int, _ index: LogIndex) -> Chunk? {
+    private func chunkBefore(_ slot: GroupSlot, _ index: LogIndex) -> Chunk? {
         let id = groups[slot].id
         guard index > LogIndex(1) else { return nil }
-        if let chunk = log.store.chunk(id, at: index.previous) { return chunk }
-        guard let plan = log.store.plan(id, from: index.previous, byteBudget: 1) else { return nil }
+        if let chunk = log.groups.chunk(id, at: index.previous) { return chunk }
+        guard let plan = log.groups.plan(id, from: index.previous, byteBudget: 1) else {
+            return nil
+        }
         return (try? log.readBlocking(plan))?.first { $0.header.index == index.previous }
     }
 
-    private func roleChanged(_ slot: Int, _ change: RoleChange) {
+    private func roleChanged(_ slot: GroupSlot, _ change: RoleChange) {
         let group = groups[slot]
         shard.trace(
             .info,

@@ -30,7 +30,7 @@ package final class ReadIndex {
     /// The reads that found no leader, and wait for ``retry()``.
     private var retries: [(group: GroupID, context: UInt64)] = []
     /// The reads of each group, by slot.
-    private var states: ContiguousArray<State> = []
+    private var states = TypedArray<GroupSlot, State>()
 
     private final class State {
         /// The reads in progress, by context.
@@ -71,7 +71,7 @@ package final class ReadIndex {
     ///
     /// `completion` is called at most once, possibly before this method returns. It is not called
     /// if the replica leaves this node first.
-    package func request(_ slot: Int, completion: @escaping (ReadIndexResult) -> Void) {
+    package func request(_ slot: GroupSlot, completion: @escaping (ReadIndexResult) -> Void) {
         let context = shard.token()
         states[slot].reads[context] = Read(
             origin: .local(completion),
@@ -83,7 +83,7 @@ package final class ReadIndex {
     }
 
     /// Whether a read of the group is in progress.
-    package func hasReads(_ slot: Int) -> Bool { !states[slot].reads.isEmpty }
+    package func hasReads(_ slot: GroupSlot) -> Bool { !states[slot].reads.isEmpty }
 
     /// Whether a read is waiting for ``retry()``.
     package var hasRetries: Bool { !retries.isEmpty }
@@ -118,7 +118,7 @@ package final class ReadIndex {
     }
 
     /// Records the confirmed commit index of a read, and completes the read if possible.
-    package func confirmed(_ slot: Int, _ context: UInt64, _ index: LogIndex) {
+    package func confirmed(_ slot: GroupSlot, _ context: UInt64, _ index: LogIndex) {
         guard let read = states[slot].reads[context], read.index == nil else { return }
         if case .peer(let node, let request) = read.origin {
             states[slot].reads[context] = nil
@@ -129,7 +129,7 @@ package final class ReadIndex {
     }
 
     /// Handles a read that Raft could not confirm: a local one is retried, and a peer's is refused.
-    package func failed(_ slot: Int, _ context: UInt64) {
+    package func failed(_ slot: GroupSlot, _ context: UInt64) {
         guard let read = states[slot].reads[context] else { return }
         switch read.origin {
         case .peer(let node, let request):
@@ -141,7 +141,7 @@ package final class ReadIndex {
     }
 
     /// Completes the reads whose confirmed index has been applied.
-    package func answer(_ slot: Int) {
+    package func answer(_ slot: GroupSlot) {
         guard !states[slot].reads.isEmpty else { return }
         let group = groups[slot]
         for context in states[slot].reads.keys.sorted() {
@@ -153,7 +153,7 @@ package final class ReadIndex {
     }
 
     /// Schedules unconfirmed local reads for a retry, because the old leader may never reply.
-    package func leaderChanged(_ slot: Int) {
+    package func leaderChanged(_ slot: GroupSlot) {
         for context in states[slot].reads.keys.sorted() {
             guard let read = states[slot].reads[context], read.index == nil else { continue }
             if case .peer = read.origin { continue }
@@ -182,7 +182,7 @@ package final class ReadIndex {
     }
 
     /// Fails the reads whose deadline has passed, and repeats the requests that got no reply.
-    package func expire(_ slot: Int) {
+    package func expire(_ slot: GroupSlot) {
         guard !states[slot].reads.isEmpty else { return }
         for context in states[slot].reads.keys.sorted() {
             guard let read = states[slot].reads[context] else { continue }
@@ -205,13 +205,13 @@ package final class ReadIndex {
     // MARK: Cleanup
 
     /// Forgets the state of a slot, which now holds another group or none.
-    package func reset(_ slot: Int) { states.store(State(), at: slot) }
+    package func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
 
     /// Forgets the reads of a group without answering them.
-    package func dropReads(_ slot: Int) { states[slot].reads = [:] }
+    package func dropReads(_ slot: GroupSlot) { states[slot].reads = [:] }
 
     /// Refuses the reads of other nodes for a deleted topic, and forgets the local ones.
-    package func cancelReads(_ slot: Int) {
+    package func cancelReads(_ slot: GroupSlot) {
         for context in states[slot].reads.keys.sorted() { failed(slot, context) }
         dropReads(slot)
     }
@@ -219,7 +219,7 @@ package final class ReadIndex {
     // MARK: Helpers
 
     /// Asks the leader, which may be this node, to confirm its commit index.
-    private func askLeader(_ slot: Int, _ context: UInt64) {
+    private func askLeader(_ slot: GroupSlot, _ context: UInt64) {
         if groups[slot].isLeader {
             consensus.step(slot, .readIndex(context: context))
         } else if let leader = groups[slot].leader, let peerIndex = peers.index(of: leader),
@@ -248,7 +248,7 @@ package final class ReadIndex {
         )
     }
 
-    private func complete(_ slot: Int, _ context: UInt64) {
+    private func complete(_ slot: GroupSlot, _ context: UInt64) {
         guard let read = states[slot].reads.removeValue(forKey: context), let index = read.index
         else { return }
         if case .local(let completion) = read.origin { completion(.applied(index)) }

@@ -65,10 +65,10 @@ package final class FailureDetector {
     }
 
     /// Sends a heartbeat to one peer at once.
-    package func sendHeartbeat(to index: Int) {
+    package func sendHeartbeat(to index: PeerIndex) {
         let last = peers[index].lastHeartbeat
         var heartbeat = Heartbeat(
-            incarnation: log.store.superblock.incarnation,
+            incarnation: log.superblock.incarnation,
             sentAt: shard.now.nanoseconds,
             wall: shard.time.wall,
             isDiskStalled: disk.isStalled,
@@ -109,7 +109,7 @@ package final class FailureDetector {
         node == shard.selfID ? ownCertificate : peerCertificates[node]
     }
 
-    private func trackDiskStall(in heartbeat: Heartbeat, _ index: Int) {
+    private func trackDiskStall(in heartbeat: Heartbeat, _ index: PeerIndex) {
         if heartbeat.isDiskStalled {
             shard.diskPace.noteBusy(at: shard.now)
         } else if let since = peers[index].stalledSince {
@@ -123,7 +123,7 @@ package final class FailureDetector {
     }
 
     /// Takes a sample from the echo of this node's last heartbeat, minus the time the peer held it.
-    private func measureRoundTrip(of heartbeat: Heartbeat, _ index: Int) {
+    private func measureRoundTrip(of heartbeat: Heartbeat, _ index: PeerIndex) {
         let sent = Instant(nanoseconds: heartbeat.echo)
         guard heartbeat.echo > 0, sent <= shard.now else { return }
         let elapsed = shard.now.since(sent).nanoseconds
@@ -147,7 +147,7 @@ package final class FailureDetector {
     }
 
     /// Marks a node whose disk has been stalled for long, so that moves to it are redirected.
-    private func updateStuckState(_ index: Int) {
+    private func updateStuckState(_ index: PeerIndex) {
         let isStuck =
             peers[index].stalledSince.map { shard.now.since($0) > shard.limits.stuckAfter } ?? false
         guard peers[index].isStuck != isStuck else { return }

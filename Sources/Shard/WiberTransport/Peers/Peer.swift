@@ -6,6 +6,7 @@ package import WiberShardContext
 /// This node's view of another node.
 ///
 /// Two nodes are joined by two connections. Each node sends its frames on the one that it dialed.
+/// Other targets can only read a peer, and change it through ``PeerTable``.
 @usableFromInline
 package final class Peer {
     /// The state of the outgoing link.
@@ -37,15 +38,15 @@ package final class Peer {
     package let id: NodeID
     package private(set) var address: NodeAddress
     /// Whether the entry is in use, and not a gap in the ``PeerTable``.
-    package var isPresent = true
+    package internal(set) var isPresent = true
     /// Whether the node's number is unknown, so that it is dialed only to learn the list of nodes.
-    package var isGuess = false
+    package internal(set) var isGuess = false
     /// The node's address in the local configuration, if the meta log has a different one.
-    package var otherAddress: NodeAddress?
+    package internal(set) var otherAddress: NodeAddress?
     /// The address that the node announced in its handshake.
-    package var announced: NodeRecord?
+    package internal(set) var announced: NodeRecord?
     /// Whether the node has refused this node's handshake as coming from another cluster.
-    package var refusedAsForeign = false
+    package internal(set) var refusedAsForeign = false
 
     // MARK: Links
 
@@ -53,34 +54,34 @@ package final class Peer {
     package internal(set) var link = PeerLink.idle
     var dial = Dial()
     /// The connection on which the node sends its frames; `nil` until a handshake is accepted.
-    package var incoming: ConnectionID?
+    package internal(set) var incoming: ConnectionID?
     /// The value of ``incoming`` when the outgoing link last ended without a goodbye.
     package internal(set) var incomingKept: ConnectionID?
     /// Whether the node has announced its shutdown since the link opened.
-    package var saidGoodbye = false
+    package internal(set) var saidGoodbye = false
     /// The encoded frames to send at the end of the turn.
     package internal(set) var out: [UInt8] = []
     /// The sequence number of the last frame sent.
     var frameSequence: UInt32 = 0
     /// Whether the host's buffer for the outgoing link is below its limit.
-    package var isWritable = true
+    package internal(set) var isWritable = true
     /// The protocol version that both nodes use for their frames.
-    package var wireVersion: UInt8
+    package internal(set) var wireVersion: UInt8
 
     // MARK: Reported by the node
 
     /// The protocol versions that the node supports; `nil` before its first handshake.
-    package var wire: WireVersions?
+    package internal(set) var wire: WireVersions?
     /// The feature levels that the node supports; `nil` if it has not reported them.
-    package var levels: LevelRange?
+    package internal(set) var levels: LevelRange?
     /// The release that the node runs; empty if unknown.
-    package var software = ""
+    package internal(set) var software = ""
     /// The number of the node's current process (docs/invariants.md, "Incarnations").
-    package var incarnation: UInt64 = 0
+    package internal(set) var incarnation: UInt64 = 0
     /// The identity of the node's data directory; zero if unknown.
-    package var storeID = UniqueID.zero
+    package internal(set) var storeID = UniqueID.zero
     /// The node's progress in forming the cluster.
-    package var formation = Heartbeat.Formation.none
+    package internal(set) var formation = Heartbeat.Formation.none
     /// The time since which the node's disk has been full or stalled; `nil` while it is healthy.
     var stalledSince: Instant?
 
@@ -132,7 +133,7 @@ package final class Peer {
     /// Sets the node's address, or with `nil` marks the entry as unused.
     ///
     /// The meta log does not record advertised addresses, so the node keeps the known ones.
-    package func take(_ address: NodeAddress?, configured: NodeAddress? = nil) {
+    func take(_ address: NodeAddress?, configured: NodeAddress? = nil) {
         isPresent = address != nil
         guard var address else { return }
         let known = address.name == self.address.name ? self.address : configured
@@ -140,6 +141,5 @@ package final class Peer {
         self.address = address
     }
 
-    /// Takes the addresses from the node's handshake, which override the local configuration.
-    package func advertise(_ addresses: AdvertisedAddresses) { address.advertised = addresses }
+    func advertise(_ addresses: AdvertisedAddresses) { address.advertised = addresses }
 }

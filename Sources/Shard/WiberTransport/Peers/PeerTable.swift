@@ -1,4 +1,4 @@
-package import WiberBase
+public import WiberBase
 import WiberPeerProtocol
 package import WiberRaft
 import WiberShardContext
@@ -8,16 +8,16 @@ import WiberShardContext
 /// The table includes this node, and has unused entries for nodes that have left.
 @usableFromInline
 package final class PeerTable {
-    private let shard: ShardContext
+    let shard: ShardContext
     unowned var delegate: (any TransportDelegate)?
 
     /// Peers are references, so no access to this array can overlap another.
     @usableFromInline @exclusivity(unchecked)
-    private(set) var peers: [Peer] = []
+    private(set) var peers = TypedArray<PeerIndex, Peer>()
     /// The last contact with each node and the state of its disk, which all Raft groups share.
     package internal(set) var liveness = Liveness()
     /// The nodes whose last heartbeat reported a lack of disk space, by index.
-    private var shortages: [Int: Heartbeat.Space] = [:]
+    private var shortages: [PeerIndex: Heartbeat.Space] = [:]
 
     init(_ shard: ShardContext) {
         self.shard = shard
@@ -29,19 +29,17 @@ package final class PeerTable {
     package var present: [Peer] { peers.filter { $0.isPresent && !$0.isGuess } }
 
     /// The index of another node; `nil` for this node and for unknown nodes.
-    package func index(of node: NodeID) -> Int? {
-        let index = Int(node.node.rawValue) - 1
-        guard index >= 0, index < peers.count, node.node != shard.selfID, peers[index].isPresent
-        else {
-            return nil
-        }
+    package func index(of node: NodeID) -> PeerIndex? {
+        let index = PeerIndex(of: node)
+        guard peers.indices.contains(index), node.node != shard.selfID, peers[index].isPresent
+        else { return nil }
         return index
     }
 
     /// A node's configured name, or `unknown`.
     package func name(of node: NodeID) -> String {
-        let number = Int(node.node.rawValue)
-        return number == 0 || number > peers.count ? "unknown" : peers[number - 1].address.name
+        let index = PeerIndex(of: node)
+        return peers.indices.contains(index) ? peers[index].address.name : "unknown"
     }
 
     /// Fills the empty table with the nodes of the configuration, when the node starts.
@@ -58,13 +56,13 @@ package final class PeerTable {
             )
         }
         delegate?.peerTableGrew(to: count)
-        let ownIndex = Int(shard.selfID.rawValue) - 1
-        let listedIndex = Int(shard.configuration.nodeID.rawValue) - 1
-        guard ownIndex >= 0, listedIndex >= 0, ownIndex != listedIndex else { return }
+        let ownIndex = PeerIndex(of: shard.selfID)
+        let listedIndex = PeerIndex(of: shard.configuration.nodeID)
+        guard ownIndex.offset >= 0, listedIndex.offset >= 0, ownIndex != listedIndex else { return }
         // The configured list differs from the one that formed the cluster. The numbers of the
         // other nodes are only guesses until their handshakes identify them.
-        growPeers(to: Swift.max(ownIndex, count) + 1)
-        if ownIndex < count { peers[count].take(peers[ownIndex].address) }
+        growPeers(to: Swift.max(ownIndex.offset, count) + 1)
+        if ownIndex.offset < count { peers[PeerIndex(offset: count)].take(peers[ownIndex].address) }
         peers[ownIndex].take(peers[listedIndex].address)
         peers[listedIndex].take(nil)
     }
@@ -128,7 +126,7 @@ package final class PeerTable {
         return shortages[index] ?? .enough
     }
 
-    func setSpace(_ space: Heartbeat.Space, _ index: Int) {
+    func setSpace(_ space: Heartbeat.Space, _ index: PeerIndex) {
         shortages[index] = space == .enough ? nil : space
     }
 
@@ -145,7 +143,7 @@ package final class PeerTable {
         if peers[index].health != .alive { setHealth(.alive, index) }
     }
 
-    func setHealth(_ health: PeerHealth, _ index: Int) {
+    func setHealth(_ health: PeerHealth, _ index: PeerIndex) {
         guard peers[index].health != health else { return }
         peers[index].health = health
         peers[index].healthSince = shard.clock.estimate
@@ -174,8 +172,8 @@ package final class PeerTable {
 }
 
 extension PeerTable: RandomAccessCollection {
-    @inlinable package var startIndex: Int { 0 }
-    @inlinable package var endIndex: Int { peers.count }
+    @inlinable package var startIndex: PeerIndex { peers.startIndex }
+    @inlinable package var endIndex: PeerIndex { peers.endIndex }
 
-    @inlinable package subscript(index: Int) -> Peer { peers[index] }
+    @inlinable package subscript(index: PeerIndex) -> Peer { peers[index] }
 }

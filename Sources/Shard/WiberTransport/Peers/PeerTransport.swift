@@ -64,7 +64,7 @@ package final class PeerTransport {
     }
 
     /// Dials a peer that has just connected to this node, and abandons a retry that still hangs.
-    package func dialBack(_ index: Int) {
+    package func dialBack(_ index: PeerIndex) {
         if case .dialing(let old) = peers[index].link, peers[index].dial.failures > 0 {
             shard.emit(.close(old, reason: "the node connected first"))
             resetLink(old, index)
@@ -106,11 +106,12 @@ package final class PeerTransport {
     }
 
     /// Marks the link to a peer as open, after the peer has accepted the handshake.
-    package func open(_ index: Int, _ connection: ConnectionID, isSameIncarnation: Bool) {
+    package func open(_ index: PeerIndex, _ connection: ConnectionID, isSameIncarnation: Bool) {
         peers[index].link = .open(connection)
         peers[index].dial.failures = 0
         peers[index].dial.followsLoss = false
         peers[index].saidGoodbye = false
+        peers[index].refusedAsForeign = false
         counters.linksOpened += 1
         shard.trace(
             .info,
@@ -121,12 +122,12 @@ package final class PeerTransport {
     }
 
     /// The index of the peer that this node has dialed on a connection; `nil` for any other.
-    package func peerIndex(of connection: ConnectionID) -> Int? {
+    package func peerIndex(of connection: ConnectionID) -> PeerIndex? {
         nodeOfOutgoing[connection].flatMap { peers.index(of: $0) }
     }
 
     /// The index of the peer whose outgoing link uses a connection; `nil` if it was abandoned.
-    private func indexOfCurrentLink(_ connection: ConnectionID) -> Int? {
+    private func indexOfCurrentLink(_ connection: ConnectionID) -> PeerIndex? {
         guard let node = nodeOfOutgoing[connection], let index = peers.index(of: node),
             peers[index].linkConnection == connection
         else { return nil }
@@ -134,12 +135,12 @@ package final class PeerTransport {
     }
 
     /// Sets the time of the next dial, which happens only if the link is idle by then.
-    private func scheduleDial(_ index: Int, after span: Instant.Span) {
+    private func scheduleDial(_ index: PeerIndex, after span: Instant.Span) {
         peers[index].dial.dueAt = shard.now + span
         nextDial = min(nextDial, peers[index].dial.dueAt)
     }
 
-    private func resetLink(_ connection: ConnectionID, _ index: Int) {
+    private func resetLink(_ connection: ConnectionID, _ index: PeerIndex) {
         peers[index].link = .idle
         peers[index].out.removeAll()
         peers[index].isWritable = true
@@ -167,7 +168,7 @@ package final class PeerTransport {
     }
 
     /// Attributes all further frames on an incoming connection to a peer.
-    package func identify(_ connection: ConnectionID, as index: Int) {
+    package func identify(_ connection: ConnectionID, as index: PeerIndex) {
         incoming[connection]?.reader.version = peers[index].wireVersion
         incoming[connection]?.node = peers[index].id
     }
@@ -219,7 +220,7 @@ package final class PeerTransport {
     }
 
     /// Closes the links to and from a peer, after the membership has changed.
-    package func closeLinks(_ index: Int) {
+    package func closeLinks(_ index: PeerIndex) {
         let reason = "cluster membership changed"
         if let connection = peers[index].linkConnection {
             shard.emit(.close(connection, reason: reason))
@@ -235,7 +236,7 @@ package final class PeerTransport {
     }
 
     /// Closes the connection on which a peer sends, if there is one.
-    package func closeIncoming(from index: Int, reason: String) {
+    package func closeIncoming(from index: PeerIndex, reason: String) {
         guard let old = peers[index].incoming else { return }
         incoming[old] = nil
         peers[index].incoming = nil
@@ -281,7 +282,7 @@ package final class PeerTransport {
     // MARK: Sending
 
     /// Queues a frame for the end of the turn, or drops it if the link is idle.
-    package func send(_ frame: Frame, to index: Int) {
+    package func send(_ frame: Frame, to index: PeerIndex) {
         guard peers[index].linkConnection != nil else { return }
         let fits = FrameWriter.write(
             frame,
@@ -303,7 +304,12 @@ package final class PeerTransport {
     /// Queues a Raft message with its chunks.
     ///
     /// The caller must check that the link is open.
-    package func sendRaft(_ group: GroupID, _ message: [UInt8], _ chunks: [Chunk], to index: Int) {
+    package func sendRaft(
+        _ group: GroupID,
+        _ message: [UInt8],
+        _ chunks: [Chunk],
+        to index: PeerIndex
+    ) {
         peers[index].frameSequence &+= 1
         FrameWriter.writeRaft(
             group: group,

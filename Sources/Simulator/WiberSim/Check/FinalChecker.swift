@@ -49,7 +49,7 @@ extension World {
     }
 
     private func view(_ core: ShardCore, _ id: GroupID) -> GroupView? {
-        for slot in 0..<core.inspector.groupCount {
+        for slot in core.inspector.slots {
             if let view = core.inspector.view(slot), view.id == id { return view }
         }
         return nil
@@ -60,7 +60,7 @@ extension World {
     func checkLogs() {
         for machine in machines {
             guard let core = machine.core else { continue }
-            for slot in 0..<core.inspector.groupCount {
+            for slot in core.inspector.slots {
                 guard let view = core.inspector.view(slot), let group = checker.groups[view.id],
                     !checker.ended.contains(view.id)
                 else { continue }
@@ -164,7 +164,7 @@ extension World {
     private func checkStatistics() {
         var known: [GroupID: [LogIndex: GroupView]] = [:]
         for core in healthyMachines.compactMap(\.core) {
-            for view in (0..<core.inspector.groupCount).compactMap({ core.inspector.view($0) }) {
+            for view in core.inspector.slots.compactMap({ core.inspector.view($0) }) {
                 let other = known[view.id]?[view.applied] ?? view
                 known[view.id, default: [:]][view.applied] = other
                 checker.require(

@@ -17,7 +17,7 @@ extension World {
             guard let core = machine.core, !machine.isPaused,
                 now - machine.runningSince > Self.silenceMax
             else { continue }
-            for slot in 0..<core.inspector.groupCount {
+            for slot in core.inspector.slots {
                 guard let view = core.inspector.view(slot), view.role == .leader,
                     let elected = checker.groups[view.id]?.elections[view.term],
                     // Skip a new leader, because a slow disk may have delayed its votes for any

@@ -108,8 +108,8 @@ final class SafetyChecker {
     }
 
     private func inspect(at core: ShardCore, on machine: Machine, _ world: World) {
-        for slot in 0..<core.inspector.groupCount {
-            if slot >= machine.seen.count { machine.seen.append(Machine.Seen()) }
+        for slot in core.inspector.slots {
+            if slot >= machine.seen.endIndex { machine.seen.append(Machine.Seen()) }
             let count = core.inspector.stepCount(slot)
             guard count != machine.seen[slot].stepCount, let view = core.inspector.view(slot) else {
                 continue
@@ -132,7 +132,7 @@ final class SafetyChecker {
 
     private func inspect(
         at view: GroupView,
-        _ slot: Int,
+        _ slot: GroupSlot,
         _ core: ShardCore,
         _ machine: Machine,
         _ world: World
@@ -177,7 +177,7 @@ final class SafetyChecker {
     /// completeness").
     private func checkLeader(
         _ view: GroupView,
-        _ slot: Int,
+        _ slot: GroupSlot,
         _ core: ShardCore,
         _ machine: Machine,
         _ world: World

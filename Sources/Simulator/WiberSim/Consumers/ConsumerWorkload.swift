@@ -130,7 +130,7 @@ final class ConsumerWorkload {
         for machine in world.machines {
             guard let inspector = machine.core?.inspector else { continue }
             var total = 0
-            for view in (0..<inspector.groupCount).compactMap(inspector.view) {
+            for view in inspector.slots.compactMap(inspector.view) {
                 guard let running = inspector.runningConsumerCount(of: view.id) else { continue }
                 total += running
                 if running != inspector.loggedConsumers(of: view.id)?.count {

@@ -29,12 +29,12 @@ extension World {
         let isFormed = machines.contains { $0.core?.inspector.isFormed == true }
         let mayForm = settings.mayForm(among: machineIndexes.count, machines)
         return machineIndexes.contains { candidate in
-            guard let core = machines[candidate].core, let own = core.inspector.view(0) else {
+            guard let core = machines[candidate].core, let own = core.inspector.view(.meta) else {
                 return false
             }
             guard let stores = core.inspector.storesInLog else { return !isFormed && mayForm }
             let voters = machineIndexes.filter { machineIndex in
-                guard let core = machines[machineIndex].core, let view = core.inspector.view(0)
+                guard let core = machines[machineIndex].core, let view = core.inspector.view(.meta)
                 else {
                     return false
                 }

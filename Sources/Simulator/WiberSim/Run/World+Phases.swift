@@ -132,7 +132,7 @@ extension World {
         var voters: [GroupID: Int] = [:]
         for machine in machines {
             guard let node = machine.core else { continue }
-            for slot in 0..<node.inspector.groupCount {
+            for slot in node.inspector.slots {
                 guard let view = node.inspector.view(slot) else { continue }
                 newest[view.id] = max(newest[view.id] ?? .zero, view.term)
                 guard quorum.contains(machine.index) else { continue }
@@ -265,7 +265,7 @@ extension World {
             if let topic = core.inspector.needlesslyMisplaced {
                 parts.append("\(machine.name) sees \(topic) misplaced")
             }
-            for slot in 0..<core.inspector.groupCount {
+            for slot in core.inspector.slots {
                 guard let view = core.inspector.view(slot) else { continue }
                 parts.append(
                     "\(machine.name) \(view.name) \(view.role) term \(view.term) last \(view.last)"

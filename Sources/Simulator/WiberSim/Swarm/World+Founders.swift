@@ -33,7 +33,7 @@ extension World {
     func loseFounder(until end: UInt64) {
         let late = machines.first { machine in
             guard let core = machine.core, !core.inspector.isFormed else { return false }
-            return core.inspector.storesInLog != nil && core.inspector.view(0)?.role != .leader
+            return core.inspector.storesInLog != nil && core.inspector.view(.meta)?.role != .leader
         }
         guard let late else {
             guard now < end else { return }

@@ -131,7 +131,7 @@ extension World {
             core.inspector.recoveryProblem == nil, !machine.isWiped,
             !core.inspector.isRepairing  // A replica under repair has no view.
         else { return false }
-        for slot in 0..<core.inspector.groupCount {
+        for slot in core.inspector.slots {
             guard let view = core.inspector.view(slot) else { continue }
             let last = try? core.inspector.entries(view.id, through: view.applied).last?.header
                 .index

@@ -21,7 +21,8 @@ extension World {
 
     private var newestCore: ShardCore? {
         machines.compactMap(\.core).max { one, other in
-            (one.inspector.view(0)?.applied ?? .zero) < (other.inspector.view(0)?.applied ?? .zero)
+            (one.inspector.view(.meta)?.applied ?? .zero)
+                < (other.inspector.view(.meta)?.applied ?? .zero)
         }
     }
 

@@ -100,7 +100,7 @@ package final class Machine {
     var timerEpoch = 0
     var isTurnScheduled = false
     /// The last inspected state of each group of the current process, by slot.
-    var seen: [Seen] = []
+    var seen = TypedArray<GroupSlot, Seen>()
     /// The total number of Raft steps at the last inspection, or `nil` to inspect all groups again.
     var seenInTotal: UInt64?
     /// The durable state of each group, according to the completed jobs.
@@ -163,7 +163,7 @@ package final class Machine {
         core = nil
         epoch += 1
         links = [:]
-        seen = []
+        seen = TypedArray()
         seenInTotal = nil
         isPaused = false
         waiting = []

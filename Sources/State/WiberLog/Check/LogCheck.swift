@@ -85,7 +85,7 @@ public struct LogCheck {
 
     private mutating func checkLog(
         _ superblock: Superblock,
-        _ groups: [(slot: GroupSlot, hard: HardSlot)]
+        _ groups: [(slot: GroupRecord, hard: HardSlot)]
     ) throws(LogError) -> WALReplay {
         var scan = WALScan(disk, salt: superblock.salt, fileCount: superblock.walFileCount)
         var replay = WALReplay(groups)
@@ -108,7 +108,7 @@ public struct LogCheck {
     }
 
     private mutating func checkGroup(
-        _ slot: GroupSlot,
+        _ slot: GroupRecord,
         _ hard: HardSlot,
         _ replay: WALReplay
     ) throws(LogError) {
@@ -158,7 +158,7 @@ public struct LogCheck {
 
     /// Lists all damage in the files of a group, because recovery stops at the first.
     private mutating func surveyAll(
-        _ slot: GroupSlot,
+        _ slot: GroupRecord,
         _ hard: HardSlot,
         below limit: LogIndex?
     ) throws(LogError) {

@@ -54,7 +54,7 @@ public struct LogRepair {
     /// Replays the write-ahead log, which determines how much of each segment is valid.
     private static func replay(
         _ superblock: Superblock,
-        _ groups: [(slot: GroupSlot, hard: HardSlot)],
+        _ groups: [(slot: GroupRecord, hard: HardSlot)],
         _ disk: any Disk
     ) throws(LogError) -> WALReplay {
         var scan = WALScan(disk, salt: superblock.salt, fileCount: superblock.walFileCount)
@@ -69,7 +69,7 @@ public struct LogRepair {
     }
 
     private static func repair(
-        _ slot: GroupSlot,
+        _ slot: GroupRecord,
         _ hard: HardSlot,
         _ limit: LogIndex?,
         _ disk: any Disk,

@@ -5,7 +5,7 @@ public import WiberBase
 /// A group whose segments are damaged at startup is *impaired*. It stays out of service, and its
 /// entries stay in the write-ahead log, until this job finds its segments intact.
 public struct GroupRecovery: Sendable {
-    let slot: GroupSlot
+    let slot: GroupRecord
     let hard: HardSlot
     let limit: LogIndex?
     let sparseInterval: Int
@@ -95,7 +95,11 @@ extension GroupLog {
 
     /// A placeholder for an impaired group, which keeps only its tail in memory and in the WAL.
     static func impaired(_ number: Int, _ recovery: GroupRecovery) -> GroupLog {
-        var group = GroupLog(number: number, slot: recovery.slot, hard: recovery.hard)
+        var group = GroupLog(
+            slot: LogSlot(offset: number),
+            record: recovery.slot,
+            hard: recovery.hard
+        )
         var stub = RecoveredSegments()
         let last = lastInSegments(recovery.hard, recovery.limit)
         stub.base = EntryID(index: last, term: .zero)
@@ -103,66 +107,5 @@ extension GroupLog {
         group.restore(stub)
         group.recovery = recovery
         return group
-    }
-}
-
-extension LogStore {
-    /// The groups that are out of service for a repair or a snapshot, in ascending order.
-    public var impairedGroups: [GroupID] {
-        groups.filter { $0.isImpaired && $0.removal == nil }.map(\.id).sorted()
-    }
-
-    /// Whether a group is out of service because of a repair, a snapshot or its removal.
-    public func isImpaired(_ group: GroupID) -> Bool {
-        slots[group].map { groups[$0].isImpaired } ?? false
-    }
-
-    /// The job that reads a group's damaged segments again, or `nil` if they are intact.
-    public func recovery(of group: GroupID) -> GroupRecovery? {
-        slots[group].flatMap { groups[$0].recovery }
-    }
-
-    /// Returns a group with repaired segments to service, unless its tail is damaged too.
-    ///
-    /// - Returns: The state that startup would have reported, or `nil` if entries are still
-    ///   missing.
-    public mutating func heal(_ group: GroupID, _ outcome: GroupRecovery.Outcome) -> Recovery.Group?
-    {
-        guard let slot = slots[group], groups[slot].recovery != nil, groups[slot].install == nil,
-            groups[slot].removal == nil
-        else { return nil }
-        let stub = groups[slot]
-        var healed = GroupLog(number: stub.number, slot: stub.slot, hard: stub.hard)
-        healed.restore(outcome.segments)
-        healed.recordedCommit = stub.recordedCommit
-        let needed = max(outcome.segments.committed, stub.hard.segmentEnd)
-        if stub.walDamage != nil {
-            healed.walDamage = stub.walDamage
-            healed.walDamage?.needed = needed
-            healed.notedGeneration = stub.notedGeneration
-            groups[slot] = healed
-            checkEnd(slot)
-            return nil
-        }
-        let isContinued = stub.isEmpty || outcome.segments.last.index == stub.base.index
-        let follows = stub.entries.first.map {
-            $0.chunk.header.previousChecksum == healed.lastHeader?.checksum ?? 0
-        }
-        guard isContinued, follows ?? true,
-            (stub.isEmpty ? healed.last.index : stub.last.index) >= needed
-        else {
-            return nil
-        }
-        var tail: [Chunk] = []
-        for position in 0..<stub.entries.count {
-            let entry = stub.entries[position]
-            healed.append(entry.chunk, generation: entry.generation)
-            tail.append(entry.chunk)
-        }
-        healed.notedGeneration = stub.notedGeneration
-        healed.advance(commit: needed)
-        groups[slot] = healed
-        noteFlushable(slot)
-        return LogOpening.describe(healed, tail)
     }
 }

@@ -33,8 +33,8 @@ extension LogOpening {
         let temporary = Superblock.path + ".new"
         var steps: [DiskStep] = ["wal", "topics", "meta"].map(DiskStep.makeDirectory)
         steps += file.creationSteps(salt: superblock.salt)
-        steps += [GroupSlot.path, HardSlot.path].map {
-            .createZeroed(path: $0, size: 2 * GroupSlot.pageSize)
+        steps += [GroupRecord.path, HardSlot.path].map {
+            .createZeroed(path: $0, size: 2 * GroupRecord.pageSize)
         }
         steps += [
             .batch(path: file.path, offset: WALFile.firstOffset, batch),
@@ -69,7 +69,7 @@ extension LogOpening {
     /// Reports any data in the directory as damage, because the superblock is missing.
     private func leftovers() throws(DiskError) -> [Damage] {
         var leftovers: [Damage] = []
-        for path in [GroupSlot.path, HardSlot.path] {
+        for path in [GroupRecord.path, HardSlot.path] {
             guard let size = try disk.size(path),
                 try disk.read(path, at: 0, count: size).contains(where: { $0 != 0 })
             else { continue }

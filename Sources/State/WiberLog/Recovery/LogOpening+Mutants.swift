@@ -2,9 +2,15 @@ import WiberBase
 
 extension LogOpening {
     /// Treats a damaged group as new, for ``Mutant/damagedIsNew``.
-    mutating func openAsNew(_ slot: GroupSlot) {
+    mutating func openAsNew(_ slot: GroupRecord) {
         tails.append(WALReplay.Tail())
         committed.append(.zero)
-        groups.append(GroupLog(number: groups.count, slot: slot, hard: HardSlot(group: slot.group)))
+        groups.append(
+            GroupLog(
+                slot: LogSlot(offset: groups.count),
+                record: slot,
+                hard: HardSlot(group: slot.group)
+            )
+        )
     }
 }

@@ -77,7 +77,7 @@ struct LogOpening {
 
     private mutating func replay(
         _ superblock: Superblock,
-        _ slots: [(slot: GroupSlot, hard: HardSlot)]
+        _ slots: [(slot: GroupRecord, hard: HardSlot)]
     ) throws(LogError) -> FoundLog {
         var scan = WALScan(disk, salt: superblock.salt, fileCount: superblock.walFileCount)
         var replay = WALReplay(slots)
@@ -131,7 +131,7 @@ struct LogOpening {
     }
 
     private mutating func restore(
-        _ slot: GroupSlot,
+        _ slot: GroupRecord,
         _ hard: HardSlot,
         _ tail: WALReplay.Tail
     ) throws(LogError) {
@@ -185,12 +185,12 @@ struct LogOpening {
     }
 
     private mutating func add(
-        _ slot: GroupSlot,
+        _ slot: GroupRecord,
         _ hard: HardSlot,
         _ tail: inout WALReplay.Tail,
         _ segments: RecoveredSegments
     ) throws(LogError) {
-        var group = GroupLog(number: groups.count, slot: slot, hard: hard)
+        var group = GroupLog(slot: LogSlot(offset: groups.count), record: slot, hard: hard)
         group.restore(segments)
         let last = tail.rows.last?.index ?? group.last.index
         let needed = max(segments.committed, hard.segmentEnd)
@@ -262,7 +262,7 @@ struct LogOpening {
         recovery.isContinuedInPlace = true
         recovery.rewrittenBytes = 0
         append(continuation.generation)
-        let slots = groups.indices.filter { !tails[$0].rows.isEmpty }
+        let slots = groups.indices.filter { !tails[$0].rows.isEmpty }.map(LogSlot.init)
         let voided = groups.map(\.hard.voided).max() ?? 0
         return continuation.log(superblock, slots: slots, voided: voided, mark: mark)
     }
@@ -277,7 +277,7 @@ struct LogOpening {
             let old = groups[index]
             guard error.isNoSpace, old.walDamage == nil else { throw error }
             let plan = GroupRecovery(
-                slot: old.slot,
+                slot: old.record,
                 hard: old.hard,
                 limit: tails[index].limit(old.hard),
                 sparseInterval: options.sparseInterval
@@ -340,7 +340,7 @@ struct LogOpening {
             header: batch.header,
             free: log.files.filter { $0 != file },
             lastNumber: superblock.walFileCount,
-            slots: groups.indices.filter { !rows[$0].isEmpty },
+            slots: groups.indices.filter { !rows[$0].isEmpty }.map(LogSlot.init),
             mark: mark
         )
     }
@@ -386,21 +386,21 @@ struct LogOpening {
         _ superblock: Superblock,
         _ wal: WriteAheadLog
     ) -> (LogStore, Recovery) {
-        var store = LogStore(superblock: superblock, options: options, wal: wal)
+        let store = LogStore(superblock: superblock, options: options, wal: wal)
         for index in groups.indices {
             let group = groups[index]
-            store.slots[group.id] = index
+            store.logs.slots[group.id] = group.slot
+            store.logs.groups.append(group)
             guard group.walDamage == nil else { continue }
-            store.unflushedBytes += group.unflushedBytes
+            store.logs.unflushedBytes += group.unflushedBytes
             guard group.recovery == nil, group.removal == nil else { continue }
             recovery.groups.append(Self.describe(group, tails[index].chunks))
         }
-        store.groups = groups
-        store.hasMetFullDisk = recovery.isContinuedInPlace && wal.free.isEmpty
-        store.removed.count = recovery.removed.count
-        for slot in groups.indices {
-            store.noteFlushable(slot)
-            if groups[slot].recovery == nil { store.checkEnd(slot) }
+        store.writer.hasMetFullDisk = recovery.isContinuedInPlace && wal.free.isEmpty
+        store.logs.removed.count = recovery.removed.count
+        for group in groups {
+            store.logs.noteFlushable(group.slot)
+            if group.recovery == nil { store.writer.checkEnd(group.slot) }
         }
         recovery.groups.sort { $0.id < $1.id }
         return (store, recovery)
@@ -417,7 +417,7 @@ struct LogOpening {
         configurations.removeFirst(max(0, below - 1))
         return Recovery.Group(
             id: group.id,
-            name: group.slot.name,
+            name: group.record.name,
             term: group.hard.term,
             votedFor: group.hard.votedFor,
             base: group.base,

@@ -66,7 +66,7 @@ struct RecoveredSegments: Sendable {
 /// must be intact.
 struct SegmentRecovery {
     let disk: any Disk
-    let group: GroupSlot
+    let group: GroupRecord
     let hard: HardSlot
     /// The group's first index in the write-ahead log, or `nil` if it has no entries there.
     let limit: LogIndex?
@@ -79,7 +79,7 @@ struct SegmentRecovery {
 
     init(
         _ disk: any Disk,
-        group: GroupSlot,
+        group: GroupRecord,
         hard: HardSlot,
         limit: LogIndex?,
         sparseInterval: Int

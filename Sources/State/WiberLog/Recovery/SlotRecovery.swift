@@ -3,7 +3,7 @@ import WiberBase
 /// Reads the superblock, `groups` and `hard`, and plans the writes that repair them.
 struct SlotRecovery {
     let disk: any Disk
-    private(set) var groups: [(slot: GroupSlot, hard: HardSlot)] = []
+    private(set) var groups: [(slot: GroupRecord, hard: HardSlot)] = []
     private var known: Set<GroupID> = []
     /// Descriptions of outdated or unwritten copies, which a crash explains.
     private(set) var repairs: [String] = []
@@ -12,7 +12,7 @@ struct SlotRecovery {
     /// The writes that must finish before the node answers any peer
     /// (docs/invariants.md, "Hard state").
     var repairSteps: [DiskStep] {
-        [.sync(path: GroupSlot.path)] + groupSteps + superblockSteps + hardSteps + reuseSteps
+        [.sync(path: GroupRecord.path)] + groupSteps + superblockSteps + hardSteps + reuseSteps
     }
     private var groupSteps: [DiskStep] = []
     private var superblockSteps: [DiskStep] = []
@@ -47,11 +47,12 @@ struct SlotRecovery {
 
     /// Reads all groups with their hard states.
     mutating func readGroups() throws(LogError) {
-        guard let groupFile = try readAll(GroupSlot.path), let hardFile = try readAll(HardSlot.path)
+        guard let groupFile = try readAll(GroupRecord.path),
+            let hardFile = try readAll(HardSlot.path)
         else { return damages.append(Damage(path: "groups, hard", what: "a file is missing")) }
         var ended = false
-        for number in 0..<GroupSlot.capacity(ofFile: groupFile.count) {
-            let pair = SlotPair<GroupSlot>(groupFile, number: number) {
+        for number in 0..<GroupRecord.capacity(ofFile: groupFile.count) {
+            let pair = SlotPair<GroupRecord>(groupFile, number: number) {
                 $0.number == UInt64(number)
             }
             switch pair {
@@ -61,10 +62,10 @@ struct SlotRecovery {
                 forget(number)
             case .firstOnly where ended && isAbsent(hardFile, number): forget(number)
             case .damaged:
-                damage(GroupSlot.path, "each copy of record \(number)")
+                damage(GroupRecord.path, "each copy of record \(number)")
             case .firstOnly(let slot), .good(let slot, _):
                 guard !ended else {
-                    damage(GroupSlot.path, "a record before record \(number)")
+                    damage(GroupRecord.path, "a record before record \(number)")
                     continue
                 }
                 if !addReused(slot, groupFile, hardFile) { add(slot, pair, hardFile) }
@@ -79,8 +80,8 @@ struct SlotRecovery {
     ///
     /// Hard states are written after all records, so the group has never been used.
     private mutating func forget(_ number: Int) {
-        repairs.append("\(GroupSlot.path): unused record \(number) was damaged or incomplete")
-        groupSteps += GroupSlot.clear(number, path: GroupSlot.path)
+        repairs.append("\(GroupRecord.path): unused record \(number) was damaged or incomplete")
+        groupSteps += GroupRecord.clear(number, path: GroupRecord.path)
     }
 
     private func isAbsent(_ hardFile: [UInt8], _ number: Int) -> Bool {
@@ -92,13 +93,13 @@ struct SlotRecovery {
     /// The first copy names the new group, and the second one the former group. The hard state,
     /// which is written between them, decides. The new group has not been used yet.
     private mutating func addReused(
-        _ slot: GroupSlot,
+        _ slot: GroupRecord,
         _ groupFile: [UInt8],
         _ hardFile: [UInt8]
     ) -> Bool {
         let number = groups.count
         guard slot.number == UInt64(number),
-            let former = SlotPair<GroupSlot>.record(groupFile, number: number, .second),
+            let former = SlotPair<GroupRecord>.record(groupFile, number: number, .second),
             former.number == slot.number, former.group != slot.group,
             case .good(let hard, _) = SlotPair<HardSlot>(
                 hardFile,
@@ -109,35 +110,39 @@ struct SlotRecovery {
         let chosen = hard.group == slot.group ? slot : former
         guard known.insert(chosen.group).inserted else { return false }
         groups.append((chosen, hard))
-        repairs.append("\(GroupSlot.path): the reuse of record \(number) was interrupted")
+        repairs.append("\(GroupRecord.path): the reuse of record \(number) was interrupted")
         // The hard state must be durable first, because it may exist only in the page cache.
-        reuseSteps += GroupSlot.refreshSteps(
+        reuseSteps += GroupRecord.refreshSteps(
             [(number, chosen)],
             in: groupFile,
-            path: GroupSlot.path
+            path: GroupRecord.path
         )
         return true
     }
 
-    private mutating func add(_ slot: GroupSlot, _ pair: SlotPair<GroupSlot>, _ hardFile: [UInt8]) {
+    private mutating func add(
+        _ slot: GroupRecord,
+        _ pair: SlotPair<GroupRecord>,
+        _ hardFile: [UInt8]
+    ) {
         let number = groups.count
         guard slot.number == UInt64(number), known.insert(slot.group).inserted else {
-            return damage(GroupSlot.path, "the slot number of group \(slot.group)")
+            return damage(GroupRecord.path, "the slot number of group \(slot.group)")
         }
         addHard(slot, isNew: pair == .firstOnly(slot), hardFile)
         let what = "the record of group \(slot.group)"
         switch pair {
         case .good(_, let repair?):
-            note(repair, what, path: GroupSlot.path)
-            groupSteps += GroupSlot.steps([(number, slot)], path: GroupSlot.path)
+            note(repair, what, path: GroupRecord.path)
+            groupSteps += GroupRecord.steps([(number, slot)], path: GroupRecord.path)
         case .firstOnly:
-            note(.older, what, path: GroupSlot.path)
-            groupSteps += GroupSlot.steps([(number, slot)], path: GroupSlot.path)
+            note(.older, what, path: GroupRecord.path)
+            groupSteps += GroupRecord.steps([(number, slot)], path: GroupRecord.path)
         case .good(_, nil), .absent, .torn, .damaged: break
         }
     }
 
-    private mutating func addHard(_ slot: GroupSlot, isNew: Bool, _ hardFile: [UInt8]) {
+    private mutating func addHard(_ slot: GroupRecord, isNew: Bool, _ hardFile: [UInt8]) {
         let number = groups.count
         let what = "the hard state of group \(slot.group)"
         let found: HardSlot
@@ -176,7 +181,7 @@ struct SlotRecovery {
             case .damaged:
                 damage(HardSlot.path, "unassigned hard state \(number)")
             case .firstOnly, .good:
-                damage(GroupSlot.path, "the record of the group with hard state \(number)")
+                damage(GroupRecord.path, "the record of the group with hard state \(number)")
             }
         }
     }

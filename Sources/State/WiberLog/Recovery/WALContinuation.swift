@@ -54,7 +54,7 @@ struct WALContinuation {
     /// that a hard state declares void.
     func log(
         _ superblock: Superblock,
-        slots: [Int],
+        slots: [LogSlot],
         voided: UInt64,
         mark: DurableMark
     ) -> WriteAheadLog {

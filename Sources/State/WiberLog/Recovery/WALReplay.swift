@@ -50,7 +50,7 @@ struct WALReplay {
     /// Whether a missing batch has made every group suspect.
     private var isAllSuspect = false
 
-    init(_ groups: [(slot: GroupSlot, hard: HardSlot)]) {
+    init(_ groups: [(slot: GroupRecord, hard: HardSlot)]) {
         let voided = groups.lazy.filter { $0.hard.voided > 0 }.map {
             ($0.slot.group, $0.hard.voided)
         }

@@ -14,7 +14,7 @@ enum Removal: Sendable {
     case gone
 }
 
-extension GroupSlot {
+extension GroupRecord {
     /// The steps that delete a group's segments and then its empty directories.
     ///
     /// They are durable once the directory `topics` is synced.
@@ -32,8 +32,8 @@ extension GroupLog {
     /// The vote must outlive the log, because the group may return to this node in the same term.
     func removed(voidedThrough batch: UInt64) -> GroupLog {
         var log = GroupLog(
-            number: number,
             slot: slot,
+            record: record,
             hard: hard.removed(voidedThrough: batch)
         )
         log.isDue = isDue
@@ -46,11 +46,11 @@ extension GroupLog {
     /// A group that an earlier process removed, and whose files exist unless `isGone` is set.
     static func removed(
         _ number: Int,
-        _ slot: GroupSlot,
+        _ slot: GroupRecord,
         _ hard: HardSlot,
         isGone: Bool
     ) -> GroupLog {
-        var log = GroupLog(number: number, slot: slot, hard: hard)
+        var log = GroupLog(slot: LogSlot(offset: number), record: slot, hard: hard)
         log.removal = isGone ? .gone : .marked
         return log
     }

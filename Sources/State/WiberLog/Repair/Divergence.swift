@@ -34,7 +34,7 @@ public struct Divergence: Equatable, Sendable, CustomStringConvertible {
                 entry.index <= known && log.term(at: entry.index) ?? entry.term != entry.term
             })
         else { return nil }
-        topic = log.id == .meta ? "meta" : log.slot.name
+        topic = log.id == .meta ? "meta" : log.record.name
         entries = first.index...known
         self.term = term
     }
@@ -54,37 +54,11 @@ public struct Divergence: Equatable, Sendable, CustomStringConvertible {
         }
         return PendingRepair(
             token: 0,
-            slot: log.number,
+            slot: log.slot,
             path: log.directory,
             offset: Int(clamping: first.rawValue),
             bytes: bytes,
             isQuarantineOnly: true
         )
-    }
-}
-
-extension LogStore {
-    /// The replicas whose committed entries the current leader contradicts.
-    ///
-    /// Takes O(groups) time.
-    public var divergences: [Divergence] { groups.compactMap(\.currentDivergence) }
-
-    /// Checks that a leader's entries would not replace committed ones.
-    ///
-    /// - Returns: `nil` if they may be accepted. Otherwise the caller must refuse them. `isNew` is
-    ///   set once per divergence, and the next flush then copies the entries to quarantine.
-    public mutating func checkAppend(
-        _ group: GroupID,
-        leader term: Term,
-        previous: EntryID,
-        _ chunks: [Chunk]
-    ) -> (divergence: Divergence, isNew: Bool)? {
-        guard !chunks.isEmpty, let slot = slots[group],
-            let found = Divergence(groups[slot], leader: term, previous: previous, chunks)
-        else { return nil }
-        let isNew = groups[slot].divergence?.entries != found.entries
-        groups[slot].divergence = found
-        if isNew { repairs.append(found.copy(from: groups[slot])) }
-        return (found, isNew)
     }
 }

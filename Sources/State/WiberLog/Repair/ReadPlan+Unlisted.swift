@@ -29,22 +29,3 @@ extension ReadPlan {
         return path + "/" + file.text
     }
 }
-
-extension LogStore {
-    func unlistedPlan(
-        _ log: GroupLog,
-        from index: LogIndex,
-        _ byteBudget: Int
-    ) -> ReadPlan {
-        ReadPlan(
-            path: log.directory,
-            group: log.id,
-            start: .index(index),
-            byteBudget: byteBudget,
-            position: nil,
-            trailer: nil,
-            end: .max,
-            sparseInterval: options.sparseInterval
-        )
-    }
-}

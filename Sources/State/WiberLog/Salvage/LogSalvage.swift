@@ -42,7 +42,7 @@ public struct LogSalvage {
             names[GroupID(number)] = String(parts[1])
             directories[GroupID(number)] = "topics/" + entry
         }
-        for slot in try records(GroupSlot.self, in: GroupSlot.path) {
+        for slot in try records(GroupRecord.self, in: GroupRecord.path) {
             names[slot.group] = slot.name
         }
         let replay = try replayLog(states)
@@ -86,7 +86,7 @@ public struct LogSalvage {
 
     private mutating func replayLog(_ states: [GroupID: HardSlot]) throws -> WALReplay {
         let known = states.keys.sorted().compactMap { states[$0] }.map { hard in
-            (slot: GroupSlot(group: hard.group, number: 0, name: ""), hard: hard)
+            (slot: GroupRecord(group: hard.group, number: 0, name: ""), hard: hard)
         }
         let numbers = try disk.list(WALFile.directory)
             .compactMap { name in UInt64(name.prefix { $0 != "." }) }.sorted()

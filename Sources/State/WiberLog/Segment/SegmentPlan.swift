@@ -42,7 +42,7 @@ struct SegmentPlan {
     }
 
     /// The group's segments after the steps have run, or `nil` if nothing was added.
-    mutating func finish(slot: Int) -> FlushJob.Part? {
+    mutating func finish(slot: LogSlot) -> FlushJob.Part? {
         guard let active, bytes > 0 else { return nil }
         writeRun(active)
         return FlushJob.Part(

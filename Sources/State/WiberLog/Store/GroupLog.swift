@@ -8,9 +8,8 @@ struct GroupLog: Sendable {
         var generation: UInt64
     }
 
-    /// The index of the group's record in the files `groups` and `hard`.
-    let number: Int
-    var slot: GroupSlot
+    let slot: LogSlot
+    var record: GroupRecord
     /// The current hard slot, which may not be on disk yet.
     var hard: HardSlot
     /// Entries `firstInMemory ... last.index`.
@@ -61,17 +60,17 @@ struct GroupLog: Sendable {
     var isCommitUnrecorded = false
     var divergence: Divergence?
 
-    init(number: Int, slot: GroupSlot, hard: HardSlot) {
-        self.number = number
+    init(slot: LogSlot, record: GroupRecord, hard: HardSlot) {
         self.slot = slot
+        self.record = record
         self.hard = hard
     }
 
-    var id: GroupID { slot.group }
+    var id: GroupID { record.group }
     /// Whether the group is out of service because of a repair, a snapshot or its removal.
     var isImpaired: Bool { recovery != nil || walDamage != nil || install != nil || removal != nil }
     /// The directory of the group's segments.
-    var directory: String { slot.directory(hard.epoch) }
+    var directory: String { record.directory(hard.epoch) }
     /// The size of the entries that are cached in memory although a segment has them.
     var retainedBytes: Int {
         var bytes = 0

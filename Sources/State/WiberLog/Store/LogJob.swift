@@ -33,15 +33,15 @@ public struct LogJob: Sendable {
     public let byteCount: Int
     let steps: [DiskStep]
     /// The entries of the batch, with the slots of their groups.
-    let records: [(slot: Int, id: EntryID)]
+    let records: [(slot: LogSlot, id: EntryID)]
     let generation: UInt64
     package let hasBatch: Bool
     /// Slots of damaged logs whose rows the job writes again.
-    let marked: [Int]
+    let marked: [LogSlot]
     /// Slots whose logs are intact after the job.
-    let healed: [Int]
+    let healed: [LogSlot]
     /// Slots whose logs the job replaces with a snapshot.
-    let installed: [Int]
+    let installed: [LogSlot]
     /// The writes that are durable after the job.
     package let completions: [LogCompletion]
     /// The generations of the WAL files that can be reused after the job.
@@ -74,7 +74,7 @@ public struct LogJob: Sendable {
 public struct FlushJob: Sendable {
     /// The entries of one group that the job writes to segments.
     struct Part: Sendable {
-        var slot: Int
+        var slot: LogSlot
         var through: LogIndex
         var bytes: Int
         var closed: [ClosedSegment]
@@ -99,10 +99,10 @@ public struct FlushJob: Sendable {
     /// The tokens of the repairs that are durable after the job.
     public let repaired: [UInt64]
     /// Slots whose snapshot the job writes.
-    let installs: [Int]
+    let installs: [LogSlot]
     /// Slots of removed replicas for which this is the last flush, and those whose files it
     /// deletes.
-    var removals: (ending: [Int], gone: [Int])
+    var removals: (ending: [LogSlot], gone: [LogSlot])
     /// The files that the job deletes.
     var removed: [String]
     /// The job's part of a segment compaction.

@@ -22,7 +22,7 @@ public struct LogOptions: Sendable {
     public var retainedBytes = 4 << 20
     /// The limit on unflushed chunks in memory, for all groups together.
     ///
-    /// Above it, groups that exceed their share must wait. See ``LogStore/mustWait(_:)``.
+    /// Above it, groups that exceed their share must wait. See ``GroupLogs/mustWait(_:)``.
     public var memoryBudget = 32 << 20
 
     /// Whether other replicas can supply entries that the write-ahead log has lost.

@@ -6,11 +6,13 @@
 extension LogStatistics {
     /// Fills in the file sizes.
     mutating func measure(_ store: LogStore) {
-        walBytes = store.wal.byteCount + (store.isPreparing ? store.options.walFileSize : 0)
-        walFreeBytes = store.wal.free.reduce(0) { $0 + $1.size }
-        let others = store.leaving.byteCount + (store.compaction?.byteCount ?? 0)
-        segmentBytes = store.groups.reduce(others) { $0 + $1.segmentBytes }
-        for group in store.groups {
+        walBytes =
+            store.writer.wal.byteCount
+            + (store.writer.isPreparing ? store.logs.options.walFileSize : 0)
+        walFreeBytes = store.writer.wal.free.reduce(0) { $0 + $1.size }
+        let others = store.segments.leaving.byteCount + (store.segments.compaction?.byteCount ?? 0)
+        segmentBytes = store.logs.groups.reduce(others) { $0 + $1.segmentBytes }
+        for group in store.logs.groups {
             for segment in group.closed where segment.header.isCompressed {
                 compressedSegments += 1
                 compressedBytes += segment.size

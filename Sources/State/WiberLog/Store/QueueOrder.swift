@@ -16,11 +16,11 @@ enum QueueOrder {
     ///   - taken: The number of entries that have ever left the queue.
     /// - Returns: The number and size of the entries that were moved.
     static func advanceControlEntries(
-        in queue: inout RingBuffer<LogStore.Pending>,
-        hardStates: inout [Int: UInt64],
+        in queue: inout RingBuffer<LogWriter.Pending>,
+        hardStates: inout [LogSlot: UInt64],
         taken: UInt64
     ) -> (count: Int, bytes: Int) {
-        var blocked: Set<Int> = []
+        var blocked: Set<LogSlot> = []
         var overtaking: [Int] = []
         for index in 0..<queue.count where overtaking.count < countMax {
             let entry = queue[index]
@@ -33,7 +33,7 @@ enum QueueOrder {
         }
         let moved = Set(overtaking)
         let order = overtaking + (0..<queue.count).filter { !moved.contains($0) }
-        var reordered = RingBuffer<LogStore.Pending>()
+        var reordered = RingBuffer<LogWriter.Pending>()
         var positions = hardStates.mapValues { min($0, taken) }
         for index in order {
             let entry = queue[index]

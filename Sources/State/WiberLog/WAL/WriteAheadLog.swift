@@ -10,7 +10,7 @@ struct WriteAheadLog: Sendable {
         var file: WALFile
         var generation: UInt64
         /// The slots of the groups that have records in the file, without duplicates.
-        var slots: [Int] = []
+        var slots: [LogSlot] = []
     }
 
     let salt: UInt32
@@ -42,7 +42,7 @@ struct WriteAheadLog: Sendable {
     /// The size of the file that waiting entries need, or 0 if none wait for a file.
     private(set) var wantedSize = 0
     /// The slots of groups whose commit index has advanced since a batch recorded it.
-    private(set) var unrecordedCommits = RingBuffer<Int>()
+    private(set) var unrecordedCommits = RingBuffer<LogSlot>()
 
     /// Continues after the synced batch that startup wrote (docs/invariants.md, "Page cache").
     init(
@@ -52,7 +52,7 @@ struct WriteAheadLog: Sendable {
         header: BatchHeader,
         free: [WALFile],
         lastNumber: UInt64,
-        slots: [Int],
+        slots: [LogSlot],
         mark: DurableMark
     ) {
         self.mark = mark
@@ -161,13 +161,13 @@ struct WriteAheadLog: Sendable {
     mutating func addFree(_ file: WALFile) { free.append(file) }
 
     /// Drops the groups that no longer need the oldest full file, and so never will again.
-    mutating func keepPinned(_ isPinned: (_ slot: Int, _ generation: UInt64) -> Bool) {
+    mutating func keepPinned(_ isPinned: (_ slot: LogSlot, _ generation: UInt64) -> Bool) {
         guard let oldest = full.first else { return }
         full[0].slots.removeAll { !isPinned($0, oldest.generation) }
     }
 
     /// The number of full files, oldest first, that no group needs.
-    func releasableCount(_ isPinned: (_ slot: Int, _ generation: UInt64) -> Bool) -> Int {
+    func releasableCount(_ isPinned: (_ slot: LogSlot, _ generation: UInt64) -> Bool) -> Int {
         full.firstIndex { used in used.slots.contains { isPinned($0, used.generation) } }
             ?? full.count
     }
@@ -185,13 +185,13 @@ struct WriteAheadLog: Sendable {
     mutating func noteCommit(of group: inout GroupLog) {
         guard !group.isCommitUnrecorded else { return }
         group.isCommitUnrecorded = true
-        unrecordedCommits.append(group.number)
+        unrecordedCommits.append(group.slot)
     }
 
     /// Rows that record commit indexes, as many as fit into the padding of a batch.
     private mutating func takeCommits(
         after rows: [BatchRow],
-        _ groups: inout [GroupLog]
+        _ groups: inout TypedArray<LogSlot, GroupLog>
     ) -> [BatchRow] {
         let payload = rows.reduce(0) { $0 + ($1.chunk?.bytes.count ?? 0) }
         let length = Batch.length(records: rows.count, payload: payload)
@@ -210,7 +210,10 @@ struct WriteAheadLog: Sendable {
     }
 
     /// Builds the next batch, which must fit, and returns the steps that make it durable.
-    mutating func makeBatch(_ rows: [BatchRow], _ groups: inout [GroupLog]) -> [DiskStep] {
+    mutating func makeBatch(
+        _ rows: [BatchRow],
+        _ groups: inout TypedArray<LogSlot, GroupLog>
+    ) -> [DiskStep] {
         let header = BatchHeader(
             generation: active.generation,
             sequence: sequence + 1,
@@ -233,7 +236,7 @@ struct WriteAheadLog: Sendable {
     }
 
     /// Records that a group has records in the active file.
-    mutating func note(slot: Int) { active.slots.append(slot) }
+    mutating func note(slot: LogSlot) { active.slots.append(slot) }
 
     /// Records that the last batch is durable.
     mutating func completeBatch() {

@@ -5,7 +5,6 @@ import WiberShardContext
 
 @testable import WiberConfig
 
-
 @Suite("The flags and keys of nats-server")
 struct ServerOptionsTests {
     private func options(flags: String) throws(OptionError) -> NATSServerOptions {

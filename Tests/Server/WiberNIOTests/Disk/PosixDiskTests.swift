@@ -116,8 +116,8 @@ struct PosixDiskTests {
         options.walFileSize = 256 << 10
         options.firstWALFileSize = 64 << 10
         options.retainedBytes = 0
-        var (store, _) = try LogStore.open(disk, options: options, identity: identity)
-        store.register(GroupID(3), name: "orders")
+        let (store, _) = try LogStore.open(disk, options: options, identity: identity)
+        store.writer.register(GroupID(3), name: "orders")
         var log: [Chunk] = []
         for _ in 0..<400 {
             var header = ChunkHeader()
@@ -127,12 +127,12 @@ struct PosixDiskTests {
             header.previousChecksum = log.last?.header.checksum ?? 0
             let chunk = Chunk.control(header, bytes: [UInt8](repeating: 7, count: 1_000))
             log.append(chunk)
-            store.append(GroupID(3), [chunk], tag: Term(1))
+            store.writer.append(GroupID(3), [chunk], tag: Term(1))
             while let job = store.nextJob() {
                 try job.run(on: disk)
                 #expect(!store.complete(job).isEmpty || job.entryCount == 0)
             }
-            store.commit(GroupID(3), through: header.index)
+            store.writer.commit(GroupID(3), through: header.index)
             while let job = store.nextFlush() {
                 try job.run(on: disk)
                 store.complete(job)
@@ -142,8 +142,9 @@ struct PosixDiskTests {
         let (next, recovery) = try LogStore.open(disk, options: options, identity: identity)
         #expect(recovery.groups.map(\.last.index) == [LogIndex(400)])
         for chunk in log {
-            let plan = next.plan(GroupID(3), from: chunk.id.index, byteBudget: 1)
-            let found = try next.chunk(GroupID(3), at: chunk.id.index) ?? plan?.run(on: disk).first
+            let plan = next.logs.plan(GroupID(3), from: chunk.id.index, byteBudget: 1)
+            let found =
+                try next.logs.chunk(GroupID(3), at: chunk.id.index) ?? plan?.run(on: disk).first
             #expect(found?.bytes == chunk.bytes)
         }
     }

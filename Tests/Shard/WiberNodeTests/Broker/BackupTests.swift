@@ -79,7 +79,7 @@ struct BackupTests {
         let group = try #require(harness.machines[0].core?.slotOfName[Array("news".utf8)])
         func firstIndex(_ nodeIndex: Int) -> LogIndex? {
             let core = harness.machines[nodeIndex].core
-            return core?.store.firstIndex(core?.groups[group].id ?? .meta)
+            return core?.store.logs.firstIndex(core?.groups[group].id ?? .meta)
         }
         #expect(firstIndex(0) == LogIndex(1))
         #expect(try #require(firstIndex(1)) > LogIndex(1))

@@ -112,7 +112,7 @@ struct ExpiryTests {
         }
         #expect(harness.run { (0..<3).allSatisfy { harness.segments("news", $0).count > 3 } })
         // A segment is deleted only after its successor is synced, and an idle node syncs nothing.
-        for machine in harness.machines { machine.core?.store.flushAll() }
+        for machine in harness.machines { machine.core?.store.segments.flushAll() }
         #expect(harness.administer(at: 0, .keep(topic: "news", newest: 0)) == .done)
         harness.run(for: .seconds(5))
         #expect((0..<3).allSatisfy { harness.segments("news", $0).count > 3 })

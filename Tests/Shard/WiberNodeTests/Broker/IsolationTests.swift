@@ -28,7 +28,7 @@ struct IsolationTests {
         harness.ask(client, Array(repeating: "PUB stuck \(text)", count: 1_500))
         harness.run(for: .seconds(3))
         #expect(harness.leader("stuck") == leader)
-        #expect(harness.machines[leader].core?.store.isOverBudget == false)
+        #expect(harness.machines[leader].core?.store.logs.isOverBudget == false)
         #expect(
             harness.ask(node: leader, "PUB stuck no").first?.hasPrefix("ERR OVERLOADED") == true
         )

@@ -41,7 +41,7 @@ struct FormationTests {
             for nodeIndex in 0..<3 {
                 guard
                     let view = harness.machines[nodeIndex].core?.inspector.view(
-                        GroupTable.metaSlot
+                        GroupSlot.meta
                     ),
                     view.role == .candidate || view.role == .leader
                 else { continue }

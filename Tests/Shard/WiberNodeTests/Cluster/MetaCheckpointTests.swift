@@ -32,12 +32,12 @@ struct MetaCheckpointTests {
     }
 
     private func start(ofMetaLog harness: NodeHarness, _ nodeIndex: Int) -> LogIndex {
-        harness.machines[nodeIndex].core?.store.firstIndex(.meta) ?? .zero
+        harness.machines[nodeIndex].core?.store.logs.firstIndex(.meta) ?? .zero
     }
 
     /// Creates and deletes topics until no running node has any of the current meta entries.
     private func shorten(_ harness: NodeHarness) throws {
-        let end = try #require(harness.machines[0].core?.store.lastIndex(.meta))
+        let end = try #require(harness.machines[0].core?.store.logs.lastIndex(.meta))
         let running = harness.machines.indices.filter { harness.machines[$0].core != nil }
         for _ in 0..<100 {
             if running.allSatisfy({ start(ofMetaLog: harness, $0) > end.next }) { return }
@@ -75,7 +75,7 @@ struct MetaCheckpointTests {
             harness.run(for: .milliseconds(100))
         }
         let (core, disk) = (try #require(harness.machines[0].core), harness.machines[0].disk)
-        #expect(core.store.groups.count <= 48 && core.store.slots.count <= 48)
+        #expect(core.store.logs.groups.count <= 48 && core.store.logs.slots.count <= 48)
         #expect(core.groups.count <= 3 && core.replicas.lifecycle.recoveredGroups.count <= 3)
         #expect(core.metric("wiber_meta_log_entries") < 40)
         #expect(disk.bytes("groups").count <= 48 << 10 && disk.bytes("hard").count == 8 << 10)
@@ -125,7 +125,7 @@ struct MetaCheckpointTests {
         }
         let core = try #require(harness.machines[2].core)
         let kept = ["news", "back", "again"].compactMap(core.meta.group(named:))
-        #expect(core.store.registeredGroups == ([.meta] + kept).sorted())
+        #expect(core.store.logs.registeredGroups == ([.meta] + kept).sorted())
         #expect(try LogCheck.run(harness.machines[2].disk).isSound)
         #expect(harness.machines.compactMap(\.failure) == [])
     }

@@ -69,7 +69,9 @@ struct MoveTests {
         }
         for nodeIndex in [1, 3] {
             #expect(harness.run { harness.segments("news", nodeIndex).isEmpty })
-            #expect(harness.machines[nodeIndex].core?.store.isRegistered(group(harness)) == false)
+            #expect(
+                harness.machines[nodeIndex].core?.store.logs.isRegistered(group(harness)) == false
+            )
         }
         #expect(harness.machines.compactMap(\.failure) == [])
     }

@@ -164,7 +164,7 @@ struct ReadProxyTests {
         frame.opens = true
         frame.bytes = Array("HISTORY news\r\nSTATS news\r\nSUB news\r\n".utf8)
         let link = try #require(
-            harness.machines[nodeIndex].core?.peers[(nodeIndex + 1) % 4].incoming
+            harness.machines[nodeIndex].core?.peers[PeerIndex(offset: (nodeIndex + 1) % 4)].incoming
         )
         harness.receive(nodeIndex, link, [Frame.tunnel(frame)].encoded)
         harness.run(for: .milliseconds(100))

@@ -38,7 +38,9 @@ struct RoutingTests {
 
     /// Reports that the connection from the first node to another is full, or has space again.
     private func setWritable(_ isWritable: Bool, towards nodeIndex: Int) throws {
-        let link = try #require(harness.machines[0].core?.peers[nodeIndex].openLink)
+        let link = try #require(
+            harness.machines[0].core?.peers[PeerIndex(offset: nodeIndex)].openLink
+        )
         harness.handle(0, .writable(link, isWritable))
     }
 

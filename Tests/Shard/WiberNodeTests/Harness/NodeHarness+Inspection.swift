@@ -78,21 +78,21 @@ extension NodeHarness {
     /// Whether a topic's oldest entry is on disk only.
     func isCold(_ topic: String, _ nodeIndex: Int) -> Bool {
         guard let (core, group) = group(topic, nodeIndex),
-            let first = core.store.firstIndex(group.id)
+            let first = core.store.logs.firstIndex(group.id)
         else { return false }
-        return core.store.chunk(group.id, at: first) == nil
+        return core.store.logs.chunk(group.id, at: first) == nil
     }
 
     /// A topic's committed chunks on one node, from memory and disk.
     func chunks(_ topic: String, _ nodeIndex: Int) -> [Chunk] {
         guard let (core, group) = group(topic, nodeIndex),
-            var index = core.store.firstIndex(group.id)
+            var index = core.store.logs.firstIndex(group.id)
         else { return [] }
         var found: [Chunk] = []
         while index <= group.applied {
-            if let chunk = core.store.chunk(group.id, at: index) {
+            if let chunk = core.store.logs.chunk(group.id, at: index) {
                 found.append(chunk)
-            } else if let plan = core.store.plan(group.id, from: index, byteBudget: 1 << 20),
+            } else if let plan = core.store.logs.plan(group.id, from: index, byteBudget: 1 << 20),
                 let read = try? plan.run(on: machines[nodeIndex].disk), !read.isEmpty
             {
                 found += read.filter { $0.header.index >= index }

@@ -1,5 +1,5 @@
 import Testing
-import WiberBase
+public import WiberBase
 import WiberLog
 import WiberMeta
 
@@ -15,16 +15,12 @@ import WiberMeta
 extension ShardCore {
     var selfID: NodeID { shard.selfID }
     var groups: GroupTable { replicas.groups }
-    var slotOfName: [[UInt8]: Int] { replicas.groups.slotOfName }
+    var slotOfName: [[UInt8]: GroupSlot] { replicas.groups.slotOfName }
     var peers: PeerTable { transport.peers }
     var meta: MetaState { cluster.meta.state }
     var decidesMeta: Bool { cluster.meta.mayDecide }
     var fullDisk: FullDisk? { storage.disk.fullDisk }
-
-    var store: LogStore {
-        get { storage.log.store }
-        set { storage.log.store = newValue }
-    }
+    var store: LogStore { storage.log.store }
 
     /// The value of a counter or gauge without labels.
     ///
@@ -36,4 +32,13 @@ extension ShardCore {
         }
         return UInt64(metric.value)
     }
+}
+
+// Tests know the positions of their nodes and groups, so they may write them as literals.
+extension GroupSlot: ExpressibleByIntegerLiteral {
+    public init(integerLiteral offset: Int) { self.init(offset: offset) }
+}
+
+extension PeerIndex: ExpressibleByIntegerLiteral {
+    public init(integerLiteral offset: Int) { self.init(offset: offset) }
 }

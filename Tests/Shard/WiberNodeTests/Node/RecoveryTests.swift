@@ -122,14 +122,14 @@ struct RecoveryTests {
         let salvage = try NodeSalvage(harness.machines[0].disk)
         harness.start(0)
         #expect(harness.becomesReady(0))
-        #expect(harness.machines[0].core?.store.impairedGroups.count == 1)
+        #expect(harness.machines[0].core?.store.logs.impairedGroups.count == 1)
         let reply = harness.ask(node: 0, "PUB solo x").joined()
         #expect(reply.contains("its only replica is damaged"), "\(reply)")
         #expect(harness.administer(at: 0, .deleteTopic(name: "solo")) == .done)
         let topic = try #require(salvage.topics.first { $0.configuration.name == "solo" })
         #expect(topic.gaps.count == 1)
         try harness.restore(try topic.blocks(), as: "solo", at: 0)
-        #expect(harness.run { harness.machines[0].core?.store.impairedGroups.isEmpty == true })
+        #expect(harness.run { harness.machines[0].core?.store.logs.impairedGroups.isEmpty == true })
         #expect(harness.publish(node: 0, "solo", "more") == 902)
     }
 

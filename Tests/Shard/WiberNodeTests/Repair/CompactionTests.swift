@@ -47,7 +47,7 @@ struct CompactionTests {
     }
 
     private func compacted(_ harness: NodeHarness, _ nodeIndex: Int) -> [String] {
-        harness.segments("news", nodeIndex).filter { LogStore.isCompacted($0) }
+        harness.segments("news", nodeIndex).filter { GroupLogs.isCompacted($0) }
     }
 
     private func awaitCompactions(_ harness: NodeHarness, _ nodeIndices: [Int] = [0, 1, 2]) {
@@ -56,7 +56,7 @@ struct CompactionTests {
                 nodeIndices.allSatisfy { nodeIndex in
                     let files = harness.segments("news", nodeIndex)
                     // The newest segment is open, and the ones just before it are not durable yet.
-                    return files.count > 3 && files.prefix(2).allSatisfy(LogStore.isCompacted)
+                    return files.count > 3 && files.prefix(2).allSatisfy(GroupLogs.isCompacted)
                 }
             }
         )
@@ -153,7 +153,7 @@ struct CompactionTests {
         #expect(isSame(harness.history("news", 1), history))
         #expect(
             harness.counter("repairs", 1)
-                + (harness.machines[1].core?.store.counters.compactions ?? 0) > 0
+                + (harness.machines[1].core?.store.logs.counters.compactions ?? 0) > 0
         )
         #expect(harness.counter("repairs_failed", 1) == 0)
         #expect(harness.run { reader.messages.count >= 12 })

@@ -32,7 +32,7 @@ struct SnapshotTests {
     }
 
     private func firstIndex(_ harness: NodeHarness, _ nodeIndex: Int) -> LogIndex {
-        harness.machines[nodeIndex].core?.store.firstIndex(group(harness)) ?? .zero
+        harness.machines[nodeIndex].core?.store.logs.firstIndex(group(harness)) ?? .zero
     }
 
     /// Publishes until the running nodes have trimmed their logs past `index`.
@@ -64,7 +64,7 @@ struct SnapshotTests {
         let harness = harness(seed: seed)
         harness.fill("news", rounds: 10)
         harness.kill(2)
-        let last = try #require(harness.machines[0].core?.store.lastIndex(group(harness)))
+        let last = try #require(harness.machines[0].core?.store.logs.lastIndex(group(harness)))
         try trimLogs(harness, past: last)
         harness.start(2)
         expectEqual(harness)
@@ -95,7 +95,7 @@ struct SnapshotTests {
         let client = harness.connect(to: 2)
         harness.ask(client, "SUB news")
         harness.run(for: .seconds(1))
-        let last = try #require(harness.machines[0].core?.store.lastIndex(group(harness)))
+        let last = try #require(harness.machines[0].core?.store.logs.lastIndex(group(harness)))
         for other in 0..<2 { harness.resetLinks(between: 2, other) }
         harness.run(for: .milliseconds(1))
         harness.isolate(2)
@@ -126,7 +126,7 @@ struct SnapshotTests {
                 )
                 core.repair.snapshots.receive(snapshot, from: NodeID(1))
                 let isUsed = core.groups[slot].raft != nil
-                #expect(isUsed != core.store.isInstalling(group), "group \(group)")
+                #expect(isUsed != core.store.logs.isInstalling(group), "group \(group)")
             }
         }
     }
@@ -189,7 +189,7 @@ struct SnapshotTests {
     ) throws {
         let harness = harness(seed: seed)
         harness.fill("news", rounds: 10)
-        let last = try #require(harness.machines[0].core?.store.lastIndex(group(harness)))
+        let last = try #require(harness.machines[0].core?.store.logs.lastIndex(group(harness)))
         harness.run(for: .seconds(1))
         harness.kill(2)
         #expect(harness.segments("news", 2).isEmpty == false)
@@ -202,7 +202,7 @@ struct SnapshotTests {
         }
         harness.start(2)
         expectEqual(harness, "\(damage)")
-        #expect(harness.machines[2].core?.store.impairedGroups == [], "\(damage)")
+        #expect(harness.machines[2].core?.store.logs.impairedGroups == [], "\(damage)")
         #expect(firstIndex(harness, 2) > last, "\(damage)")
     }
 

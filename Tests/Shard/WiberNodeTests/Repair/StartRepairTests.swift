@@ -55,7 +55,7 @@ struct StartRepairTests {
         guard let core = harness.machines[nodeIndex].core,
             let slot = core.slotOfName[Array("news".utf8)]
         else { return .zero }
-        return core.store.firstIndex(core.groups[slot].id) ?? .zero
+        return core.store.logs.firstIndex(core.groups[slot].id) ?? .zero
     }
 
     private func expectIntact(_ harness: NodeHarness, from first: LogIndex, _ context: String) {
@@ -65,7 +65,7 @@ struct StartRepairTests {
             #expect(firstIndex(harness, nodeIndex) == first, "\(context)")
             #expect(harness.history("news", nodeIndex) == harness.history("news", 0), "\(context)")
             #expect(harness.counter("snapshots_installed", nodeIndex) == 0, "\(context)")
-            #expect(harness.machines[nodeIndex].core?.store.impairedGroups == [], "\(context)")
+            #expect(harness.machines[nodeIndex].core?.store.logs.impairedGroups == [], "\(context)")
         }
     }
 

@@ -37,7 +37,7 @@ struct WALRepairTests {
         let isSettled = harness.run(within: .seconds(60)) {
             harness.isSettled("news")
                 && harness.machines.allSatisfy { machine in
-                    machine.core?.store.impairedGroups.isEmpty == true
+                    machine.core?.store.logs.impairedGroups.isEmpty == true
                 }
         }
         #expect(isSettled, "\(context)")
@@ -58,9 +58,10 @@ struct WALRepairTests {
         #expect(try harness.corruptEntry("news", at: LogIndex(index), on: 2, group: group))
         harness.start(2)
         #expect(
-            harness.machines[2].core?.store.lostEntries(group, max: 9).map(\.index.rawValue) == [
-                index
-            ]
+            harness.machines[2].core?.store.logs.lostEntries(group, max: 9).map(\.index.rawValue)
+                == [
+                    index
+                ]
         )
         expectIntact(harness, log)
         #expect(harness.counter("groups_repaired", 2) == 1)
@@ -90,19 +91,19 @@ struct WALRepairTests {
         harness.isolate(2)
         harness.start(2)
         let core = try #require(harness.machines[2].core)
-        var taken = [core.store.extend(group, chunks, through: LogIndex(9))]
-        let isSuspect = core.store.distrust(group)
+        var taken = [core.store.maintenance.extend(group, chunks, through: LogIndex(9))]
+        let isSuspect = core.store.maintenance.distrust(group)
         #expect(isSuspect)
         let swapped = [chunks[0], chunks[2], chunks[1]]
         for sent in [Array(chunks.dropFirst()), chunks.reversed(), swapped, chunks] {
-            taken.append(core.store.extend(group, sent, through: LogIndex(9)))
+            taken.append(core.store.maintenance.extend(group, sent, through: LogIndex(9)))
         }
         taken.append(
-            core.store.extend(group, Array(chunks.dropFirst()), through: LogIndex(9))
+            core.store.maintenance.extend(group, Array(chunks.dropFirst()), through: LogIndex(9))
         )
         #expect(taken == [0, 0, 0, 1, 0, 8])
-        let isFilled = core.store.fill(group, chunks[3])
-        let isTrusted = core.store.trust(group)
+        let isFilled = core.store.maintenance.fill(group, chunks[3])
+        let isTrusted = core.store.maintenance.trust(group)
         #expect(!isFilled)
         #expect(!isTrusted)
     }
@@ -150,13 +151,13 @@ struct WALRepairTests {
         harness.kill(2)
         try damage.apply(harness, 2)
         harness.start(2)
-        #expect(harness.machines[2].core?.store.impairedGroups.isEmpty == false, "\(damage)")
+        #expect(harness.machines[2].core?.store.logs.impairedGroups.isEmpty == false, "\(damage)")
         expectIntact(harness, log, "\(damage)")
         // The fetched entries are durable, so the node starts without its peers.
         harness.kill(2)
         harness.isolate(2)
         harness.start(2)
-        #expect(harness.machines[2].core?.store.impairedGroups == [], "\(damage)")
+        #expect(harness.machines[2].core?.store.logs.impairedGroups == [], "\(damage)")
     }
 
     @Test(arguments: 0...4)
@@ -183,7 +184,7 @@ struct WALRepairTests {
         let isMarkedSuspect = batches[(damaged + 1)...].contains { batch in
             batch.rows.contains { $0.group == group && $0.kind == .suspect }
         }
-        let isSound = harness.machines[2].core?.store.impairedGroups.contains(group) == false
+        let isSound = harness.machines[2].core?.store.logs.impairedGroups.contains(group) == false
         #expect(isSound == isMarkedSuspect)
         expectIntact(harness, log, "\(back)")
     }

@@ -30,7 +30,9 @@ struct ChurnTests {
             harness.run(for: .milliseconds(10))
         }
         let store = try #require(harness.machines[0].core).store
-        let (slotCount, cachedCount) = (store.groups.count, store.groups[0].entries.count)
+        let (slotCount, cachedCount) = (
+            store.logs.groups.count, store.logs.groups.first?.entries.count ?? 0
+        )
         #expect(slotCount < 130 && cachedCount < 260)
         harness.cutPower(0)
         harness.start(0)

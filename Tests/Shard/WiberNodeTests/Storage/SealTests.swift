@@ -15,16 +15,17 @@ struct SealTests {
         harness.run(for: .seconds(2))
         var sealed = 0
         for round in 0..<10 {
-            #expect(!core.store.needsSeal)
+            #expect(!core.store.writer.needsSeal)
             #expect(harness.publish(node: 0, "news", "\(round)") != nil)
             // Sometimes a batch that releases a file follows immediately, and also seals the log.
-            guard harness.run(within: .milliseconds(15), until: { core.store.needsSeal }) else {
+            guard harness.run(within: .milliseconds(15), until: { core.store.writer.needsSeal })
+            else {
                 #expect(!core.storage.log.hasLogJob)
                 continue
             }
             sealed += 1
             let rest = harness.now
-            #expect(harness.run { !core.store.needsSeal && !core.storage.log.hasLogJob })
+            #expect(harness.run { !core.store.writer.needsSeal && !core.storage.log.hasLogJob })
             #expect(harness.now.since(rest) <= .milliseconds(25))
             let turns = core.turnCount
             harness.run(for: .seconds(1))

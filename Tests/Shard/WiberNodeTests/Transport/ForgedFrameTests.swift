@@ -4,8 +4,8 @@ import WiberShardContext
 
 @testable import WiberCluster
 @testable import WiberNode
-@testable import WiberReplica
 @testable import WiberPeerProtocol
+@testable import WiberReplica
 
 @Suite("Real peer frames with forged fields")
 struct ForgedFrameTests {

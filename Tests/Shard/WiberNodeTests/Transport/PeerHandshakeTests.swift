@@ -5,9 +5,9 @@ import WiberLog
 
 @testable import WiberCluster
 @testable import WiberNode
+@testable import WiberPeerProtocol
 @testable import WiberShardContext
 @testable import WiberTransport
-@testable import WiberPeerProtocol
 
 @Suite("Handshakes of impostors and of peers that break the protocol")
 struct PeerHandshakeTests {
@@ -137,7 +137,7 @@ struct PeerHandshakeTests {
             seen += stranger.rawInput ?? []
         }
         seen += try #require(client.notices.first).utf8
-        let superblocks = harness.machines.compactMap { $0.core?.store.superblock }
+        let superblocks = harness.machines.compactMap { $0.core?.store.writer.superblock }
         for id in superblocks.flatMap({ [$0.clusterID, $0.storeID] }) {
             var bytes: [UInt8] = []
             id.encode(into: &bytes)
@@ -156,7 +156,7 @@ struct PeerHandshakeTests {
         }
         #expect(!core.peers[1].saidGoodbye)
         expectRecovery(harness)
-        #expect(core.peers[1].incoming != link && core.store.superblock.level == .base)
+        #expect(core.peers[1].incoming != link && core.store.writer.superblock.level == .base)
     }
 
     @Test func `a first frame above 4 KiB is refused at its header`() {

@@ -26,16 +26,16 @@ struct Contents: Equatable {
     ///
     /// `refused` receives the error of each unreadable entry.
     init(_ store: LogStore, _ recovery: Recovery, _ disk: any Disk, refused: (LogError) -> Void) {
-        clusterID = store.superblock.clusterID
-        storeID = store.superblock.storeID
-        incarnation = store.superblock.incarnation
+        clusterID = store.writer.superblock.clusterID
+        storeID = store.writer.superblock.storeID
+        incarnation = store.writer.superblock.incarnation
         for found in recovery.groups {
             var group = Group(name: found.name, term: found.term, votedFor: found.votedFor)
             group.base = found.base
             group.last = found.last
             group.termRuns = found.termRuns
             group.configurations = found.configurations.map(\.bytes)
-            group.lastHeader = store.lastHeader(found.id)
+            group.lastHeader = store.logs.lastHeader(found.id)
             let base = found.base.index.rawValue
             while base + UInt64(group.entries.count) < found.last.index.rawValue {
                 let index = LogIndex(base + UInt64(group.entries.count) + 1)
@@ -58,8 +58,8 @@ struct Contents: Equatable {
         from index: LogIndex,
         _ disk: any Disk
     ) throws(LogError) -> [Chunk] {
-        if let chunk = store.chunk(group, at: index) { return [chunk] }
-        return try store.plan(group, from: index, byteBudget: 1 << 20)?.run(on: disk) ?? []
+        if let chunk = store.logs.chunk(group, at: index) { return [chunk] }
+        return try store.logs.plan(group, from: index, byteBudget: 1 << 20)?.run(on: disk) ?? []
     }
 
     /// Whether the contents equal `other`, ignoring the bytes of unreadable entries.

@@ -101,7 +101,7 @@ struct Fixture {
         intact = try Self.start(files, size)
         before = try Self.start(Self.files(last), size)
         batches = try Self.batches(writer.driver)
-        let fileCount = writer.driver.store.superblock.walFileCount
+        let fileCount = writer.driver.store.writer.superblock.walFileCount
         logFiles = Set((1...fileCount).map(WALFile.path))
     }
 
@@ -130,7 +130,7 @@ struct Fixture {
     }
 
     private static func batches(_ driver: LogDriver) throws -> [BatchLocation] {
-        let block = driver.store.superblock
+        let block = driver.store.writer.superblock
         var scan = WALScan(driver.disk, salt: block.salt, fileCount: block.walFileCount)
         try scan.run()
         let batches = try scan.chain().batches

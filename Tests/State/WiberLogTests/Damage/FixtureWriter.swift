@@ -11,20 +11,20 @@ struct FixtureWriter {
         self.driver = driver
         self.size = size
         self.driver.payloadMax = size.payloadMax
-        self.driver.store.bind(clusterID: UniqueID(high: 5, low: 6), nodeID: NodeID(1))
+        self.driver.store.writer.bind(clusterID: UniqueID(high: 5, low: 6), nodeID: NodeID(1))
     }
 
     /// Moves committed entries to segments until WAL files have been reused.
     mutating func fillSegments() throws {
         appendConfiguration()
-        while driver.store.wal.generation < 5 {
+        while driver.store.writer.wal.generation < 5 {
             driver.append(GroupID(7), count: size.chunks)
             driver.persist(GroupID(7))
             try driver.settle()
             driver.commit(GroupID(7), through: LogIndex(UInt64(count(GroupID(7)))))
             try driver.settle()
         }
-        driver.store.flushAll()
+        driver.store.segments.flushAll()
         try driver.settle()
     }
 
@@ -41,7 +41,7 @@ struct FixtureWriter {
     }
 
     mutating func seal() throws {
-        driver.store.seal()
+        driver.store.writer.seal()
         try driver.runJob()
     }
 
@@ -65,6 +65,6 @@ struct FixtureWriter {
         header.kind = .configuration
         let chunk = Chunk.control(header, bytes: [1, 2, 3, 4, 5])
         driver.models[GroupID(7)]?.log.append(chunk)
-        driver.store.append(GroupID(7), [chunk], tag: Term(1))
+        driver.store.writer.append(GroupID(7), [chunk], tag: Term(1))
     }
 }

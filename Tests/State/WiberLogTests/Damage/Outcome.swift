@@ -97,7 +97,7 @@ extension Fixture {
         guard Self.isNamed(path, .damaged(recovery.impairedBy)) else {
             return .wrong("not named: \(recovery.impairedBy)")
         }
-        for group in store.groups where recovery.impaired.contains(group.id) {
+        for group in store.logs.groups where recovery.impaired.contains(group.id) {
             let known = intact.contents.groups[group.id]
             guard group.hard.term == known?.term, group.hard.votedFor == known?.votedFor else {
                 return .wrong("the hard state of group \(group.id) is forgotten")

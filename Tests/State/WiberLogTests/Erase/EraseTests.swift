@@ -45,42 +45,53 @@ struct EraseTests {
                 chunk = builder.seal(header, removals: removing)
             }
             last = chunk.header
-            driver.store.append(EraseTests.group, [chunk], tag: Term(1))
+            driver.store.writer.append(EraseTests.group, [chunk], tag: Term(1))
             try driver.settle()
-            driver.store.commit(EraseTests.group, through: chunk.header.index)
+            driver.store.writer.commit(EraseTests.group, through: chunk.header.index)
         }
 
         /// Erases a message with the steps that a shard takes, without its timers.
         mutating func erase(_ sequence: UInt64, entry: LogIndex) throws {
             let group = EraseTests.group
             try flush(entry)
-            driver.store.overwriteLog()
+            driver.store.maintenance.overwriteLog()
             let end = Sequence(sequence + 1)
-            for segment in driver.store.closedSegments(group, from: Sequence(sequence), to: end)
-            where !driver.store.isErased(segment, through: entry) {
+            for segment in driver.store.logs.closedSegments(
+                group,
+                from: Sequence(sequence),
+                to: end
+            )
+            where !driver.store.logs.isErased(segment, through: entry) {
                 let path = segment.path
-                let hasBegun = driver.store.beginCompaction(group, path, erasedThrough: entry)
+                let hasBegun = driver.store.maintenance.beginCompaction(
+                    group,
+                    path,
+                    erasedThrough: entry
+                )
                 #expect(hasBegun)
-                while driver.store.isCompacting {
-                    if let plan = driver.store.compactionPlan(byteBudget: 64 << 10) {
+                while driver.store.maintenance.isCompacting {
+                    if let plan = driver.store.maintenance.compactionPlan(byteBudget: 64 << 10) {
                         let chunks = try plan.run(on: driver.disk).map {
                             $0.erasing { $0.rawValue == sequence } ?? $0
                         }
-                        let count = driver.store.appendCompacted(chunks)
+                        let count = driver.store.maintenance.appendCompacted(chunks)
                         #expect(count > 0)
                     }
                     try driver.settle()
                 }
             }
             for _ in 0..<20 {
-                driver.store.allowOverwriting(1 << 20)
+                driver.store.maintenance.allowOverwriting(1 << 20)
                 try driver.settle()
             }
         }
 
         mutating func flush(_ entry: LogIndex) throws {
             for _ in 0..<8 {
-                let isThere = driver.store.flushForErasure(EraseTests.group, through: entry)
+                let isThere = driver.store.maintenance.flushForErasure(
+                    EraseTests.group,
+                    through: entry
+                )
                 if isThere { return }
                 try driver.settle()
             }
@@ -109,12 +120,16 @@ struct EraseTests {
         try fixture.add([Fixture.secret, Fixture.other])
         try fixture.add([], removing: [Self.removal(1)])
         try fixture.flush(LogIndex(2))
-        let log = fixture.driver.store.groups[try #require(fixture.driver.store.slots[Self.group])]
+        let log = fixture.driver.store.logs.groups[
+            try #require(fixture.driver.store.logs.slots[Self.group])
+        ]
         #expect(log.closed.map(\.trailer.lastIndex) == [LogIndex(1)])
         #expect(log.active?.header.baseIndex == LogIndex(2))
         try fixture.add([], removing: [Self.removal(2)])
         try fixture.flush(LogIndex(3))
-        let next = fixture.driver.store.groups[try #require(fixture.driver.store.slots[Self.group])]
+        let next = fixture.driver.store.logs.groups[
+            try #require(fixture.driver.store.logs.slots[Self.group])
+        ]
         #expect(next.closed.count == 1, "the message is in a closed segment already")
     }
 
@@ -124,19 +139,22 @@ struct EraseTests {
         #expect(!fixture.holders(of: Fixture.secret).isEmpty)
         try fixture.add([], removing: [Self.removal(1)])
         try fixture.erase(1, entry: LogIndex(2))
-        #expect(!fixture.driver.store.isOverwritingLog && !fixture.driver.store.hasOverwrites)
+        #expect(
+            !fixture.driver.store.maintenance.isOverwritingLog
+                && !fixture.driver.store.maintenance.hasOverwrites
+        )
         #expect(fixture.holders(of: Fixture.secret) == [])
         #expect(fixture.holders(of: Fixture.other).contains { $0.hasSuffix(".1.seg") })
-        #expect(fixture.driver.store.counters.overwrittenBytes > 0)
+        #expect(fixture.driver.store.logs.counters.overwrittenBytes > 0)
         let disk = fixture.driver.disk.afterPowerCut(seed: 5)
         let (store, _) = try LogStore.open(
             disk,
             options: LogDriver.options,
             identity: LogDriver.identity
         )
-        let found = store.closedSegments(Self.group, from: Sequence(1), to: Sequence(2))
+        let found = store.logs.closedSegments(Self.group, from: Sequence(1), to: Sequence(2))
         #expect(found.map(\.erasedThrough) == [LogIndex(2)], "a start sees what is done")
-        #expect(store.lastIndex(Self.group) == LogIndex(2))
+        #expect(store.logs.lastIndex(Self.group) == LogIndex(2))
     }
 
     @Test func `the old file is overwritten with zeros before it is deleted`() throws {
@@ -145,14 +163,14 @@ struct EraseTests {
         try fixture.add([], removing: [Self.removal(1)])
         try fixture.flush(LogIndex(2))
         let path = try #require(fixture.driver.disk.paths.first { $0.hasSuffix(".seg") })
-        fixture.driver.store.overwriting.insert(path)
-        fixture.driver.store.leaving.add(path, fixture.driver.disk.bytes(path).count)
-        fixture.driver.store.remove([path])
-        fixture.driver.store.allowOverwriting(100)
+        fixture.driver.store.segments.overwriting.insert(path)
+        fixture.driver.store.segments.leaving.add(path, fixture.driver.disk.bytes(path).count)
+        fixture.driver.store.segments.remove([path])
+        fixture.driver.store.maintenance.allowOverwriting(100)
         try fixture.driver.runFlush()
         let part = fixture.driver.disk.bytes(path)
         #expect(part[..<100].allSatisfy { $0 == 0 } && part.contains { $0 != 0 })
-        fixture.driver.store.allowOverwriting(1 << 20)
+        fixture.driver.store.maintenance.allowOverwriting(1 << 20)
         let next = fixture.driver.store.nextFlush()
         let job = try #require(next)
         let kinds = job.steps.map { step -> String in
@@ -166,17 +184,20 @@ struct EraseTests {
         #expect(kinds == ["overwrite", "sync", "remove"])
         try job.run(on: fixture.driver.disk)
         fixture.driver.store.complete(job)
-        #expect(!fixture.driver.disk.paths.contains(path) && !fixture.driver.store.hasOverwrites)
+        #expect(
+            !fixture.driver.disk.paths.contains(path)
+                && !fixture.driver.store.maintenance.hasOverwrites
+        )
     }
 
     @Test func `nothing is overwritten without an allowance`() throws {
         var fixture = try Fixture()
         try fixture.add([Fixture.secret])
         try fixture.add([], removing: [Self.removal(1)])
-        fixture.driver.store.overwriteLog()
+        fixture.driver.store.maintenance.overwriteLog()
         try fixture.driver.settle()
-        #expect(fixture.driver.store.isOverwritingLog)
-        #expect(fixture.driver.store.counters.overwrittenBytes == 0)
+        #expect(fixture.driver.store.maintenance.isOverwritingLog)
+        #expect(fixture.driver.store.logs.counters.overwrittenBytes == 0)
     }
 
     @Test func `another group's uncommitted tail does not prevent overwriting the WAL`()
@@ -194,19 +215,19 @@ struct EraseTests {
             options: LogDriver.options,
             identity: LogDriver.identity
         )
-        #expect(store.lastIndex(GroupID(9)) == LogIndex(5))
+        #expect(store.logs.lastIndex(GroupID(9)) == LogIndex(5))
     }
 
     @Test func `overwriting the WAL many times needs only a few files`() throws {
         var fixture = try Fixture()
         for round in 0..<30 {
             try fixture.add([Fixture.other])
-            fixture.driver.store.overwriteLog()
+            fixture.driver.store.maintenance.overwriteLog()
             for _ in 0..<10 {
-                fixture.driver.store.allowOverwriting(1 << 20)
+                fixture.driver.store.maintenance.allowOverwriting(1 << 20)
                 try fixture.driver.settle()
             }
-            #expect(!fixture.driver.store.isOverwritingLog, "round \(round)")
+            #expect(!fixture.driver.store.maintenance.isOverwritingLog, "round \(round)")
         }
         #expect(fixture.driver.disk.paths.filter { $0.hasPrefix("wal/") }.count <= 4)
         let next = fixture.driver.disk.afterPowerCut(seed: 9)
@@ -215,7 +236,7 @@ struct EraseTests {
             options: LogDriver.options,
             identity: LogDriver.identity
         )
-        #expect(store.lastIndex(Self.group) == LogIndex(30))
+        #expect(store.logs.lastIndex(Self.group) == LogIndex(30))
     }
 
     @Test(arguments: 1..<41)
@@ -233,10 +254,10 @@ struct EraseTests {
                 options: LogDriver.options,
                 identity: LogDriver.identity
             )
-            let end = store.lastIndex(Self.group)
+            let end = store.logs.lastIndex(Self.group)
             #expect(end == LogIndex(2))
-            let plan = store.plan(Self.group, from: LogIndex(1), byteBudget: 1 << 20)
-            let inMemory = store.chunk(Self.group, at: LogIndex(1))
+            let plan = store.logs.plan(Self.group, from: LogIndex(1), byteBudget: 1 << 20)
+            let inMemory = store.logs.chunk(Self.group, at: LogIndex(1))
             let chunks = try inMemory.map { [$0] } ?? plan?.run(on: after) ?? []
             var texts: [[UInt8]] = []
             for chunk in chunks {

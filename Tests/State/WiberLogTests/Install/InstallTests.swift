@@ -35,11 +35,11 @@ struct InstallTests {
         driver.append(Self.group, count: 20)
         try driver.settle()
         driver.commit(Self.group, through: LogIndex(20))
-        driver.store.flushAll()
+        driver.store.segments.flushAll()
         try driver.settle()
         driver.append(Self.group, count: tail)
         try driver.settle()
-        #expect(driver.store.lastIndex(Self.group) == LogIndex(UInt64(20 + tail)))
+        #expect(driver.store.logs.lastIndex(Self.group) == LogIndex(UInt64(20 + tail)))
         return driver
     }
 
@@ -52,19 +52,19 @@ struct InstallTests {
     {
         var driver = try driver()
         let log = Self.others(60, term: Term(5))
-        let isBegun = driver.store.install(try Self.snapshot(log, first: 40))
+        let isBegun = driver.store.maintenance.install(try Self.snapshot(log, first: 40))
         #expect(isBegun)
-        #expect(driver.store.isInstalling(Self.group))
+        #expect(driver.store.logs.isInstalling(Self.group))
         try driver.settle()
-        #expect(!driver.store.isInstalling(Self.group))
-        #expect(driver.store.firstIndex(Self.group) == LogIndex(40))
-        #expect(driver.store.lastIndex(Self.group) == LogIndex(40))
-        #expect(driver.store.term(Self.group, at: LogIndex(39)) == Term(5))
+        #expect(!driver.store.logs.isInstalling(Self.group))
+        #expect(driver.store.logs.firstIndex(Self.group) == LogIndex(40))
+        #expect(driver.store.logs.lastIndex(Self.group) == LogIndex(40))
+        #expect(driver.store.logs.term(Self.group, at: LogIndex(39)) == Term(5))
         #expect(driver.store.statistics.installs == 1)
-        driver.store.append(Self.group, Array(log[40...]), tag: Term(5))
+        driver.store.writer.append(Self.group, Array(log[40...]), tag: Term(5))
         try driver.settle()
-        driver.store.commit(Self.group, through: LogIndex(60))
-        driver.store.flushAll()
+        driver.store.writer.commit(Self.group, through: LogIndex(60))
+        driver.store.segments.flushAll()
         try driver.settle()
         #expect(segments(driver.disk).allSatisfy { $0.hasPrefix("topics/7-orders/1/") })
         for cut in 0..<8 as Range<UInt64> {
@@ -76,7 +76,7 @@ struct InstallTests {
             for chunk in try next.read(Self.group, from: LogIndex(40)) {
                 #expect(chunk.bytes == log[Int(chunk.header.index.rawValue) - 1].bytes)
             }
-            #expect(next.store.lastIndex(GroupID(9)) == LogIndex(3))
+            #expect(next.store.logs.lastIndex(GroupID(9)) == LogIndex(3))
         }
         let report = try LogCheck.run(driver.disk)
         #expect(report.isSound)
@@ -86,22 +86,22 @@ struct InstallTests {
         var driver = try driver()
         let log = Self.others(90, term: Term(5))
         for (first, directory) in [(40, "1"), (60, "2"), (80, "1")] {
-            let isBegun = driver.store.install(try Self.snapshot(log, first: first))
+            let isBegun = driver.store.maintenance.install(try Self.snapshot(log, first: first))
             #expect(isBegun)
             try driver.settle()
-            #expect(driver.store.firstIndex(Self.group) == LogIndex(UInt64(first)))
+            #expect(driver.store.logs.firstIndex(Self.group) == LogIndex(UInt64(first)))
             #expect(segments(driver.disk).count == 1)
             #expect(segments(driver.disk).first?.hasPrefix("topics/7-orders/\(directory)/") == true)
         }
     }
 
     @Test func `a snapshot is refused if the log covers it or another is being installed`() throws {
-        var driver = try driver()
+        let driver = try driver()
         let log = Self.others(60, term: Term(5))
-        let isBegun = driver.store.install(try Self.snapshot(log, first: 15))
+        let isBegun = driver.store.maintenance.install(try Self.snapshot(log, first: 15))
         #expect(!isBegun)
-        let isFirst = driver.store.install(try Self.snapshot(log, first: 40))
-        let isSecond = driver.store.install(try Self.snapshot(log, first: 50))
+        let isFirst = driver.store.maintenance.install(try Self.snapshot(log, first: 40))
+        let isSecond = driver.store.maintenance.install(try Self.snapshot(log, first: 50))
         #expect(isFirst && !isSecond)
     }
 
@@ -115,14 +115,14 @@ struct InstallTests {
             var driver = try driver()
             let before = driver.disk.operations
             driver.disk.fail(at: before + operation, .crash, seed: seed)
-            let isBegun = driver.store.install(try Self.snapshot(log, first: 28))
+            let isBegun = driver.store.maintenance.install(try Self.snapshot(log, first: 28))
             #expect(isBegun)
             var isEnded = false
             do {
                 try driver.settle()
                 isEnded = true
             } catch {}
-            let isInstalled = isEnded || !driver.store.isInstalling(Self.group)
+            let isInstalled = isEnded || !driver.store.logs.isInstalling(Self.group)
             let disk =
                 seed % 2 == 0
                 ? driver.disk.afterProcessCrash() : driver.disk.afterPowerCut(seed: seed)
@@ -133,7 +133,7 @@ struct InstallTests {
             let isOld = found.base == .zero && found.last.index == LogIndex(30)
             #expect(isNew || isOld && !isInstalled, "operation \(operation): \(found.last)")
             #expect(found.term == (isNew ? Term(5) : driver.models[Self.group]?.hard.term))
-            #expect(next.store.lastIndex(GroupID(9)) == LogIndex(3))
+            #expect(next.store.logs.lastIndex(GroupID(9)) == LogIndex(3))
             #expect(try LogCheck.run(next.disk).isSound)
             if isEnded { break }
         }
@@ -143,21 +143,21 @@ struct InstallTests {
     @Test func `entries of the old log after the snapshot never come back`() throws {
         var driver = try driver(tail: 30)
         let log = Self.others(40, term: Term(5))
-        let isBegun = driver.store.install(try Self.snapshot(log, first: 40))
+        let isBegun = driver.store.maintenance.install(try Self.snapshot(log, first: 40))
         #expect(isBegun)
         try driver.settle()
-        driver.store.append(Self.group, [], tag: Term(5))
+        driver.store.writer.append(Self.group, [], tag: Term(5))
         for disk in [driver.disk.afterProcessCrash(), driver.disk.afterPowerCut(seed: 2)] {
             var next = try LogDriver(disk, seed: 1)
-            #expect(next.store.lastIndex(Self.group) == LogIndex(40))
-            next.store.append(
+            #expect(next.store.logs.lastIndex(Self.group) == LogIndex(40))
+            next.store.writer.append(
                 Self.group,
                 [LogDriver.chunk(Self.group, after: log.last?.header, term: Term(6), messages: 1)],
                 tag: Term(6)
             )
             try next.settle()
             let last = try LogDriver(next.disk.afterPowerCut(seed: 3), seed: 1)
-            #expect(last.store.lastIndex(Self.group) == LogIndex(41))
+            #expect(last.store.logs.lastIndex(Self.group) == LogIndex(41))
         }
     }
 
@@ -166,10 +166,10 @@ struct InstallTests {
     {
         for term in [1, 9] as [UInt64] {
             var driver = try driver()
-            driver.store.persist(Self.group, term: Term(5), votedFor: NodeID(3))
+            driver.store.writer.persist(Self.group, term: Term(5), votedFor: NodeID(3))
             try driver.settle()
             let log = Self.others(40, term: Term(term))
-            let isBegun = driver.store.install(try Self.snapshot(log, first: 40))
+            let isBegun = driver.store.maintenance.install(try Self.snapshot(log, first: 40))
             #expect(isBegun)
             try driver.settle()
             let next = try LogDriver(driver.disk.afterPowerCut(seed: 1), seed: 1)

@@ -15,18 +15,22 @@ struct CompactionCrashTests {
         driver.append(Self.group, count: 50)
         try driver.settle()
         driver.commit(Self.group, through: try #require(driver.models[Self.group]?.durable))
-        driver.store.flushAll()
+        driver.store.segments.flushAll()
         try driver.settle()
-        let segment = try #require(driver.store.closedSegment(Self.group, after: .zero))
-        let hasBegun = driver.store.beginCompaction(Self.group, segment.path, isCompressed: true)
+        let segment = try #require(driver.store.logs.closedSegment(Self.group, after: .zero))
+        let hasBegun = driver.store.maintenance.beginCompaction(
+            Self.group,
+            segment.path,
+            isCompressed: true
+        )
         try #require(hasBegun)
         return driver
     }
 
     private func finish(_ driver: inout LogDriver) throws {
-        while driver.store.isCompacting {
-            if let plan = driver.store.compactionPlan(byteBudget: 2_000) {
-                _ = driver.store.appendCompacted(try plan.run(on: driver.disk))
+        while driver.store.maintenance.isCompacting {
+            if let plan = driver.store.maintenance.compactionPlan(byteBudget: 2_000) {
+                _ = driver.store.maintenance.appendCompacted(try plan.run(on: driver.disk))
             }
             try driver.settle()
         }

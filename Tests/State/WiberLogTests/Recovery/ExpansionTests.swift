@@ -17,15 +17,23 @@ struct ExpansionTests {
         driver.persist(Self.group)
         try driver.settle()
         driver.commit(Self.group, through: try #require(driver.models[Self.group]?.durable))
-        driver.store.flushAll()
+        driver.store.segments.flushAll()
         try driver.settle()
         while let segment = next(driver) {
-            guard driver.store.beginCompaction(Self.group, segment.path, isCompressed: true) else {
+            guard
+                driver.store.maintenance.beginCompaction(
+                    Self.group,
+                    segment.path,
+                    isCompressed: true
+                )
+            else {
                 break
             }
-            while driver.store.isCompacting {
-                if let plan = driver.store.compactionPlan(byteBudget: 2_000) {
-                    #expect(driver.store.appendCompacted(try plan.run(on: driver.disk)) > 0)
+            while driver.store.maintenance.isCompacting {
+                if let plan = driver.store.maintenance.compactionPlan(byteBudget: 2_000) {
+                    #expect(
+                        driver.store.maintenance.appendCompacted(try plan.run(on: driver.disk)) > 0
+                    )
                 }
                 try driver.settle()
             }
@@ -34,7 +42,7 @@ struct ExpansionTests {
     }
 
     private func next(_ driver: LogDriver) -> SegmentSummary? {
-        driver.store.closedSegments(Self.group, from: Sequence(1), to: Sequence(.max / 2))
+        driver.store.logs.closedSegments(Self.group, from: Sequence(1), to: Sequence(.max / 2))
             .first { !$0.isCompressed }
     }
 
@@ -59,12 +67,12 @@ struct ExpansionTests {
             let driver = try compressed(seed: seed)
             let disk = driver.disk.afterProcessCrash()
             disk.setFull(true)
-            var next = try LogDriver(disk, seed: seed, options: driver.store.options)
-            guard let plan = next.store.recovery(of: Self.group) else { continue }
+            let next = try LogDriver(disk, seed: seed, options: driver.store.logs.options)
+            guard let plan = next.store.logs.recovery(of: Self.group) else { continue }
             count += 1
             #expect(next.recovery.impairedBy.isEmpty)
             disk.setFull(false)
-            let healed = next.store.heal(Self.group, try plan.run(on: disk))
+            let healed = next.store.maintenance.heal(Self.group, try plan.run(on: disk))
             #expect(healed?.last.index == driver.models[Self.group]?.durable)
             _ = try driver.reopen(disk.afterPowerCut(seed: seed), "seed \(seed)")
         }

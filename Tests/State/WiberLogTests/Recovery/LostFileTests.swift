@@ -14,8 +14,8 @@ struct LostFileTests {
         options.hasReplicas = true
         var driver = try LogDriver(MemoryDisk(), seed: 51, options: options)
         try RecyclingTests.work(&driver, rounds: 60)
-        driver.store.flushAll()
-        driver.store.seal()
+        driver.store.segments.flushAll()
+        driver.store.writer.seal()
         try driver.settle()
         return driver
     }
@@ -67,15 +67,15 @@ struct LostFileTests {
         let driver = try driver()
         let disk = driver.disk.afterProcessCrash()
         for path in segments(disk) { try disk.remove(path) }
-        let directory = GroupSlot(group: Self.group, number: 1, name: "orders").directory(0)
+        let directory = GroupRecord(group: Self.group, number: 1, name: "orders").directory(0)
         try disk.removeDirectory(directory)
-        var (store, recovery) = try LogStore.open(
+        let (store, recovery) = try LogStore.open(
             disk,
-            options: driver.store.options,
+            options: driver.store.logs.options,
             identity: LogDriver.identity
         )
         #expect(recovery.impaired == [Self.group])
-        try heal(&store, disk, driver)
+        try heal(store, disk, driver)
     }
 
     @Test func `a restored file is durable wherever the previous process crashed`()
@@ -83,7 +83,7 @@ struct LostFileTests {
     {
         let driver = try driver()
         let path = segments(driver.disk)[0]
-        let options = driver.store.options
+        let options = driver.store.logs.options
         for call in 1...12 {
             let first = driver.disk.afterProcessCrash()
             try first.remove(path)
@@ -93,8 +93,8 @@ struct LostFileTests {
                 try LogStore.open(first, options: options, identity: LogDriver.identity)
             }
             let disk = first.afterProcessCrash()
-            var (store, _) = try LogStore.open(disk, options: options, identity: LogDriver.identity)
-            try heal(&store, disk, driver)
+            let (store, _) = try LogStore.open(disk, options: options, identity: LogDriver.identity)
+            try heal(store, disk, driver)
             for seed in 0..<8 as Range<UInt64> {
                 #expect(
                     disk.afterPowerCut(seed: seed).bytes(path) == driver.disk.bytes(path),
@@ -118,7 +118,7 @@ struct LostFileTests {
         try bytes.withUnsafeBytes { try disk.write(path, at: 0, $0) }
         let (_, recovery) = try LogStore.open(
             disk,
-            options: driver.store.options,
+            options: driver.store.logs.options,
             identity: LogDriver.identity
         )
         #expect(recovery.impaired.contains(Self.group))
@@ -136,7 +136,7 @@ struct LostFileTests {
     {
         var driver = try driver()
         let before = driver.disk.afterProcessCrash()
-        driver.store.trim(Self.group, below: Sequence(1 << 40), index: LogIndex(60))
+        driver.store.segments.trim(Self.group, below: Sequence(1 << 40), index: LogIndex(60))
         try driver.settle()
         let disk = driver.disk.afterProcessCrash()
         let left = try #require(segments(before).last { !disk.paths.contains($0) })
@@ -145,16 +145,16 @@ struct LostFileTests {
         disk.set(left, before.bytes(left).map { isZeroed ? 0 : $0 })
         let (_, recovery) = try LogStore.open(
             disk,
-            options: driver.store.options,
+            options: driver.store.logs.options,
             identity: LogDriver.identity
         )
-        let start = try #require(driver.store.firstIndex(Self.group))
+        let start = try #require(driver.store.logs.firstIndex(Self.group))
         #expect(recovery.impairedBy.map(\.repairAction) == [.start(Self.group, start)])
     }
 
     private func damage(_ store: LogStore, _ disk: MemoryDisk) -> Damage? {
         do throws(LogError) {
-            _ = try store.recovery(of: Self.group)?.run(on: disk)
+            _ = try store.logs.recovery(of: Self.group)?.run(on: disk)
         } catch .damaged(let list) {
             return list.first
         } catch {}
@@ -162,7 +162,7 @@ struct LostFileTests {
     }
 
     /// Applies one repair at a time until the group is back in service.
-    private func heal(_ store: inout LogStore, _ disk: MemoryDisk, _ driver: LogDriver) throws {
+    private func heal(_ store: LogStore, _ disk: MemoryDisk, _ driver: LogDriver) throws {
         let log = try #require(driver.models[Self.group]?.log)
         var token: UInt64 = 1
         while let damage = damage(store, disk) {
@@ -171,9 +171,15 @@ struct LostFileTests {
             let isTaken =
                 switch damage.repairAction {
                 case .bytes(_, let offset, let bytes):
-                    store.repair(Self.group, damage.path, offset: offset, with: bytes, token: token)
+                    store.maintenance.repair(
+                        Self.group,
+                        damage.path,
+                        offset: offset,
+                        with: bytes,
+                        token: token
+                    )
                 case .entry(_, let position):
-                    store.repair(
+                    store.maintenance.repair(
                         Self.group,
                         damage.path,
                         at: position,
@@ -188,8 +194,8 @@ struct LostFileTests {
             try job.run(on: disk)
             store.complete(job)
         }
-        let outcome = try #require(try store.recovery(of: Self.group)?.run(on: disk))
-        let found = store.heal(Self.group, outcome)
+        let outcome = try #require(try store.logs.recovery(of: Self.group)?.run(on: disk))
+        let found = store.maintenance.heal(Self.group, outcome)
         #expect(found?.last.index == driver.models[Self.group]?.durable)
     }
 }

@@ -23,7 +23,7 @@ struct RotTests {
             driver.commit(GroupID(7), through: try #require(driver.models[GroupID(7)]?.durable))
             try driver.settle()
         }
-        driver.store.seal()
+        driver.store.writer.seal()
         try driver.settle()
         return driver
     }
@@ -40,7 +40,7 @@ struct RotTests {
         guard
             let (store, recovery) = try? LogStore.open(
                 disk,
-                options: driver.store.options,
+                options: driver.store.logs.options,
                 identity: LogDriver.identity
             )
         else { return .refused }
@@ -53,11 +53,11 @@ struct RotTests {
             else { return .different }
             for index in group.base.index.rawValue..<group.last.index.rawValue {
                 let expected = model.log[Int(index)]
-                if let chunk = store.chunk(id, at: expected.id.index) {
+                if let chunk = store.logs.chunk(id, at: expected.id.index) {
                     guard chunk.bytes == expected.bytes else { return .different }
                     continue
                 }
-                guard let plan = store.plan(id, from: expected.id.index, byteBudget: 1) else {
+                guard let plan = store.logs.plan(id, from: expected.id.index, byteBudget: 1) else {
                     return .different
                 }
                 guard let chunk = try? plan.run(on: disk).first else { return .refused }
@@ -126,7 +126,7 @@ struct RotTests {
             for expected in model.log {
                 let index = expected.id.index
                 guard
-                    let plan = driver.store.plan(GroupID(7), from: index, byteBudget: 1),
+                    let plan = driver.store.logs.plan(GroupID(7), from: index, byteBudget: 1),
                     plan.path == path
                 else { continue }
                 let disk = driver.disk.afterProcessCrash()
@@ -195,8 +195,8 @@ struct RotTests {
         let oldMark = driver.disk.bytes(DurableMark.path)
         driver.append(.meta, count: 1)
         try driver.runJob()
-        let path = driver.store.wal.active.file.path
-        let last = driver.store.wal.offset - WALFile.blockSize
+        let path = driver.store.writer.wal.active.file.path
+        let last = driver.store.writer.wal.offset - WALFile.blockSize
         for byte in last..<last + BatchHeader.size + 50 {
             let disk = driver.disk.afterProcessCrash()
             var bytes = disk.bytes(path)
@@ -206,7 +206,7 @@ struct RotTests {
             disk.set(DurableMark.path, oldMark)
             let (_, recovery) = try LogStore.open(
                 disk,
-                options: driver.store.options,
+                options: driver.store.logs.options,
                 identity: LogDriver.identity
             )
             #expect(recovery.tornTail != nil, "byte \(byte - last)")

@@ -16,7 +16,7 @@ struct RemoveTests {
         driver.append(Self.group, count: 20)
         try driver.settle()
         driver.commit(Self.group, through: LogIndex(20))
-        driver.store.flushAll()
+        driver.store.segments.flushAll()
         try driver.settle()
         driver.append(Self.group, count: 10)
         try driver.settle()
@@ -28,8 +28,8 @@ struct RemoveTests {
     }
 
     private func remove(_ driver: inout LogDriver, since: UInt64 = 50) throws {
-        let isBegun = driver.store.remove(Self.group, since: LogIndex(since))
-        #expect(isBegun && driver.store.isRemoved(Self.group))
+        let isBegun = driver.store.segments.remove(Self.group, since: LogIndex(since))
+        #expect(isBegun && driver.store.logs.isRemoved(Self.group))
         driver.models[Self.group] = nil
         try driver.settle()
     }
@@ -38,26 +38,26 @@ struct RemoveTests {
         var driver = try driver()
         let hard = driver.models[Self.group]?.hard
         try remove(&driver)
-        #expect(!driver.store.isRegistered(Self.group))
-        #expect(driver.store.removedGroups == [Self.group])
+        #expect(!driver.store.logs.isRegistered(Self.group))
+        #expect(driver.store.logs.removedGroups == [Self.group])
         #expect(!files(driver.disk).isEmpty, "files stay until they are discarded")
         for cut in 0..<8 as Range<UInt64> {
             let next = try LogDriver(driver.disk.afterPowerCut(seed: cut), seed: 1)
             #expect(next.recovery.removed == [Self.group])
             #expect(!next.recovery.groups.contains { $0.id == Self.group })
-            #expect(next.store.placement(of: Self.group) == LogIndex(50))
-            #expect(next.store.lastIndex(GroupID(9)) == LogIndex(3))
+            #expect(next.store.logs.placement(of: Self.group) == LogIndex(50))
+            #expect(next.store.logs.lastIndex(GroupID(9)) == LogIndex(3))
         }
-        driver.store.discard(Self.group)
+        driver.store.segments.discard(Self.group)
         try driver.settle()
         #expect(files(driver.disk).isEmpty)
         let report = try LogCheck.run(driver.disk)
         #expect(report.isSound)
         let next = try LogDriver(driver.disk.afterPowerCut(seed: 9), seed: 1)
-        #expect(next.recovery.removed == [Self.group] && next.store.removedGroups == [])
-        let isBack = driver.store.register(Self.group, name: "orders", since: LogIndex(60))
+        #expect(next.recovery.removed == [Self.group] && next.store.logs.removedGroups == [])
+        let isBack = driver.store.writer.register(Self.group, name: "orders", since: LogIndex(60))
         #expect(isBack)
-        let summary = try #require(driver.store.describe(Self.group))
+        let summary = try #require(driver.store.logs.describe(Self.group))
         #expect(summary.term == hard?.term && summary.votedFor == hard?.votedFor)
         #expect(summary.last == .zero)
     }
@@ -65,13 +65,13 @@ struct RemoveTests {
     @Test func `a group comes back empty, and not before its files are gone`() throws {
         var driver = try driver()
         try remove(&driver)
-        let isEarly = driver.store.register(Self.group, name: "orders", since: LogIndex(60))
+        let isEarly = driver.store.writer.register(Self.group, name: "orders", since: LogIndex(60))
         #expect(!isEarly)
-        driver.store.discard(Self.group)
+        driver.store.segments.discard(Self.group)
         try driver.settle()
-        let isOld = driver.store.register(Self.group, name: "orders", since: LogIndex(49))
+        let isOld = driver.store.writer.register(Self.group, name: "orders", since: LogIndex(49))
         #expect(!isOld, "an older decision than the one that removed it")
-        let isBack = driver.store.register(Self.group, name: "orders", since: LogIndex(60))
+        let isBack = driver.store.writer.register(Self.group, name: "orders", since: LogIndex(60))
         #expect(isBack)
         driver.models[Self.group] = LogDriver.Model()
         driver.append(Self.group, count: 5)
@@ -80,11 +80,11 @@ struct RemoveTests {
             let next = try LogDriver(driver.disk.afterPowerCut(seed: cut), seed: 1)
             let found = try #require(next.recovery.groups.first { $0.id == Self.group })
             #expect(found.last.index == LogIndex(5))
-            #expect(next.store.placement(of: Self.group) == LogIndex(60))
+            #expect(next.store.logs.placement(of: Self.group) == LogIndex(60))
         }
         // An outdated removal has no effect.
-        let isIgnored = driver.store.remove(Self.group, since: LogIndex(50))
-        #expect(isIgnored && driver.store.isRegistered(Self.group))
+        let isIgnored = driver.store.segments.remove(Self.group, since: LogIndex(50))
+        #expect(isIgnored && driver.store.logs.isRegistered(Self.group))
     }
 
     @Test(arguments: 0..<6 as Range<UInt64>)
@@ -98,9 +98,9 @@ struct RemoveTests {
             var isEnded = false
             do {
                 try remove(&driver)
-                driver.store.discard(Self.group)
+                driver.store.segments.discard(Self.group)
                 try driver.settle()
-                if driver.store.register(Self.group, name: "orders", since: LogIndex(60)) {
+                if driver.store.writer.register(Self.group, name: "orders", since: LogIndex(60)) {
                     driver.models[Self.group] = LogDriver.Model()
                     driver.append(Self.group, count: 2)
                 }
@@ -116,7 +116,7 @@ struct RemoveTests {
                 results.insert("gone")
                 #expect(next.recovery.removed == [Self.group])
             }
-            #expect(next.store.lastIndex(GroupID(9)) == LogIndex(3))
+            #expect(next.store.logs.lastIndex(GroupID(9)) == LogIndex(3))
             if isEnded { break }
         }
         #expect(results.isSuperset(of: ["30", "gone"]), "\(results)")
@@ -125,23 +125,23 @@ struct RemoveTests {
     @Test func `recording a removal needs no space in the WAL`() throws {
         var driver = try driver()
         // The active WAL file is full, and the next one is still being created.
-        driver.store.isPreparing = true
+        driver.store.writer.isPreparing = true
         for _ in 0..<2_000 {
             driver.append(GroupID(9), count: 4)
             guard let job = driver.store.nextJob() else { break }
             try job.run(on: driver.disk)
             driver.finish(job)
         }
-        let isBegun = driver.store.remove(Self.group, since: LogIndex(50))
+        let isBegun = driver.store.segments.remove(Self.group, since: LogIndex(50))
         #expect(isBegun)
         driver.models[Self.group] = nil
         try driver.runFlush()
         try driver.runJob()
-        #expect(driver.store.removedGroups == [Self.group])
+        #expect(driver.store.logs.removedGroups == [Self.group])
         let blocked = driver.store.nextJob()
         #expect(blocked == nil)
-        driver.store.isPreparing = false
+        driver.store.writer.isPreparing = false
         try driver.settle()
-        #expect(driver.models[GroupID(9)]?.durable == driver.store.lastIndex(GroupID(9)))
+        #expect(driver.models[GroupID(9)]?.durable == driver.store.logs.lastIndex(GroupID(9)))
     }
 }

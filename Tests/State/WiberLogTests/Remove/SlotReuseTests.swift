@@ -25,19 +25,19 @@ struct SlotReuseTests {
         driver.append(.meta, count: 30)
         try driver.settle()
         driver.commit(.meta, through: LogIndex(30))
-        driver.store.flushAll()
-        _ = driver.store.remove(Self.old, since: LogIndex(8))
+        driver.store.segments.flushAll()
+        _ = driver.store.segments.remove(Self.old, since: LogIndex(8))
         driver.models[Self.old] = nil
         try driver.settle()
-        driver.store.discard(Self.old)
+        driver.store.segments.discard(Self.old)
         try driver.settle()
-        driver.store.trim(.meta, below: Sequence(.max), index: LogIndex(25))
+        driver.store.segments.trim(.meta, below: Sequence(.max), index: LogIndex(25))
         return driver
     }
 
     private func reuse(_ driver: inout LogDriver) {
-        driver.store.releaseSlots { $0 == Self.old }
-        driver.store.register(Self.new, name: "next", since: LogIndex(90))
+        driver.store.segments.releaseSlots { $0 == Self.old }
+        driver.store.writer.register(Self.new, name: "next", since: LogIndex(90))
         driver.models[Self.new] = LogDriver.Model()
     }
 
@@ -51,7 +51,7 @@ struct SlotReuseTests {
         reuse(&driver)
         driver.append(Self.new, count: 2)
         try driver.settle()
-        #expect(driver.store.groups.count == 3 && !driver.store.isRemoved(Self.old))
+        #expect(driver.store.logs.groups.count == 3 && !driver.store.logs.isRemoved(Self.old))
         let disk = driver.disk.afterPowerCut(seed: 1)
         #expect(try LogCheck.run(disk).isSound)
         #expect(try LogSalvage(disk).groups.map(\.id) == [.meta, GroupID(9), Self.new])
@@ -62,7 +62,7 @@ struct SlotReuseTests {
     @Test func `a slot is not reused before the start of the meta log is recorded`() throws {
         var driver = try driver()
         reuse(&driver)
-        #expect(driver.store.groups.count == 4 && driver.store.isRemoved(Self.old))
+        #expect(driver.store.logs.groups.count == 4 && driver.store.logs.isRemoved(Self.old))
     }
 
     @Test(arguments: 0..<2 as Range<UInt64>)
@@ -83,9 +83,12 @@ struct SlotReuseTests {
                 disk.fail(at: disk.operations + second, .crash, seed: seed)
                 _ = try? open(disk)
                 let (store, recovery) = try open(disk.afterPowerCut(seed: UInt64(second)))
-                owners.insert(store.groups[1].id)
-                #expect(recovery.impaired.isEmpty && store.groups.count == 3)
-                #expect((store.groups[1].id == Self.new) == (store.groups[1].hard.term == .zero))
+                owners.insert(store.logs.groups[LogSlot(offset: 1)].id)
+                #expect(recovery.impaired.isEmpty && store.logs.groups.count == 3)
+                #expect(
+                    (store.logs.groups[LogSlot(offset: 1)].id == Self.new)
+                        == (store.logs.groups[LogSlot(offset: 1)].hard.term == .zero)
+                )
             }
         }
         #expect(owners == [Self.old, Self.new])

@@ -24,16 +24,16 @@ struct ReadPlanTests {
                 size: 50_000
             )
             log.append(chunk)
-            driver.store.append(Self.group, [chunk], tag: Term(1))
+            driver.store.writer.append(Self.group, [chunk], tag: Term(1))
             try driver.settle()
-            driver.store.commit(Self.group, through: chunk.header.index)
+            driver.store.writer.commit(Self.group, through: chunk.header.index)
             try driver.settle()
         }
     }
 
     private func plan(bodiesFrom: UInt64) throws -> ReadPlan {
         var plan = try #require(
-            driver.store.plan(Self.group, from: LogIndex(1), byteBudget: 1 << 20)
+            driver.store.logs.plan(Self.group, from: LogIndex(1), byteBudget: 1 << 20)
         )
         plan.bodiesFrom = LogIndex(bodiesFrom)
         return plan
@@ -41,20 +41,20 @@ struct ReadPlanTests {
 
     @Test func `a lookup by time between two chunks reads only the later chunk's bodies`() throws {
         let before = driver.disk.bytesRead
-        let location = driver.store.index(Self.group, at: log[1].lastTime.next, byteBudget: 1)
+        let location = driver.store.logs.index(Self.group, at: log[1].lastTime.next, byteBudget: 1)
         #expect(try driver.resolve(location)?.bytes == log[2].bytes)
         #expect(driver.disk.bytesRead - before < 220_000)
     }
 
     @Test func `a chunk is found by the time of its last message`() throws {
         for chunk in log {
-            let location = driver.store.index(Self.group, at: chunk.lastTime, byteBudget: 1)
+            let location = driver.store.logs.index(Self.group, at: chunk.lastTime, byteBudget: 1)
             #expect(try driver.resolve(location)?.id == chunk.id)
         }
     }
 
     @Test func `a time between two files gives the last chunk of the first`() throws {
-        let location = driver.store.index(Self.group, at: log[4].lastTime.next, byteBudget: 1)
+        let location = driver.store.logs.index(Self.group, at: log[4].lastTime.next, byteBudget: 1)
         #expect(try driver.resolve(location)?.id == log[4].id)
     }
 

@@ -109,7 +109,7 @@ struct SegmentFormatTests {
                 driver.commit(GroupID(7), through: try #require(driver.models[GroupID(7)]?.durable))
                 try driver.settle()
             }
-            driver.store.flushAll()
+            driver.store.segments.flushAll()
             try driver.settle()
             let paths = driver.disk.paths.filter { $0.hasPrefix("topics/7-orders/") }
             files.append(

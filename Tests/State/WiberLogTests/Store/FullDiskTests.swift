@@ -37,7 +37,7 @@ struct FullDiskTests {
                     driver.store.complete(job)
                 } catch {
                     guard error.isNoSpace else { throw error }
-                    driver.store.flushMetFullDisk()
+                    driver.store.writer.flushMetFullDisk()
                     waiting = job
                 }
             }
@@ -48,12 +48,12 @@ struct FullDiskTests {
 
     @Test func `a topic can be deleted while its own flush waits for space`() throws {
         var host = try Host()
-        let isBegun = host.driver.store.remove(group, since: LogIndex(50))
+        let isBegun = host.driver.store.segments.remove(group, since: LogIndex(50))
         #expect(isBegun)
         host.driver.models[group] = nil
         try host.run()
-        #expect(host.driver.store.removedGroups == [group])
-        host.driver.store.discard(group)
+        #expect(host.driver.store.logs.removedGroups == [group])
+        host.driver.store.segments.discard(group)
         try host.run()
         #expect(host.segments.isEmpty)
         host.driver.disk.setFull(false)
@@ -67,7 +67,7 @@ struct FullDiskTests {
         var host = try Host()
         let before = host.segments
         let durable = try #require(host.driver.models[group]?.durable)
-        host.driver.store.trim(group, below: Sequence(.max / 4), index: LogIndex(60))
+        host.driver.store.segments.trim(group, below: Sequence(.max / 4), index: LogIndex(60))
         host.driver.models[group]?.trimmed = LogIndex(60)
         try host.run()
         #expect(host.waiting != nil && host.segments.count < before.count)
@@ -75,24 +75,24 @@ struct FullDiskTests {
         try host.run()
         #expect(host.waiting == nil)
         let next = try host.driver.reopen(host.driver.disk.afterPowerCut(seed: 2))
-        #expect(next.store.lastIndex(group) == durable)
+        #expect(next.store.logs.lastIndex(group) == durable)
     }
 
     @Test func `a retried flush skips a compaction that was cancelled meanwhile`() throws {
         var driver = try LogDriver(MemoryDisk(), seed: 43)
         try RecyclingTests.work(&driver, rounds: 60)
-        let segment = try #require(driver.store.closedSegment(group, after: .zero))
-        let isBegun = driver.store.beginCompaction(group, segment.path)
+        let segment = try #require(driver.store.logs.closedSegment(group, after: .zero))
+        let isBegun = driver.store.maintenance.beginCompaction(group, segment.path)
         #expect(isBegun)
         let log = try #require(driver.models[group]?.log)
-        #expect(driver.store.appendCompacted(Array(log.prefix(3))) == 3)
+        #expect(driver.store.maintenance.appendCompacted(Array(log.prefix(3))) == 3)
         try driver.runFlush()
-        #expect(driver.store.appendCompacted(Array(log[3..<6])) == 3)
+        #expect(driver.store.maintenance.appendCompacted(Array(log[3..<6])) == 3)
         let waiting = driver.store.nextFlush()
         let job = try #require(waiting)
         driver.disk.fillUp(at: 1)
         #expect(throws: DiskError.self) { try job.run(on: driver.disk) }
-        driver.store.cancelCompaction()
+        driver.store.maintenance.cancelCompaction()
         let again = driver.store.renew(job)
         try again.run(on: driver.disk)
         driver.store.complete(again)
@@ -103,18 +103,20 @@ struct FullDiskTests {
 
     @Test func `no WAL file is created until the disk has space again`() throws {
         var host = try Host()
-        for _ in 0..<200 where !host.driver.store.isOutOfSpace {
+        for _ in 0..<200 where !host.driver.store.writer.isOutOfSpace {
             host.driver.append(GroupID(9), count: 8)
             try host.run()
         }
-        #expect(host.driver.store.isOutOfSpace)
+        #expect(host.driver.store.writer.isOutOfSpace)
         let files = host.driver.disk.paths.filter { $0.hasPrefix("wal/") }
         try host.run()
         #expect(host.driver.disk.paths.filter { $0.hasPrefix("wal/") } == files)
         host.driver.disk.setFull(false)
         try host.run()
-        #expect(host.waiting == nil && !host.driver.store.isOutOfSpace)
-        #expect(host.driver.models[GroupID(9)]?.durable == host.driver.store.lastIndex(GroupID(9)))
+        #expect(host.waiting == nil && !host.driver.store.writer.isOutOfSpace)
+        #expect(
+            host.driver.models[GroupID(9)]?.durable == host.driver.store.logs.lastIndex(GroupID(9))
+        )
         try RecyclingTests.work(&host.driver, rounds: 60)
         _ = try host.driver.reopen(host.driver.disk.afterPowerCut(seed: 2))
     }
@@ -122,31 +124,31 @@ struct FullDiskTests {
     @Test func `while space is short, entries wait for the flush thread to create a file`() throws {
         var driver = try LogDriver(MemoryDisk(), seed: 44)
         try driver.runJob()
-        driver.store.setSpace(.short)
+        driver.store.writer.setSpace(.short)
         driver.disk.setFull(true)
-        for _ in 0..<200 where !driver.store.hasUnwritten {
+        for _ in 0..<200 where !driver.store.writer.hasUnwritten {
             driver.append(group, count: 8)
             try driver.runJob()
         }
-        #expect(driver.store.hasUnwritten)
-        driver.store.setSpace(.exhausted)
+        #expect(driver.store.writer.hasUnwritten)
+        driver.store.writer.setSpace(.exhausted)
         driver.disk.setFull(false)
         try driver.settle()
-        #expect(driver.models[group]?.durable == driver.store.lastIndex(group))
+        #expect(driver.models[group]?.durable == driver.store.logs.lastIndex(group))
         _ = try driver.reopen(driver.disk.afterPowerCut(seed: 2))
     }
 
     @Test(arguments: [1, 16])
     func `a log whose entries wait for space is still sealed`(entriesInBatch: Int) throws {
         var host = try Host()
-        for _ in 0..<200 where !host.driver.store.hasUnwritten {
+        for _ in 0..<200 where !host.driver.store.writer.hasUnwritten {
             host.driver.append(GroupID(9), count: entriesInBatch)
             try host.run()
         }
-        #expect(host.driver.store.hasUnwritten)
-        if host.driver.store.needsSeal { host.driver.store.seal() }
+        #expect(host.driver.store.writer.hasUnwritten)
+        if host.driver.store.writer.needsSeal { host.driver.store.writer.seal() }
         try host.run()
-        let isSealed = host.driver.store.wal.isSealed
+        let isSealed = host.driver.store.writer.wal.isSealed
         #expect(isSealed)
         _ = try host.driver.reopen(host.driver.disk.afterPowerCut(seed: 2))
     }
@@ -155,18 +157,18 @@ struct FullDiskTests {
         var options = LogDriver.options
         options.walFileSize = 256 << 10
         var host = try Host(options)
-        for _ in 0..<400 where !host.driver.store.hasUnwritten {
-            let last = host.driver.store.lastHeader(GroupID(9))
+        for _ in 0..<400 where !host.driver.store.writer.hasUnwritten {
+            let last = host.driver.store.logs.lastHeader(GroupID(9))
             let chunk = LogDriver.chunk(GroupID(9), after: last, term: Term(1), messages: 4)
-            host.driver.store.append(GroupID(9), [chunk], tag: Term(1))
+            host.driver.store.writer.append(GroupID(9), [chunk], tag: Term(1))
             try host.run()
         }
         host.driver.models[GroupID(9)] = nil
         let noOp = LogDriver.chunk(.meta, after: nil, term: Term(1), messages: 0)
-        host.driver.store.persist(.meta, term: Term(1), votedFor: NodeID(2))
-        host.driver.store.append(.meta, [noOp], tag: Term(1))
+        host.driver.store.writer.persist(.meta, term: Term(1), votedFor: NodeID(2))
+        host.driver.store.writer.append(.meta, [noOp], tag: Term(1))
         try host.run()
-        #expect(host.driver.store.hasUnwritten)
+        #expect(host.driver.store.writer.hasUnwritten)
         #expect(host.driver.models[.meta]?.durable == LogIndex(1))
         #expect(host.driver.models[.meta]?.hard.term == Term(1))
     }
@@ -196,13 +198,13 @@ struct FullDiskTests {
     @Test func `a start deletes obsolete files before it needs space`() throws {
         var driver = try LogDriver(MemoryDisk(), seed: 42)
         try RecyclingTests.work(&driver, rounds: 60)
-        driver.store.trim(group, below: Sequence(.max / 4), index: LogIndex(60))
+        driver.store.segments.trim(group, below: Sequence(.max / 4), index: LogIndex(60))
         driver.models[group]?.trimmed = LogIndex(60)
         try driver.runJob()  // The trim is durable, but its files are never deleted.
         let disk = driver.disk.afterProcessCrash()
         let before = disk.paths
         disk.setFull(true)
-        var options = driver.store.options
+        var options = driver.store.logs.options
         options.walFileSize *= 8  // No existing file is large enough for the next start.
         let (_, recovery) = try LogStore.open(disk, options: options, identity: LogDriver.identity)
         #expect(recovery.isContinuedInPlace)

@@ -7,7 +7,7 @@ import WiberBase
 extension LogDriver {
     /// Opens the disk again, and checks that everything reported as durable is there.
     func reopen(_ disk: MemoryDisk, _ what: String = "") throws -> LogDriver {
-        var next = try LogDriver(disk, seed: 5, options: store.options)
+        var next = try LogDriver(disk, seed: 5, options: store.logs.options)
         for (id, _) in Self.groups {
             guard let model = models[id] else { continue }
             let found = next.recovery.groups.first { $0.id == id }
@@ -31,7 +31,7 @@ extension LogDriver {
         var after = model
         after.log = []
         var index = LogIndex(1)
-        let first = next.store.firstIndex(id) ?? LogIndex(1)
+        let first = next.store.logs.firstIndex(id) ?? LogIndex(1)
         while index <= last {
             guard index >= first else {
                 after.log.append(model.log[Int(index.rawValue) - 1])
@@ -45,7 +45,7 @@ extension LogDriver {
                     #expect(chunk.bytes == expected.bytes, "\(what): entry \(index) of \(id)")
                 }
                 #expect(chunk.header.index == index, "\(what): order")
-                #expect(next.store.term(id, at: index) == chunk.header.term, "\(what): term")
+                #expect(next.store.logs.term(id, at: index) == chunk.header.term, "\(what): term")
                 after.log.append(chunk)
                 index = index.next
             }
@@ -57,14 +57,14 @@ extension LogDriver {
         after.hardAsked = []
         after.term = Term((after.log.map { $0.header.term.rawValue }.max() ?? 0) + 1)
         after.term = max(after.term, model.term.next)
-        #expect(next.store.lastHeader(id) == after.log.last?.header, "\(what): last header")
+        #expect(next.store.logs.lastHeader(id) == after.log.last?.header, "\(what): last header")
         return after
     }
 
     /// Reads from memory or from a segment, at least one chunk.
     func read(_ group: GroupID, from index: LogIndex) throws -> [Chunk] {
-        if let chunk = store.chunk(group, at: index) { return [chunk] }
-        let plan = try #require(store.plan(group, from: index, byteBudget: 2_000), "\(index)")
+        if let chunk = store.logs.chunk(group, at: index) { return [chunk] }
+        let plan = try #require(store.logs.plan(group, from: index, byteBudget: 2_000), "\(index)")
         let chunks = try plan.run(on: disk)
         return try #require(chunks.isEmpty ? nil : chunks, "nothing at \(index)")
     }

@@ -53,7 +53,7 @@ struct LogDriver {
     }
 
     let disk: MemoryDisk
-    var store: LogStore
+    let store: LogStore
     var recovery: Recovery
     var models: [GroupID: Model] = [:]
     var random: RandomSource
@@ -65,7 +65,7 @@ struct LogDriver {
         random = RandomSource(seed: seed)
         (store, recovery) = try LogStore.open(disk, options: options, identity: Self.identity)
         for (id, name) in Self.groups {
-            store.register(id, name: name)
+            store.writer.register(id, name: name)
             models[id] = Model()
         }
     }
@@ -121,7 +121,7 @@ struct LogDriver {
             chunks.append(chunk)
         }
         models[group] = model
-        store.append(group, chunks, tag: model.term)
+        store.writer.append(group, chunks, tag: model.term)
     }
 
     mutating func persist(_ group: GroupID) {
@@ -133,13 +133,13 @@ struct LogDriver {
         )
         model.hardAsked.append(next)
         models[group] = model
-        store.persist(group, term: next.term, votedFor: next.votedFor)
+        store.writer.persist(group, term: next.term, votedFor: next.votedFor)
     }
 
     mutating func commit(_ group: GroupID, through index: LogIndex) {
         guard let model = models[group], index > model.commit else { return }
         models[group]?.commit = index
-        store.commit(group, through: index)
+        store.writer.commit(group, through: index)
     }
 
     /// Runs a log job, and applies its completions to the model.
@@ -195,12 +195,12 @@ struct LogDriver {
         case 12..<16: try runJob()
         case 16..<19: try runFlush()
         case 19 where model.commit > LogIndex(20):
-            store.trim(
+            store.segments.trim(
                 group,
                 below: Sequence(UInt64.max / 4),
                 index: LogIndex(model.commit.rawValue - 10)
             )
-        default: store.seal()
+        default: store.writer.seal()
         }
     }
 }

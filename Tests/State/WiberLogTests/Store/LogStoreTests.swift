@@ -9,8 +9,8 @@ struct LogStoreTests {
     @Test func `a new directory is empty and has an identity`() throws {
         let driver = try LogDriver(MemoryDisk(), seed: 1)
         #expect(driver.recovery.isNew)
-        #expect(driver.store.superblock.incarnation == 1)
-        #expect(driver.store.superblock.storeID == LogDriver.identity.newStoreID)
+        #expect(driver.store.writer.superblock.incarnation == 1)
+        #expect(driver.store.writer.superblock.storeID == LogDriver.identity.newStoreID)
     }
 
     @Test func `completed writes survive a restart`() throws {
@@ -21,8 +21,8 @@ struct LogStoreTests {
         try driver.settle()
         #expect(driver.models[GroupID(7)]?.durable == LogIndex(5))
         let next = try driver.reopen(driver.disk.afterPowerCut(seed: 3))
-        #expect(next.store.superblock.incarnation == 2)
-        #expect(next.store.lastIndex(GroupID(7)) == LogIndex(5))
+        #expect(next.store.writer.superblock.incarnation == 2)
+        #expect(next.store.logs.lastIndex(GroupID(7)) == LogIndex(5))
     }
 
     @Test func `in the steady state a batch is one write, one sync and an unsynced mark`() throws {
@@ -51,9 +51,9 @@ struct LogStoreTests {
         }
         try driver.settle()
         #expect(driver.store.statistics.segments > 3)
-        #expect(driver.store.chunk(group, at: LogIndex(1)) == nil)
+        #expect(driver.store.logs.chunk(group, at: LogIndex(1)) == nil)
         let next = try driver.reopen(driver.disk.afterProcessCrash())
-        #expect(next.store.lastIndex(group) == LogIndex(200))
+        #expect(next.store.logs.lastIndex(group) == LogIndex(200))
     }
 
     @Test func `a message is found by sequence and by time, in memory and in segments`() throws {
@@ -69,19 +69,19 @@ struct LogStoreTests {
         for chunk in log where chunk.header.count > 0 {
             let header = chunk.header
             for sequence in [header.baseSequence, header.nextSequence.previous] {
-                let found = try driver.resolve(driver.store.index(group, of: sequence))
+                let found = try driver.resolve(driver.store.logs.index(group, of: sequence))
                 #expect(found?.id == header.id)
             }
-            let found = try driver.resolve(driver.store.index(group, at: chunk.lastTime))
+            let found = try driver.resolve(driver.store.logs.index(group, at: chunk.lastTime))
             // A lookup of a chunk's first timestamp may return the previous chunk.
             #expect(
                 found?.id == header.id || header.count == 1 && found?.id.index.next == header.index
             )
-            let early = try #require(driver.store.firstIndex(group, since: header.baseTime))
+            let early = try #require(driver.store.logs.firstIndex(group, since: header.baseTime))
             #expect(early <= header.index)
         }
         let end = try #require(log.last?.header.nextSequence)
-        guard case .beyondEnd = driver.store.index(group, of: end) else {
+        guard case .beyondEnd = driver.store.logs.index(group, of: end) else {
             Issue.record("sequence \(end) is after the last")
             return
         }
@@ -93,20 +93,20 @@ struct LogStoreTests {
         driver.append(group, count: 6)
         try driver.runJob()
         driver.append(group, count: 1, keeping: 3)
-        #expect(driver.store.lastIndex(group) == LogIndex(4))
-        #expect(driver.store.term(group, at: LogIndex(4)) == Term(2))
+        #expect(driver.store.logs.lastIndex(group) == LogIndex(4))
+        #expect(driver.store.logs.term(group, at: LogIndex(4)) == Term(2))
         try driver.settle()
         let next = try driver.reopen(driver.disk.afterPowerCut(seed: 1))
-        #expect(next.store.lastIndex(group) == LogIndex(4))
+        #expect(next.store.logs.lastIndex(group) == LogIndex(4))
     }
 
     @Test func `a group cannot be registered under a name that is a path`() throws {
-        var driver = try LogDriver(MemoryDisk(), seed: 4)
+        let driver = try LogDriver(MemoryDisk(), seed: 4)
         for name in ["", "..", "a/b", "a.b", String(repeating: "x", count: 256)] {
-            let isTaken = driver.store.register(GroupID(11), name: name)
+            let isTaken = driver.store.writer.register(GroupID(11), name: name)
             #expect(!isTaken)
         }
-        let isRenamed = driver.store.register(GroupID(7), name: "other")
+        let isRenamed = driver.store.writer.register(GroupID(7), name: "other")
         #expect(!isRenamed)
     }
 
@@ -121,10 +121,10 @@ struct LogStoreTests {
 
     @Test func `the cluster binding survives a restart`() throws {
         var driver = try LogDriver(MemoryDisk(), seed: 4)
-        driver.store.bind(clusterID: UniqueID(high: 5, low: 6), nodeID: NodeID(1))
+        driver.store.writer.bind(clusterID: UniqueID(high: 5, low: 6), nodeID: NodeID(1))
         try driver.settle()
         let next = try driver.reopen(driver.disk.afterPowerCut(seed: 9))
-        #expect(next.store.superblock.clusterID == UniqueID(high: 5, low: 6))
+        #expect(next.store.writer.superblock.clusterID == UniqueID(high: 5, low: 6))
     }
 
     @Test func `trimming deletes old segments, and the new start survives a restart`() throws {
@@ -137,13 +137,13 @@ struct LogStoreTests {
             try driver.settle()
         }
         let files = driver.disk.paths.filter { $0.hasSuffix(".seg") }.count
-        driver.store.trim(group, below: Sequence(1 << 40), index: LogIndex(100))
+        driver.store.segments.trim(group, below: Sequence(1 << 40), index: LogIndex(100))
         try driver.settle()
         #expect(driver.disk.paths.filter { $0.hasSuffix(".seg") }.count < files)
-        let first = try #require(driver.store.firstIndex(group))
+        let first = try #require(driver.store.logs.firstIndex(group))
         #expect(first > LogIndex(50) && first <= LogIndex(100))
         let next = try driver.reopen(driver.disk.afterPowerCut(seed: 9))
-        #expect(next.store.firstIndex(group) == first)
+        #expect(next.store.logs.firstIndex(group) == first)
     }
 }
 
@@ -151,7 +151,7 @@ extension LogDriver {
     /// The chunk at a location.
     func resolve(_ location: MessageLocation) throws -> Chunk? {
         switch location {
-        case .memory(let index): store.chunk(GroupID(7), at: index)
+        case .memory(let index): store.logs.chunk(GroupID(7), at: index)
         case .segment(let plan): try plan.run(on: disk).first
         case .beyondEnd, .belowStart: nil
         }

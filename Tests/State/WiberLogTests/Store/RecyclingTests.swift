@@ -24,21 +24,21 @@ struct RecyclingTests {
         #expect(files.count <= 4)
         try Self.work(&driver, rounds: 200)
         #expect(driver.disk.paths.filter { $0.hasPrefix("wal/") } == files)
-        #expect(driver.store.wal.generation > 10)
+        #expect(driver.store.writer.wal.generation > 10)
         let next = try driver.reopen(driver.disk.afterPowerCut(seed: 4))
-        #expect(next.store.lastIndex(GroupID(7)) == LogIndex(520))
+        #expect(next.store.logs.lastIndex(GroupID(7)) == LogIndex(520))
     }
 
     @Test func `an uncommitted tail does not pin WAL files forever`() throws {
         var driver = try LogDriver(MemoryDisk(), seed: 32)
         driver.append(GroupID(9), count: 5)
         try driver.settle()
-        let generation = driver.store.wal.generation
+        let generation = driver.store.writer.wal.generation
         try Self.work(&driver, rounds: 200)
-        #expect(driver.store.wal.oldestGeneration > generation)
+        #expect(driver.store.writer.wal.oldestGeneration > generation)
         #expect(driver.disk.paths.filter { $0.hasPrefix("wal/") }.count <= 5)
         let next = try driver.reopen(driver.disk.afterPowerCut(seed: 4))
-        #expect(next.store.lastIndex(GroupID(9)) == LogIndex(5))
+        #expect(next.store.logs.lastIndex(GroupID(9)) == LogIndex(5))
     }
 
     @Test func `a large uncommitted tail is not copied repeatedly`() throws {
@@ -47,23 +47,23 @@ struct RecyclingTests {
             driver.append(GroupID(9), count: 2)
             try driver.settle()
         }
-        #expect(driver.store.statistics.memtableBytes > 3 * driver.store.options.walFileSize)
-        let written = driver.store.counters.entries
+        #expect(driver.store.statistics.memtableBytes > 3 * driver.store.logs.options.walFileSize)
+        let written = driver.store.logs.counters.entries
         #expect(written < 5 * 600)
         for _ in 0..<20 { try driver.settle() }
-        #expect(driver.store.counters.entries == written)
+        #expect(driver.store.logs.counters.entries == written)
         let next = try driver.reopen(driver.disk.afterPowerCut(seed: 4))
-        #expect(next.store.lastIndex(GroupID(9)) == LogIndex(600))
+        #expect(next.store.logs.lastIndex(GroupID(9)) == LogIndex(600))
     }
 
     @Test func `memory holds only unflushed entries and a small cache`() throws {
         var driver = try LogDriver(MemoryDisk(), seed: 33)
         try Self.work(&driver, rounds: 300)
         let statistics = driver.store.statistics
-        #expect(statistics.retainedBytes <= driver.store.options.retainedBytes)
+        #expect(statistics.retainedBytes <= driver.store.logs.options.retainedBytes)
         #expect(statistics.memtableBytes <= 60 << 10)
-        #expect(driver.store.lastHeader(GroupID(7)) != nil)
-        #expect(!driver.store.isOverBudget)
+        #expect(driver.store.logs.lastHeader(GroupID(7)) != nil)
+        #expect(!driver.store.logs.isOverBudget)
     }
 
     @Test func `a log is over budget until it can move entries to segments`() throws {
@@ -71,14 +71,14 @@ struct RecyclingTests {
         options.memoryBudget = 20 << 10
         var driver = try LogDriver(MemoryDisk(), seed: 34, options: options)
         while driver.store.statistics.memtableBytes <= options.memoryBudget {
-            #expect(!driver.store.isOverBudget)
+            #expect(!driver.store.logs.isOverBudget)
             driver.append(GroupID(7), count: 1)
             try driver.settle()
         }
-        #expect(driver.store.isOverBudget)
+        #expect(driver.store.logs.isOverBudget)
         driver.commit(GroupID(7), through: try #require(driver.models[GroupID(7)]?.durable))
         try driver.settle()
-        #expect(!driver.store.isOverBudget)
+        #expect(!driver.store.logs.isOverBudget)
     }
 
     @Test func `only groups that hold their share of the budget have to wait`() throws {
@@ -86,21 +86,21 @@ struct RecyclingTests {
         options.memoryBudget = 20 << 10
         var driver = try LogDriver(MemoryDisk(), seed: 36, options: options)
         driver.append(GroupID(9), count: 1)
-        while !driver.store.isOverBudget {
-            #expect(!driver.store.mustWait(GroupID(7)))
+        while !driver.store.logs.isOverBudget {
+            #expect(!driver.store.logs.mustWait(GroupID(7)))
             driver.append(GroupID(7), count: 1)
             try driver.settle()
         }
-        #expect(driver.store.mustWait(GroupID(7)))
-        #expect(!driver.store.mustWait(GroupID(9)))
-        while !driver.store.mustWait(GroupID(9)) { driver.append(GroupID(9), count: 1) }
+        #expect(driver.store.logs.mustWait(GroupID(7)))
+        #expect(!driver.store.logs.mustWait(GroupID(9)))
+        while !driver.store.logs.mustWait(GroupID(9)) { driver.append(GroupID(9), count: 1) }
         #expect(driver.store.statistics.memtableBytes < 3 * options.memoryBudget)
         try driver.settle()
         driver = try driver.reopen(driver.disk.afterProcessCrash())
-        #expect(driver.store.mustWait(GroupID(7)))
+        #expect(driver.store.logs.mustWait(GroupID(7)))
         driver.commit(GroupID(7), through: try #require(driver.models[GroupID(7)]?.durable))
         try driver.settle()
-        #expect(!driver.store.mustWait(GroupID(7)))
+        #expect(!driver.store.logs.mustWait(GroupID(7)))
     }
 
     @Test func `a batch larger than a WAL file gets a file of its own`() throws {
@@ -149,10 +149,10 @@ struct RecyclingTests {
     @Test func `after a clean stop little is left to replay`() throws {
         var driver = try LogDriver(MemoryDisk(), seed: 37)
         try Self.work(&driver, rounds: 50)
-        driver.store.flushAll()
-        driver.store.seal()
+        driver.store.segments.flushAll()
+        driver.store.writer.seal()
         try driver.settle()
-        #expect(!driver.store.needsSeal)
+        #expect(!driver.store.writer.needsSeal)
         let next = try driver.reopen(driver.disk.afterPowerCut(seed: 4))
         #expect(next.recovery.tornTail == nil)
         #expect(next.recovery.repairs == [])

@@ -1,16 +1,16 @@
 import WiberBase
 
-extension LogStore {
+extension LogWriter {
     /// A log job under construction.
     private struct Parts {
         var steps: [DiskStep] = []
         var completions: [LogCompletion] = []
-        var records: [(slot: Int, id: EntryID)] = []
+        var records: [(slot: LogSlot, id: EntryID)] = []
         var rows: [BatchRow] = []
         /// Slots whose markers the job writes, and slots whose logs are intact after it.
-        var marked: [Int] = []
-        var healed: [Int] = []
-        var installed: [Int] = []
+        var marked: [LogSlot] = []
+        var healed: [LogSlot] = []
+        var installed: [LogSlot] = []
         var payload = 0
         var generation: UInt64 = 0
         var hasBatch = false
@@ -18,11 +18,12 @@ extension LogStore {
         var hasLeft = false
     }
 
-    /// Takes the pending writes as one job, or returns `nil` if it has none or a job is in flight.
-    public mutating func nextJob() -> LogJob? {
-        guard jobInFlight == nil, hasWork else { return nil }
+    /// Takes the pending writes as one job, which also reports the logs that were replaced.
+    func nextJob(installed: [LogSlot], completions: [LogCompletion]) -> LogJob? {
         var parts = Parts()
-        takeLogs(&parts)
+        parts.installed = changedLogs.installed + installed
+        parts.completions = changedLogs.completions + completions
+        changedLogs = ChangedLogs()
         let waiting = (marks, healing)
         let changed = ChangedLogs(installed: parts.installed, completions: parts.completions)
         takeMarks(&parts)
@@ -33,7 +34,7 @@ extension LogStore {
         let records = reappended + taken.count
         var hasRoom = makeRoom(
             records: records,
-            payload: parts.payload + taken.bytes + (records > 0 ? options.walHeadroom : 0),
+            payload: parts.payload + taken.bytes + (records > 0 ? logs.options.walHeadroom : 0),
             &parts
         )
         if hasRoom {
@@ -80,28 +81,25 @@ extension LogStore {
         )
     }
 
-    /// Records that a job has succeeded, and returns the writes that are now durable.
-    public mutating func complete(_ job: LogJob) -> [LogCompletion] {
+    /// Records that a job has succeeded.
+    func complete(_ job: LogJob) {
         invariant(job.number == jobInFlight, "job \(job.number) is not out")
         jobInFlight = nil
         if job.hasBatch { wal.completeBatch() }
         for (slot, id) in job.records {
-            groups[slot].noteDurable(id, generation: job.generation)
-            if groups[slot].commit >= id.index {
-                groups[slot].updateFlushable()
-                noteFlushable(slot)
+            logs.groups[slot].noteDurable(id, generation: job.generation)
+            if logs.groups[slot].commit >= id.index {
+                logs.groups[slot].updateFlushable()
+                logs.noteFlushable(slot)
             }
         }
-        for slot in job.marked { groups[slot].walDamage?.generation = job.generation }
+        for slot in job.marked { logs.groups[slot].walDamage?.generation = job.generation }
         healed(job.healed, generation: job.generation)
-        installed(job.installed)
-        counters.removals += RemovedSlots.noteMarked(job.completions, slots, &groups)
+        logs.counters.removals += RemovedSlots.noteMarked(job.completions, logs.slots, &logs.groups)
         wal.completeRelease(job.released)
-        remove(job.removals)
-        counters.jobs += 1
-        counters.entries += UInt64(job.entryCount)
-        counters.bytes += UInt64(job.byteCount)
-        return job.completions
+        logs.counters.jobs += 1
+        logs.counters.entries += UInt64(job.entryCount)
+        logs.counters.bytes += UInt64(job.byteCount)
     }
 
     /// Whether entries, hard states, registrations or the superblock wait to be written.
@@ -109,11 +107,10 @@ extension LogStore {
         !queue.isEmpty || !changedHard.isEmpty || !registrations.isEmpty || isSuperblockChanged
     }
 
-    @inline(__always)  // A call would copy the store in every turn.
-    private var hasWork: Bool {
+    var hasWork: Bool {
         !queue.isEmpty || !changedHard.isEmpty || !changedEnds.isEmpty || !registrations.isEmpty
             || isSuperblockChanged || isSealRequested || !wal.releasing.isEmpty
-            || !healing.isEmpty || !marks.isEmpty || !written.isEmpty || !removed.ended.isEmpty
+            || !healing.isEmpty || !marks.isEmpty
             || !wal.full.isEmpty && !pinnedByUncommitted.isEmpty
             || wal.mustRoll(for: BatchHeader.size)
     }
@@ -123,28 +120,33 @@ extension LogStore {
     /// The list is empty until the full files hold one file plus twice the bytes to copy. Copying
     /// therefore costs at most about as much as the original writes. A file that must be zeroed is
     /// exempt from this threshold.
-    private var pinnedByUncommitted: [Int] {
+    private var pinnedByUncommitted: [LogSlot] {
         guard let oldest = wal.full.first,
             wal.isStale(oldest.file)
-                || wal.full.count > 1 && wal.fullBytes > options.walFileSize + 2 * unflushedBytes
+                || wal.full.count > 1
+                    && wal.fullBytes > logs.options.walFileSize + 2 * logs.unflushedBytes
         else { return [] }
         return oldest.slots.filter { slot in
-            groups[slot].flushable == groups[slot].flushed
-                && groups[slot].isPinning(oldest.generation, flushedThrough: groups[slot].flushed)
+            logs.groups[slot].flushable == logs.groups[slot].flushed
+                && logs.groups[slot].isPinning(
+                    oldest.generation,
+                    flushedThrough: logs.groups[slot].flushed
+                )
         }
     }
 
     /// Copies entire unflushed tails in order, to free a file (docs/invariants.md, "WAL replay").
-    private mutating func takeReappends(_ parts: inout Parts) {
-        for slot in pinnedByUncommitted where parts.payload < options.batchTarget {
-            if groups[slot].walDamage != nil {
+    private func takeReappends(_ parts: inout Parts) {
+        for slot in pinnedByUncommitted where parts.payload < logs.options.batchTarget {
+            if logs.groups[slot].walDamage != nil {
                 guard !parts.healed.contains(slot) else { continue }
                 parts.marked.append(slot)
                 for row in damageRows(slot) { add(row, slot, &parts) }
                 continue
             }
-            var index = groups[slot].flushed.next
-            while index <= groups[slot].durable, let entry = groups[slot].entry(at: index) {
+            var index = logs.groups[slot].flushed.next
+            while index <= logs.groups[slot].durable, let entry = logs.groups[slot].entry(at: index)
+            {
                 index = index.next
                 if Mutant.tailCopiedInPart.isOn, entry.generation > wal.oldestGeneration {
                     continue
@@ -154,22 +156,13 @@ extension LogStore {
         }
     }
 
-    /// Takes the logs that a snapshot or a removal replaces, once their last flush is done.
-    private mutating func takeLogs(_ parts: inout Parts) {
-        let installed = takeWritten()
-        parts.installed = changedLogs.installed + installed
-        parts.completions = changedLogs.completions + completions(ofInstalls: installed)
-        parts.completions += takeEnded()
-        changedLogs = ChangedLogs()
-    }
-
     /// Takes the markers, which must precede the entries of their groups.
-    private mutating func takeMarks(_ parts: inout Parts) {
+    private func takeMarks(_ parts: inout Parts) {
         for (slot, kind) in marks {
-            add(.mark(RecordHeader(kind, groups[slot].id)), slot, &parts)
+            add(.mark(RecordHeader(kind, logs.groups[slot].id)), slot, &parts)
             if kind == .trusted {
                 parts.healed.append(slot)
-                parts.completions.append(.intact(groups[slot].id))
+                parts.completions.append(.intact(logs.groups[slot].id))
             } else {
                 parts.marked.append(slot)
             }
@@ -178,14 +171,14 @@ extension LogStore {
     }
 
     /// Writes each repaired tail atomically, in one batch (docs/invariants.md, "WAL replay").
-    private mutating func takeHealed(_ parts: inout Parts) {
+    private func takeHealed(_ parts: inout Parts) {
         for slot in healing {
-            guard let walDamage = groups[slot].walDamage else { continue }
+            guard let walDamage = logs.groups[slot].walDamage else { continue }
             for row in walDamage.rows where row.index >= walDamage.firstHole {
                 add(row, slot, &parts)
             }
             parts.healed.append(slot)
-            parts.completions.append(.intact(groups[slot].id))
+            parts.completions.append(.intact(logs.groups[slot].id))
         }
         healing = []
     }
@@ -193,7 +186,7 @@ extension LogStore {
     private func countToTake(_ payload: Int) -> (count: Int, bytes: Int) {
         var count = 0
         var bytes = 0
-        while count < queue.count, count == 0 || payload + bytes < options.batchTarget {
+        while count < queue.count, count == 0 || payload + bytes < logs.options.batchTarget {
             bytes += queue[count].chunk.bytes.count
             count += 1
         }
@@ -201,13 +194,13 @@ extension LogStore {
     }
 
     /// Takes queued entries, but skips truncated ones, which would leave a gap after a copied tail.
-    private mutating func takeQueue(_ count: Int, _ parts: inout Parts) {
+    private func takeQueue(_ count: Int, _ parts: inout Parts) {
         for _ in 0..<count {
             guard let pending = queue.popFirst() else { break }
             let id = pending.chunk.id
-            let group = groups[pending.slot].id
+            let group = logs.groups[pending.slot].id
             queuedBytes -= pending.chunk.bytes.count
-            let term = groups[pending.slot].entry(at: id.index)?.chunk.header.term
+            let term = logs.groups[pending.slot].entry(at: id.index)?.chunk.header.term
             guard term == id.term, pending.chunk.header.group == group else { continue }
             add(.entry(pending.chunk), pending.slot, &parts)
             let completion = LogCompletion.log(group, through: id.index, tag: pending.tag)
@@ -221,7 +214,7 @@ extension LogStore {
     }
 
     /// Uses the file's headroom on a full disk, and returns whether it took any entries.
-    private mutating func takeControlEntries(_ parts: inout Parts) -> Bool {
+    private func takeControlEntries(_ parts: inout Parts) -> Bool {
         // Markers must precede the entries of their groups.
         let isFull = hasMetFullDisk || wal.space == .exhausted
         guard isFull, marks.isEmpty, healing.isEmpty else { return false }
@@ -235,7 +228,7 @@ extension LogStore {
         return true
     }
 
-    private func add(_ row: BatchRow, _ slot: Int, _ parts: inout Parts) {
+    private func add(_ row: BatchRow, _ slot: LogSlot, _ parts: inout Parts) {
         parts.rows.append(row)
         guard let chunk = row.chunk else { return }
         parts.records.append((slot, chunk.id))
@@ -246,7 +239,7 @@ extension LogStore {
     ///
     /// Records leave one block for their seal, because a full disk may not allow a next file
     /// (docs/invariants.md, "Torn writes").
-    private mutating func makeRoom(records: Int, payload: Int, _ parts: inout Parts) -> Bool {
+    private func makeRoom(records: Int, payload: Int, _ parts: inout Parts) -> Bool {
         let seal = records > 0 ? WALFile.blockSize : 0
         let length = Batch.length(records: records, payload: payload) + seal
         let hasRoom = wal.hasRoom(for: length)
@@ -254,7 +247,7 @@ extension LogStore {
         var file = wal.takeFree(for: length)
         if file == nil {
             guard !isPreparing, !hasMetFullDisk, wal.space == .ample else { return false }
-            let made = wal.newFile(size: options.walFileSize)
+            let made = wal.newFile(size: logs.options.walFileSize)
             parts.steps += made.creationSteps(salt: wal.salt)
             file = made
         }
@@ -269,36 +262,36 @@ extension LogStore {
     }
 
     /// Takes the hard states, which precede the entries so that no entry has a higher term.
-    private mutating func takeHard(_ parts: inout Parts) {
+    private func takeHard(_ parts: inout Parts) {
         guard !changedHard.isEmpty || !changedEnds.isEmpty || !registrations.isEmpty else { return }
         var numbers = changedEnds.union(registrations)
         for (slot, position) in changedHard.sorted(by: { $0.key < $1.key })
         where position <= takenTotal {
             numbers.insert(slot)
             changedHard[slot] = nil
-            let hard = groups[slot].hard
+            let hard = logs.groups[slot].hard
             parts.completions.append(
-                .hardState(groups[slot].id, term: hard.term, votedFor: hard.votedFor)
+                .hardState(logs.groups[slot].id, term: hard.term, votedFor: hard.votedFor)
             )
         }
         changedEnds = []
         var records: [(number: Int, record: HardSlot)] = []
         for slot in numbers.sorted() {
-            groups[slot].hard.generation += 1
-            records.append((slot, groups[slot].hard))
+            logs.groups[slot].hard.generation += 1
+            records.append((slot.offset, logs.groups[slot].hard))
         }
-        let opened = registrations.map { (number: $0, record: groups[$0].slot) }
+        let opened = registrations.map { (number: $0.offset, record: logs.groups[$0].record) }
         registrations = []
-        parts.steps += GroupSlot.steps(opened, .first, path: GroupSlot.path)
+        parts.steps += GroupRecord.steps(opened, .first, path: GroupRecord.path)
         var writes = HardSlot.steps(records, path: HardSlot.path)
         if Mutant.hardStateOnce.isOn {
             writes = HardSlot.steps(records, .first, path: HardSlot.path)
         }
         parts.steps += writes
-        parts.steps += GroupSlot.steps(opened, .second, path: GroupSlot.path)
+        parts.steps += GroupRecord.steps(opened, .second, path: GroupRecord.path)
     }
 
-    private mutating func takeSuperblock(_ parts: inout Parts) {
+    private func takeSuperblock(_ parts: inout Parts) {
         guard isSuperblockChanged else { return }
         isSuperblockChanged = false
         superblock.generation += 1
@@ -306,16 +299,16 @@ extension LogStore {
         parts.completions.append(.superblock)
     }
 
-    private mutating func makeBatch(_ parts: inout Parts) {
+    private func makeBatch(_ parts: inout Parts) {
         guard
             !parts.rows.isEmpty || isSealRequested || !wal.releasing.isEmpty || parts.hasLeft
         else { return }
         isSealRequested = false
-        parts.steps += wal.makeBatch(parts.rows, &groups)
+        parts.steps += wal.makeBatch(parts.rows, &logs.groups)
         let generation = wal.generation
         let slots = parts.records.map(\.slot) + parts.marked
-        for slot in slots where groups[slot].notedGeneration != generation {
-            groups[slot].notedGeneration = generation
+        for slot in slots where logs.groups[slot].notedGeneration != generation {
+            logs.groups[slot].notedGeneration = generation
             wal.note(slot: slot)
         }
         parts.generation = generation

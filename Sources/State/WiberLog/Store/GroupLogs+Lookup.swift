@@ -12,7 +12,7 @@ public enum MessageLocation: Sendable {
     case belowStart(first: Sequence)
 }
 
-extension LogStore {
+extension GroupLogs {
     /// The entry at `index`, if it is in memory.
     public func chunk(_ group: GroupID, at index: LogIndex) -> Chunk? {
         slots[group].flatMap { groups[$0].entry(at: index)?.chunk }
@@ -198,22 +198,6 @@ extension LogStore {
         }
         let after = partition(log.closed) { $0.trailer.firstTime < time }
         return after == 0 ? log.firstIndex : log.closed[after - 1].trailer.baseIndex
-    }
-
-    /// The current counters and gauges, computed in O(segments) time.
-    public var statistics: LogStatistics {
-        var now = counters
-        now.queuedEntries = queue.count
-        now.queuedBytes = queuedBytes
-        now.memtableBytes = unflushedBytes
-        now.retainedBytes = retainedBytes
-        now.walFiles = wal.fileCount
-        now.walFilesFull = wal.full.count
-        now.filesToOverwrite = overwrites.count { $0.file == nil } + wal.stale.count
-        now.segments = groups.reduce(0) { $0 + $1.closed.count + ($1.active == nil ? 0 : 1) }
-        now.groups = groups.count
-        now.measure(self)
-        return now
     }
 
     private func plan(

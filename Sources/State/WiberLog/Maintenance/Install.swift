@@ -33,7 +33,7 @@ struct Install: Sendable {
     }
 
     /// The steps that write and sync the new segment.
-    func steps(_ slot: GroupSlot) -> [DiskStep] {
+    func steps(_ slot: GroupRecord) -> [DiskStep] {
         let directory = slot.directory(epoch)
         let segment = snapshot.segment(in: directory)
         let steps: [DiskStep] = [
@@ -77,7 +77,7 @@ extension GroupLog {
         let tail = install.kind == .segments ? tail(behind: snapshot.first) : nil
         let isVoid = install.kind == .all || install.kind == .segments && tail == nil
         if isVoid { hard.voided = batch }
-        var log = GroupLog(number: number, slot: slot, hard: hard)
+        var log = GroupLog(slot: slot, record: record, hard: hard)
         log.isDue = isDue
         log.notedGeneration = notedGeneration
         log.install = install
@@ -95,7 +95,7 @@ extension GroupLog {
         log.install = install
         log.recovery = recovery.map { recovery in
             GroupRecovery(
-                slot: slot,
+                slot: record,
                 hard: hard,
                 limit: recovery.limit,
                 sparseInterval: recovery.sparseInterval

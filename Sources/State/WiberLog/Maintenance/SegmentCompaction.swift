@@ -6,7 +6,7 @@ public import WiberBase
 /// The new file has its own name, and takes effect once it is durable under that name. The old file
 /// stays unchanged until then, so a power cut loses nothing. It is deleted afterwards.
 struct SegmentCompaction: Sendable {
-    let slot: Int
+    let slot: LogSlot
     let source: ClosedSegment
     /// The last entry whose erasures the new file reflects.
     let erasedThrough: LogIndex
@@ -22,7 +22,7 @@ struct SegmentCompaction: Sendable {
     var closed: ClosedSegment?
 
     init(
-        _ slot: Int,
+        _ slot: LogSlot,
         _ source: ClosedSegment,
         _ blocks: BlockWriter?,
         erasedThrough: LogIndex
@@ -89,7 +89,7 @@ struct SegmentCompaction: Sendable {
 
 /// The part of a compaction that one flush performs.
 struct CompactionStep: Sendable {
-    let slot: Int
+    let slot: LogSlot
     let source: ClosedSegment
     /// The new segment, if this flush finishes it.
     let closed: ClosedSegment?

@@ -1,6 +1,6 @@
 public import WiberBase
 
-extension LogStore {
+extension SegmentWriter {
     /// The most files that are synced individually (docs/invariants.md, "File syncing").
     static let syncedFilesMax = 64
 
@@ -10,26 +10,23 @@ extension LogStore {
         var parts: [FlushJob.Part] = []
         var bytes = 0
         /// For each slot, the last entry in its segments after the job.
-        var flushed: [Int: LogIndex] = [:]
+        var flushed: [LogSlot: LogIndex] = [:]
     }
 
-    /// Takes the pending background work, unless there is none or a flush is in flight.
-    ///
-    /// The job also writes the subject summary of the closed segment that `summarizing` reads.
-    public mutating func nextFlush(summarizing: ReadPlan? = nil) -> FlushJob? {
+    func nextFlush(summarizing: ReadPlan?) -> FlushJob? {
         guard flushInFlight == nil, hasFlushWork || summarizing != nil else { return nil }
         // Delete files first, because the writes may need their space.
         let files = self.removals
         self.removals = []
-        let discarded = removed.takeDiscarded(groups)
+        let discarded = logs.removed.takeDiscarded(logs.groups)
         var parts = Parts()
         parts.steps = files.map(DiskStep.remove) + discarded.steps
         takeDue(&parts)
         takePinning(&parts)
         let released = countReleasable(parts)
-        let isSync = released > 0 || isSyncRequested && due.isEmpty && hasDirt(parts)
+        let isSync = released > 0 || isSyncRequested && logs.due.isEmpty && hasDirt(parts)
         if isSync { addSyncs(&parts) }
-        if due.isEmpty { isSyncRequested = false }
+        if logs.due.isEmpty { isSyncRequested = false }
         let prepared = prepareFile(&parts)
         if let summary = summarizing?.summary { parts.steps.append(.summarize(summary)) }
         let overwrite = takeOverwrite()
@@ -39,7 +36,7 @@ extension LogStore {
         // Compaction comes last. After its final rename, the job cannot be retried for space.
         let compaction = takeCompactionStep()
         parts.steps += repairs.steps + installs.steps + compaction.steps
-        let removals = (ending: removed.takeEnding(), gone: discarded.slots)
+        let removals = (ending: logs.removed.takeEnding(), gone: discarded.slots)
         guard
             !parts.steps.isEmpty || released > 0 || !repairs.tokens.isEmpty
                 || !removals.ending.isEmpty
@@ -64,95 +61,94 @@ extension LogStore {
     }
 
     /// A cheap test for pending work, because most turns have nothing to flush.
-    @inline(__always)
     private var hasFlushWork: Bool {
-        !due.isEmpty || isSyncRequested || !wal.full.isEmpty || wal.lacksFile
-            || !wal.stale.isEmpty || !removals.isEmpty || !overwrites.isEmpty || !repairs.isEmpty
-            || compaction != nil || !installs.isEmpty || removed.hasFlushWork
+        !logs.due.isEmpty || isSyncRequested || !writer.wal.full.isEmpty || writer.wal.lacksFile
+            || !writer.wal.stale.isEmpty || !removals.isEmpty || !overwrites.isEmpty
+            || !repairs.isEmpty
+            || compaction != nil || !installs.isEmpty || logs.removed.hasFlushWork
     }
 
-    /// Records that a flush has succeeded.
-    public mutating func complete(_ job: FlushJob) {
+    func complete(_ job: FlushJob) {
         invariant(job.number == flushInFlight, "flush \(job.number) is not out")
         flushInFlight = nil
         leaving.remove(job.removed)
         for part in job.parts {
-            groups[part.slot].noteFlushed(through: part.through, bytes: part.bytes)
-            groups[part.slot].closed += part.closed
-            groups[part.slot].active = part.active
-            groups[part.slot].configuration = part.configuration
-            unflushedBytes -= part.bytes
-            retainedBytes += part.bytes
-            retained.append((part.slot, part.through))
-            noteFlushable(part.slot)
+            logs.groups[part.slot].noteFlushed(through: part.through, bytes: part.bytes)
+            logs.groups[part.slot].closed += part.closed
+            logs.groups[part.slot].active = part.active
+            logs.groups[part.slot].configuration = part.configuration
+            logs.unflushedBytes -= part.bytes
+            logs.retainedBytes += part.bytes
+            logs.retained.append((part.slot, part.through))
+            logs.noteFlushable(part.slot)
         }
-        evict()
+        logs.evict()
         if job.isSync { noteSynced() }
         written += job.installs
-        removed.noteFlushed(job, &groups)
+        logs.removed.noteFlushed(job, &logs.groups)
         noteCompacted(job.compaction)
         noteOverwritten(job.overwrite)
-        wal.release(job.released)
+        writer.wal.release(job.released)
         if let file = job.prepared {
-            wal.addFree(file)
-            isPreparing = false
+            writer.wal.addFree(file)
+            writer.isPreparing = false
         }
         if let file = job.unmade {
-            wal.forget(file)
-            isPreparing = false
+            writer.wal.forget(file)
+            writer.isPreparing = false
         }
         overwrites.removeAll { job.overwritten.contains($0.path) }
-        if !wal.lacksFile { hasMetFullDisk = false }
-        counters.flushes += job.parts.isEmpty ? 0 : 1
-        counters.flushedBytes += UInt64(job.byteCount)
-        counters.syncs += job.isSync ? 1 : 0
+        if !writer.wal.lacksFile { writer.hasMetFullDisk = false }
+        logs.counters.flushes += job.parts.isEmpty ? 0 : 1
+        logs.counters.flushedBytes += UInt64(job.byteCount)
+        logs.counters.syncs += job.isSync ? 1 : 0
     }
 
     /// Deletes the oldest segments below both `sequence` and `index` whose successors are synced.
-    public mutating func trim(_ group: GroupID, below sequence: Sequence, index: LogIndex) {
-        let slot = known(group)
-        let synced = groups[slot].synced
+    public func trim(_ group: GroupID, below sequence: Sequence, index: LogIndex) {
+        let slot = logs.known(group)
+        let synced = logs.groups[slot].synced
         var count = 0
-        for segment in groups[slot].closed {
+        for segment in logs.groups[slot].closed {
             let trailer = segment.trailer
             guard trailer.lastIndex < index, trailer.nextSequence <= sequence,
                 trailer.lastIndex < synced
             else { break }
             count += 1
         }
-        if groups[slot].active == nil, count == groups[slot].closed.count { count -= 1 }
+        if logs.groups[slot].active == nil, count == logs.groups[slot].closed.count { count -= 1 }
         guard count > 0 else { return }
-        let gone = groups[slot].closed.prefix(count)
+        let gone = logs.groups[slot].closed.prefix(count)
         guard let last = gone.last?.trailer.last else { return }
-        removalsAfterJob += gone.map(\.path)
+        writer.removalsAfterJob += gone.map(\.path)
         leaving.add(gone)
-        overwriting.formUnion(unerased(gone, of: slot))
-        retainedBytes -= groups[slot].trim(through: last, count: count)
-        groups[slot].hard.logStart = last.index.next
-        changedEnds.insert(slot)
+        overwriting.formUnion(logs.unerased(gone, of: slot))
+        logs.retainedBytes -= logs.groups[slot].trim(through: last, count: count)
+        logs.groups[slot].hard.logStart = last.index.next
+        writer.changedEnds.insert(slot)
     }
 
-    private mutating func takeDue(_ parts: inout Parts) {
-        let slots = due
-        due = []
+    private func takeDue(_ parts: inout Parts) {
+        let slots = logs.due
+        logs.due = []
         for slot in slots {
-            guard parts.bytes < options.flushTarget else {
-                due.append(slot)
+            guard parts.bytes < logs.options.flushTarget else {
+                logs.due.append(slot)
                 continue
             }
-            groups[slot].isDue = false
+            logs.groups[slot].isDue = false
             addPart(slot, &parts)
         }
     }
 
     /// Flushes the entries that prevent the reuse of the oldest full WAL file.
-    private mutating func takePinning(_ parts: inout Parts) {
-        let groups = groups
-        wal.keepPinned { slot, generation in
+    private func takePinning(_ parts: inout Parts) {
+        let groups = logs.groups
+        writer.wal.keepPinned { slot, generation in
             groups[slot].isPinning(generation, flushedThrough: groups[slot].flushed)
         }
-        guard let oldest = wal.full.first else { return }
-        for slot in oldest.slots where parts.bytes < options.flushTarget {
+        guard let oldest = writer.wal.full.first else { return }
+        for slot in oldest.slots where parts.bytes < logs.options.flushTarget {
             guard parts.flushed[slot] == nil,
                 groups[slot].isPinning(oldest.generation, flushedThrough: groups[slot].flushed)
             else { continue }
@@ -162,21 +158,21 @@ extension LogStore {
 
     /// The number of full WAL files, oldest first, that are free once `parts` are synced.
     private func countReleasable(_ parts: Parts) -> Int {
-        wal.releasableCount { slot, generation in
-            let flushed = parts.flushed[slot] ?? groups[slot].flushed
-            return groups[slot].isPinning(generation, flushedThrough: flushed)
+        writer.wal.releasableCount { slot, generation in
+            let flushed = parts.flushed[slot] ?? logs.groups[slot].flushed
+            return logs.groups[slot].isPinning(generation, flushedThrough: flushed)
         }
     }
 
     /// Plans the writes of one group's committed entries, a few MiB at most.
-    private mutating func addPart(_ slot: Int, _ parts: inout Parts) {
-        let group = groups[slot]
+    private func addPart(_ slot: LogSlot, _ parts: inout Parts) {
+        let group = logs.groups[slot]
         guard group.flushable > group.flushed, group.install == nil, group.removal == nil else {
             return
         }
-        var plan = SegmentPlan(group, options)
+        var plan = SegmentPlan(group, logs.options)
         var index = group.flushed.next
-        while index <= group.flushable, plan.bytes < options.flushTarget,
+        while index <= group.flushable, plan.bytes < logs.options.flushTarget,
             let entry = group.entry(at: index)
         {
             plan.add(entry.chunk)
@@ -190,12 +186,12 @@ extension LogStore {
         dirtyFiles.formUnion(plan.files)
         dirtyDirectories.formUnion(plan.directories)
         dirtySlots.insert(slot)
-        if part.through < group.flushable { addDue(slot) }
+        if part.through < group.flushable { logs.addDue(slot) }
     }
 
     private func hasDirt(_ parts: Parts) -> Bool { !dirtyFiles.isEmpty || !parts.parts.isEmpty }
 
-    private mutating func addSyncs(_ parts: inout Parts) {
+    private func addSyncs(_ parts: inout Parts) {
         if Mutant.segmentsNotSynced.isOn { return }
         let areMany = dirtyFiles.count > Self.syncedFilesMax
         parts.steps += areMany ? [.syncAll] : dirtyFiles.sorted().map(DiskStep.sync)
@@ -205,32 +201,24 @@ extension LogStore {
     }
 
     /// Creates the next WAL file ahead of time (docs/invariants.md, "File syncing").
-    private mutating func prepareFile(_ parts: inout Parts) -> WALFile? {
+    private func prepareFile(_ parts: inout Parts) -> WALFile? {
         // On a full disk the log thread creates no files, and may lack space to record a release.
-        let isNeeded = !wal.isFileComing || hasMetFullDisk || wal.awaitsFile
-        guard wal.lacksFile, !isPreparing, isNeeded else { return nil }
-        let file = wal.newFile(size: options.walFileSize)
-        parts.steps += file.creationSteps(salt: wal.salt)
-        isPreparing = true
+        let isNeeded = !writer.wal.isFileComing || writer.hasMetFullDisk || writer.wal.awaitsFile
+        guard writer.wal.lacksFile, !writer.isPreparing, isNeeded else { return nil }
+        let file = writer.wal.newFile(size: logs.options.walFileSize)
+        parts.steps += file.creationSteps(salt: writer.wal.salt)
+        writer.isPreparing = true
         return file
     }
 
     /// Records that all flushed entries are synced, and schedules the hard slots that say so.
-    private mutating func noteSynced() {
+    private func noteSynced() {
         for slot in dirtySlots.sorted() {
-            groups[slot].synced = groups[slot].flushed
-            guard groups[slot].hard.segmentEnd < groups[slot].flushed else { continue }
-            groups[slot].hard.segmentEnd = groups[slot].flushed
-            changedEnds.insert(slot)
+            logs.groups[slot].synced = logs.groups[slot].flushed
+            guard logs.groups[slot].hard.segmentEnd < logs.groups[slot].flushed else { continue }
+            logs.groups[slot].hard.segmentEnd = logs.groups[slot].flushed
+            writer.changedEnds.insert(slot)
         }
         dirtySlots = []
-    }
-
-    private mutating func evict() {
-        // The list also has the flushes of trimmed and removed logs, which retain no bytes.
-        while max(retainedBytes, retained.count * 64) > options.retainedBytes {
-            guard let (slot, through) = retained.popFirst() else { break }
-            retainedBytes -= groups[slot].evict(through: through)
-        }
     }
 }

@@ -36,10 +36,10 @@ struct LevelTests {
     @Test func `a raised level is durable, and a node with a lower maximum does not start`() throws
     {
         let disk = MemoryDisk()
-        var (store, _) = try LogStore.open(disk, identity: new)
-        store.raise(to: .base)
-        #expect(!store.hasUnwritten)
-        store.raise(to: .test)
+        let (store, _) = try LogStore.open(disk, identity: new)
+        store.writer.raise(to: .base)
+        #expect(!store.writer.hasUnwritten)
+        store.writer.raise(to: .test)
         let next = store.nextJob()
         let job = try #require(next)
         try job.run(on: disk)
@@ -51,7 +51,7 @@ struct LevelTests {
         #expect(text.contains("(0.1) supports only 1 because of its configuration"), "\(text)")
         #expect(text.contains("feature_level_max to 2 or higher"), "\(text)")
         let (again, _) = try LogStore.open(disk, identity: new)
-        #expect(again.superblock.level == .test)
+        #expect(again.writer.superblock.level == .test)
         #expect(try LogCheck.run(disk, levels: new.levels).findings.isEmpty)
     }
 
@@ -73,8 +73,8 @@ struct LevelTests {
         throws
     {
         let disk = MemoryDisk()
-        var (store, _) = try LogStore.open(disk, identity: new)
-        store.raise(to: FeatureLevel(rawValue: 7))
+        let (store, _) = try LogStore.open(disk, identity: new)
+        store.writer.raise(to: FeatureLevel(rawValue: 7))
         let next = store.nextJob()
         let job = try #require(next)
         try job.run(on: disk)
@@ -110,11 +110,11 @@ struct LevelTests {
     @Test func `the level is durable before the entries of its job`() throws {
         for operation in 1...12 {
             let disk = MemoryDisk()
-            var (store, _) = try LogStore.open(disk, identity: new)
-            store.register(GroupID(4), name: "news")
-            store.raise(to: .test)
+            let (store, _) = try LogStore.open(disk, identity: new)
+            store.writer.register(GroupID(4), name: "news")
+            store.writer.raise(to: .test)
             let chunk = LogDriver.chunk(GroupID(4), after: nil, term: Term(1), messages: 1)
-            store.append(GroupID(4), [chunk], tag: Term(1))
+            store.writer.append(GroupID(4), [chunk], tag: Term(1))
             let next = store.nextJob()
             let job = try #require(next)
             disk.fail(at: disk.operations + operation, .crash, seed: UInt64(operation))
@@ -122,7 +122,7 @@ struct LevelTests {
             let left = disk.afterPowerCut(seed: UInt64(operation))
             let (after, recovery) = try LogStore.open(left, identity: new)
             guard recovery.groups.contains(where: { $0.last.index > .zero }) else { continue }
-            #expect(after.superblock.level == .test, "crash at operation \(operation)")
+            #expect(after.writer.superblock.level == .test, "crash at operation \(operation)")
         }
     }
 }

@@ -1,26 +1,16 @@
 import WiberBase
 
 /// Keeps deletions working on a full disk, because only they can free space.
-extension LogStore {
+extension SegmentWriter {
     /// The most bytes that one retry zeroes before it deletes their files.
     private static let overwrittenMax = 256 << 20
 
-    /// Records that the flush in flight found the disk full, so that log jobs create no files.
-    public mutating func flushMetFullDisk() { hasMetFullDisk = true }
-
-    /// Records how much space the file system has.
-    public mutating func setSpace(_ level: SpaceLevel) { wal.space = level }
-
-    /// Prepares the retry of a flush that failed on a full disk and is not running.
-    ///
-    /// The retry first deletes the files that have become obsolete. It skips the writes of groups
-    /// that are being removed, and leaves the creation of a WAL file to a later flush.
-    public mutating func renew(_ job: FlushJob) -> FlushJob {
+    func renew(_ job: FlushJob) -> FlushJob {
         invariant(job.number == flushInFlight, "flush \(job.number) is not out")
         var job = job
         leaveOutEnding(&job)
-        let discarded = removed.takeDiscarded(groups)
-        let gone = removals + discarded.slots.map { groups[$0].slot.directory(0) }
+        let discarded = logs.removed.takeDiscarded(logs.groups)
+        let gone = removals + discarded.slots.map { logs.groups[$0].record.directory(0) }
         job.leaveOut(gone)
         if let path = job.compaction?.path,
             gone.contains(path) || gone.contains(path + SegmentName.unfinished)
@@ -43,14 +33,14 @@ extension LogStore {
         return job
     }
 
-    private mutating func leaveOutEnding(_ job: inout FlushJob) {
-        let slots = job.removals.ending + removed.takeEnding()
+    private func leaveOutEnding(_ job: inout FlushJob) {
+        let slots = job.removals.ending + logs.removed.takeEnding()
         job.removals.ending = []
-        removed.ended += slots
+        logs.removed.ended += slots
         if let compaction = job.compaction, slots.contains(compaction.slot) { job.compaction = nil }
         job.parts.removeAll { slots.contains($0.slot) }
         for slot in slots {
-            let directories = (0...2).map(groups[slot].slot.directory)
+            let directories = (0...2).map(logs.groups[slot].record.directory)
             job.leaveOut([directories[0]])
             dirtyFiles = dirtyFiles.filter { !$0.hasPrefix(directories[0] + "/") }
             dirtyDirectories.subtract(directories)

@@ -15,7 +15,7 @@ import WiberBase
 /// copy but no hard state is therefore damaged, and never new
 /// (docs/invariants.md, "Replica identity"). Both copies are written again when the replica is
 /// removed or added back, and when another group takes over the slot (decision 39).
-struct GroupSlot: SlotRecord {
+struct GroupRecord: SlotRecord {
     static let magic: UInt32 = 0x3152_4757
     static let slotSize = 512
     static let path = "groups"
@@ -52,14 +52,14 @@ struct GroupSlot: SlotRecord {
     static func decodeFields(
         _ reader: inout ByteReader,
         generation: UInt64
-    ) throws(CodecError) -> GroupSlot {
+    ) throws(CodecError) -> GroupRecord {
         let group = try reader.identifier(GroupID.self)
         let number = try reader.integer(UInt64.self)
         let name = try reader.string(limit: 255)
         guard isValidName(name, of: group) else {
             throw .invalid(field: "name", value: UInt64(name.utf8.count))
         }
-        return GroupSlot(
+        return GroupRecord(
             generation: generation,
             group: group,
             number: number,

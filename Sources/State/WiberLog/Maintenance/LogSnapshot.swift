@@ -53,72 +53,11 @@ public struct LogSnapshot: Sendable {
     }
 }
 
-extension LogStore {
-    /// Plans the read of a snapshot's entry, which is the log's first unless `index` is given.
-    ///
-    /// - Returns: `nil` if the entry is not in a segment, or if the default is an untrimmed start.
-    public func snapshotPlan(_ group: GroupID, from index: LogIndex? = nil) -> ReadPlan? {
-        guard let slot = slots[group], !groups[slot].isImpaired,
-            groups[slot].base.index > .zero
-                || index != nil
-        else { return nil }
-        return plan(group, from: index ?? groups[slot].firstIndex, byteBudget: 1)
-    }
-
-    /// A snapshot for another replica that starts at the entry `first`.
-    ///
-    /// - Returns: `nil` if the entry is not in a segment, or the configuration before it is
-    ///   unknown.
-    public func snapshot(_ group: GroupID, from first: Chunk) -> LogSnapshot? {
-        guard let slot = slots[group], !groups[slot].isImpaired else { return nil }
-        let index = first.header.index
-        guard let term = groups[slot].term(at: index.previous),
-            groups[slot].term(at: index) == first.header.term, index > LogIndex(1),
-            var header = groups[slot].header(holding: index)
-        else { return nil }
-        header.baseIndex = index
-        header.baseSequence = first.header.baseSequence
-        header.previousTerm = term
-        header.previousChecksum = first.header.previousChecksum
-        header.generation = 0
-        header.isCompressed = false
-        return LogSnapshot(first: first, header)
-    }
-
-    /// Restores the header of a group's first segment with the next flush, in a new file if needed.
-    ///
-    /// - Returns: `false` if the group is not in recovery, or its log does not start at the
-    ///   snapshot.
-    public mutating func repairStart(
-        _ snapshot: LogSnapshot,
-        _ damage: Damage,
-        token: UInt64
-    ) -> Bool {
-        let group = snapshot.header.group
-        guard let slot = slots[group], groups[slot].recovery != nil,
-            snapshot.entry.index == groups[slot].hard.logStart
-        else { return false }
-        var header = snapshot.header
-        if let name = SegmentName(path: damage.path) {
-            guard name.baseIndex == header.baseIndex, name.baseSequence == header.baseSequence
-            else { return false }
-            header.generation = name.generation
-            header.isCompressed = name.isCompressed
-        }
-        var bytes = header.encode()
-        if header.isCompressed {
-            bytes = bytes.withUnsafeBytes { Block.encode($0, start: 0, mayCompress: false) }
-        }
-        let path = groups[slot].directory + "/" + header.name
-        return repair(group, path, offset: 0, with: bytes, token: token)
-    }
-}
-
 extension GroupLog {
     /// The header of the segment that contains `index`, if there is one.
     ///
     /// The result is `nil` if a configuration chunk within that segment may precede the entry.
-    fileprivate func header(holding index: LogIndex) -> SegmentHeader? {
+    func header(holding index: LogIndex) -> SegmentHeader? {
         if let active, index >= active.header.baseIndex {
             let isFirst = index == active.header.baseIndex
             return isFirst || !active.hasConfiguration ? active.header : nil

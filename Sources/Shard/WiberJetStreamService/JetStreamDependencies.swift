@@ -7,7 +7,7 @@ import WiberStorage
 import WiberTransport
 
 /// The lower layers, from which each component takes the parts that it uses.
-struct StreamsDependencies {
+struct JetStreamDependencies {
     let shard: ShardContext
     let storage: Storage
     let transport: Transport

@@ -15,7 +15,7 @@ struct SlotTests {
         return slot
     }()
 
-    static let group = GroupSlot(generation: 1, group: GroupID(7), number: 4, name: "orders-1")
+    static let group = GroupRecord(generation: 1, group: GroupID(7), number: 4, name: "orders-1")
 
     static let superblock: Superblock = {
         var block = Superblock(

@@ -78,11 +78,15 @@ package final class Broker {
         messages = MessageReader(lower, archive)
         admin = AdminService(lower, backups, messages)
         copies = CopyWriter(lower, commits, consumerLog, idle, admission)
+        idle.hasQueuedPublishes = { [unowned publisher] in publisher.hasQueued($0) }
         backups.onEnd = { [unowned retention] slot in retention.trimFiles(slot) }
     }
 
     /// Sets the component that knows which new messages consumers need.
     package func connect(to interest: any InterestOracle) { admission.interest = interest }
+
+    /// The components with state for each topic that other targets cannot name.
+    package var privateComponents: [any TopicComponent] { [admission, restorer] }
 
     // MARK: - Group events
 
@@ -115,31 +119,6 @@ package final class Broker {
     package func stopLeading(_ slot: GroupSlot) {
         failAccepted(slot)
         publisher.returnForwards(slot)
-        consumerLog.stopLeading(slot)
-        republisher.stopLeading(slot)
-    }
-
-    /// Abandons the disk reads for a retired replica.
-    package func didRetire(_ slot: GroupSlot) {
-        consumerLog.reset(slot)
-        retention.didRetire(slot)
-        relocator.reset(slot)
-        indexer.didRetire(slot)
-        admission.didRetire(slot)
-    }
-
-    /// Clears the state of a slot that now holds another group, or none.
-    package func reset(_ slot: GroupSlot) {
-        commits.reset(slot)
-        consumerLog.reset(slot)
-        idle.reset(slot)
-        admission.reset(slot)
-        publisher.reset(slot)
-        retention.reset(slot)
-        relocator.reset(slot)
-        indexer.reset(slot)
-        purger.reset(slot)
-        restorer.reset(slot)
     }
 
     /// Reports an unknown outcome for accepted requests, which the next leader may still commit.

@@ -74,13 +74,6 @@ package final class Cluster {
         commands.delegate = delegate
     }
 
-    /// Clears the per-group state of a slot that is being freed or reused.
-    package func reset(_ slot: GroupSlot) {
-        leadership.reset(slot)
-        reports.reset(slot)
-        reassigner.reset(slot)
-    }
-
     /// Runs the control plane's deferred work, at the end of a group's turn.
     package func endTurn(of slot: GroupSlot) {
         commands.endTurn(of: slot)

@@ -7,7 +7,7 @@ import WiberTopic
 import WiberTransport
 
 /// Broadcasts each leader's view of its topics, so that every node can answer `STATS`.
-package final class TopicReports {
+package final class TopicReports: TopicComponent {
     private let shard: ShardContext
     private let peers: PeerTable
     private let links: PeerTransport
@@ -46,7 +46,7 @@ package final class TopicReports {
     ///
     /// An active topic reports changes at most twice a second. Every topic reports every 10
     /// seconds.
-    package func sendIfDue(_ slot: GroupSlot) {
+    package func sweep(_ slot: GroupSlot) {
         guard groups[slot].isLeader, groups[slot].id != .meta, peers.count > 1 else { return }
         let interval = groups.isActive(slot) ? Instant.Span.milliseconds(500) : .seconds(10)
         if let last = states[slot].sent?.at, shard.now.since(last) < interval { return }
@@ -147,7 +147,7 @@ package final class TopicReports {
     // MARK: Helpers
 
     /// Clears the state of a slot that is being freed or reused.
-    func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
+    package func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
 
     private func report(_ slot: GroupSlot) -> TopicReport {
         let group = groups[slot]

@@ -15,7 +15,7 @@ package import WiberTransport
 /// A leader takes over a topic's consumers once it has applied an entry of its own term, and drops
 /// them when it stops leading. On the other replicas, the service keeps the copies of volatile
 /// consumers.
-package final class ConsumerService: InterestOracle {
+package final class ConsumerService: InterestOracle, TopicComponent {
     let context: DeliveryContext
     private let groups: GroupTable
     private let consumerLog: ConsumerLog

@@ -16,7 +16,7 @@ import WiberTopic
 /// The topic's leader accepts one block at a time, and replies once it is committed. Messages that
 /// the topic already has are skipped, and the records of consumers only state facts again. A client
 /// may therefore safely resend a block.
-final class Restorer {
+final class Restorer: TopicComponent {
     private let shard: ShardContext
     private let log: LogScheduler
     private let disk: DiskHealth

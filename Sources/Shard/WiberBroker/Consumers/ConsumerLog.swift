@@ -26,7 +26,7 @@ package struct StatePiece {
 ///
 /// After an activation, the state is loaded in the background by replaying the state entries from
 /// the last checkpoint on. From then on it follows the applied entries (decision 33).
-package final class ConsumerLog {
+package final class ConsumerLog: TopicComponent {
     private let shard: ShardContext
     private let log: LogScheduler
     private let disk: DiskHealth
@@ -318,13 +318,17 @@ package final class ConsumerLog {
 
     // MARK: - Lifecycle
 
+    package func sweep(_ slot: GroupSlot) { load(slot) }
+
+    package func didRetire(_ slot: GroupSlot) { reset(slot) }
+
     /// Forgets the entries that this node appended as the leader.
-    func stopLeading(_ slot: GroupSlot) {
+    package func stopLeading(_ slot: GroupSlot) {
         let state = states[slot]
         (state.appendedFrom, state.unapplied) = (nil, 0)
         (state.appendedPositions, state.lastConsumerEntry) = (nil, .zero)
     }
 
     /// Discards the state of a retired replica, or of a slot that now holds another group.
-    func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
+    package func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
 }

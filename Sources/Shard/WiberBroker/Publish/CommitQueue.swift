@@ -15,7 +15,7 @@ import WiberTransport
 /// Each request waits for a log index, its fence. Requests are answered in order once their fences
 /// are applied (docs/invariants.md, "Acknowledged messages"). If this node loses leadership first,
 /// their outcome is unknown.
-package final class CommitQueue {
+package final class CommitQueue: TopicComponent {
     private let shard: ShardContext
     private let log: LogScheduler
     private let peers: PeerTable
@@ -277,7 +277,7 @@ package final class CommitQueue {
     // MARK: - Lifecycle and metrics
 
     /// Clears the state of a slot that now holds another group, or none.
-    func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
+    package func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
 
     var metrics: [Metric] {
         [

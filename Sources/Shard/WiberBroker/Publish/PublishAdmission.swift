@@ -15,7 +15,7 @@ import WiberTransport
 ///
 /// The checks cover headers, conditions, duplicates and quotas. Replies that depend on the log wait
 /// in the ``CommitQueue``.
-final class PublishAdmission {
+final class PublishAdmission: TopicComponent {
     private let shard: ShardContext
     private let log: LogScheduler
     private let disk: DiskHealth
@@ -411,6 +411,8 @@ final class PublishAdmission {
     }
 
     // MARK: - Lifecycle and metrics
+
+    func stopLeading(_ slot: GroupSlot) { republisher.stopLeading(slot) }
 
     /// Clears the state of a slot that now holds another group, or none.
     func reset(_ slot: GroupSlot) {

@@ -16,7 +16,7 @@ import WiberTransport
 /// publish waits in the topic's outbox until it is admitted, forwarded or refused. The outbox is
 /// drained in order, so the publishes of one connection are stored in the order in which they
 /// arrived.
-package final class Publisher {
+package final class Publisher: TopicComponent {
     let shard: ShardContext
     private let log: LogScheduler
     private let disk: DiskHealth
@@ -298,7 +298,7 @@ package final class Publisher {
     /// Refuses the publishes that have waited too long for a leader.
     ///
     /// A leader that admits publishes holds them only for the subject index, which has its own limit.
-    package func expireQueued(_ slot: GroupSlot) {
+    package func sweep(_ slot: GroupSlot) {
         guard hasQueued(slot), states[slot].outstandingForwards > 0 || !admission.mayAdmit(slot)
         else { return }
         while let batch = states[slot].outbox.first,
@@ -390,7 +390,7 @@ package final class Publisher {
     // MARK: - Lifecycle and metrics
 
     /// Clears the state of a slot that now holds another group, or none.
-    func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
+    package func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
 
     /// Counts a publish that a frontend has refused because no leader could confirm its topic.
     package func countRefusalWithoutLeader() { counters.refusedWithoutLeader += 1 }

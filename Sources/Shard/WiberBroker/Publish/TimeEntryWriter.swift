@@ -6,7 +6,7 @@ import WiberTime
 import WiberTopic
 
 /// Advances the log time of quiet topics, so that event-time subscribers make progress.
-package final class TimeEntryWriter {
+package final class TimeEntryWriter: TopicComponent {
     private let shard: ShardContext
     private let groups: GroupTable
     private let clocks: TopicClocks
@@ -52,4 +52,7 @@ package final class TimeEntryWriter {
         return clocks.logTime(slot).rawValue >= since.rawValue
             &+ ReorderWindow.quietTime.nanoseconds
     }
+
+    /// Does nothing, because this component has no state of its own for a slot.
+    package func reset(_ slot: GroupSlot) {}
 }

@@ -14,7 +14,7 @@ import WiberTransport
 /// newer message. The leader therefore claims the topic in the meta log before it stores any
 /// message, and each deletion names a claim. A later claim, in a new term or a new round, makes the
 /// pending deletion void.
-package final class IdleExpiry {
+package final class IdleExpiry: TopicComponent {
     private let shard: ShardContext
     private let peers: PeerTable
     private let links: PeerTransport
@@ -23,6 +23,9 @@ package final class IdleExpiry {
     private let meta: MetaStore
     private let commands: CommandRouter
     private let commits: CommitQueue
+    /// Whether a topic has subscribers or consumers on this node, which the layers above know.
+    package var hasSubscribers: (GroupSlot) -> Bool = { _ in false }
+    var hasQueuedPublishes: (GroupSlot) -> Bool = { _ in false }
 
     /// The minimum time between two reports that a topic has subscribers.
     private static let useInterval = Instant.Span.seconds(1)
@@ -58,12 +61,12 @@ package final class IdleExpiry {
     // MARK: - Tracking use
 
     /// Reports the use of a topic to its leader, and on the leader deletes the topic if it is idle.
-    package func sweep(_ slot: GroupSlot, hasSubscribers: Bool, hasQueuedPublishes: Bool) {
+    package func sweep(_ slot: GroupSlot) {
         guard let timeout = groups[slot].configuration.deleteAfterIdle, groups[slot].id != .meta,
             !shard.isStopping, !groups[slot].configuration.isRestoring
         else { return }
-        if hasSubscribers { reportUse(slot) }
-        guard groups[slot].isLeader, !commits.hasWaiters(slot), !hasQueuedPublishes,
+        if hasSubscribers(slot) { reportUse(slot) }
+        guard groups[slot].isLeader, !commits.hasWaiters(slot), !hasQueuedPublishes(slot),
             groups[slot].topic.isBuilderEmpty, isIdle(slot, for: timeout)
         else { return }
         guard hasClaim(slot) else { return requestClaim(slot) }
@@ -141,5 +144,5 @@ package final class IdleExpiry {
     // MARK: - Lifecycle
 
     /// Clears the state of a slot that now holds another group, or none.
-    func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
+    package func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
 }

@@ -13,7 +13,7 @@ import WiberTopic
 ///
 /// The leader records each deletion in the log, as it does for retention. It replies once the
 /// deletion is applied and a majority has confirmed its leadership.
-package final class Purger {
+package final class Purger: TopicComponent {
     private let shard: ShardContext
     private let disk: DiskHealth
     private let diskReads: DiskReads
@@ -179,7 +179,7 @@ package final class Purger {
     }
 
     /// Continues the topic's purges, if this node is the leader.
-    package func advance(_ slot: GroupSlot) { advance(slot, isSweep: true) }
+    package func sweep(_ slot: GroupSlot) { advance(slot, isSweep: true) }
 
     private func advance(_ slot: GroupSlot, isSweep: Bool) {
         guard groups[slot].isLeader, !states[slot].purges.isEmpty else { return }
@@ -367,7 +367,7 @@ package final class Purger {
     // MARK: - Lifecycle and metrics
 
     /// Clears the state of a slot that now holds another group, or none.
-    func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
+    package func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
 
     var metrics: [Metric] {
         [

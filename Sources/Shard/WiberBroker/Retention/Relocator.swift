@@ -11,7 +11,7 @@ import WiberTopic
 ///
 /// ``Retention`` can then delete those segments, although the topic's first message stays
 /// (decision 38). Only the leader relocates, in the background and at the pace of compaction.
-package final class Relocator {
+package final class Relocator: TopicComponent {
     private let shard: ShardContext
     private let log: LogScheduler
     private let disk: DiskHealth
@@ -86,8 +86,10 @@ package final class Relocator {
         advance(state, slot)
     }
 
+    package func didRetire(_ slot: GroupSlot) { reset(slot) }
+
     /// Forgets the pass of a replica that is retired, or of a slot that holds another group.
-    func reset(_ slot: GroupSlot) {
+    package func reset(_ slot: GroupSlot) {
         if !states.isEmpty { states[slot] = nil }
     }
 

@@ -16,7 +16,7 @@ import WiberTransport
 /// The leader expires individual messages and records each decision in the log. It also announces
 /// how far the reachable replicas have the log. Each replica deletes segments only up to that index
 /// (docs/invariants.md, "Log trimming").
-package final class Retention {
+package final class Retention: TopicComponent {
     private let shard: ShardContext
     private let log: LogScheduler
     private let disk: DiskHealth
@@ -326,13 +326,13 @@ package final class Retention {
     // MARK: - Lifecycle and metrics
 
     /// Clears the state of a slot that now holds another group, or none.
-    func reset(_ slot: GroupSlot) {
+    package func reset(_ slot: GroupSlot) {
         states.store(State(), at: slot)
         closer.reset(slot)
     }
 
     /// Forgets the progress of a retired replica.
-    func didRetire(_ slot: GroupSlot) {
+    package func didRetire(_ slot: GroupSlot) {
         markers.didRetire(slot)
         closer.reset(slot)
         states[slot].replicatedTo = .zero

@@ -12,7 +12,7 @@ import WiberTopic
 ///
 /// A rollup may delete more messages than
 /// one chunk can list. If its leader fails before all are listed, the next leader finishes it.
-package final class SubjectIndexer {
+package final class SubjectIndexer: TopicComponent {
     private let work: WorkMeter
     private let log: LogScheduler
     private let disk: DiskHealth
@@ -200,7 +200,7 @@ package final class SubjectIndexer {
     // MARK: - Finishing rollups
 
     /// Checks the next chunk that may contain an unfinished rollup, if this node is the leader.
-    package func sweepRollups(_ slot: GroupSlot) {
+    package func sweep(_ slot: GroupSlot) {
         guard groups[slot].isLeader, !states[slot].isReadingRollups,
             let next = topics[slot].rollupsNeed()
         else { return }
@@ -237,10 +237,10 @@ package final class SubjectIndexer {
     // MARK: - Lifecycle
 
     /// Clears the state of a slot that now holds another group, or none.
-    func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
+    package func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
 
     /// Abandons the reads for a retired replica.
-    func didRetire(_ slot: GroupSlot) {
+    package func didRetire(_ slot: GroupSlot) {
         states[slot].indexRead = nil
         states[slot].isReadingRollups = false
         states[slot].summarized = .zero

@@ -11,7 +11,7 @@ import WiberTransport
 ///
 /// A leader steps aside on request, when its disk is full or hangs, and when its clock is an
 /// outlier.
-package final class Leadership {
+package final class Leadership: TopicComponent {
     private let shard: ShardContext
     private let log: LogScheduler
     private let disk: DiskHealth
@@ -49,7 +49,7 @@ package final class Leadership {
     }
 
     /// Clears the state of a slot that is being freed or reused.
-    func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
+    package func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
 
     // MARK: Requested transfers
 

@@ -17,7 +17,7 @@ import WiberTransport
 /// In both cases, new members first catch up as learners. One joint change then promotes them and
 /// removes the leaving voters (Raft §6). The removed nodes drop their replicas only after that
 /// change has committed.
-package final class Reassigner {
+package final class Reassigner: TopicComponent {
     private let shard: ShardContext
     private let peers: PeerTable
     private let groups: GroupTable
@@ -64,7 +64,7 @@ package final class Reassigner {
     }
 
     /// Clears the state of a slot that is being freed or reused.
-    func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
+    package func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
 
     // MARK: The meta group
 
@@ -117,7 +117,7 @@ package final class Reassigner {
     ///
     /// This waits for the current topic list. After a start, the applied metadata may end in a move
     /// that finished long ago.
-    package func sweepMove(_ slot: GroupSlot) {
+    package func sweep(_ slot: GroupSlot) {
         let id = groups[slot].id
         guard groups[slot].isLeader, id != .meta, !shard.isStopping, topicSync.areTopicsKnown,
             states[slot].nextStep <= shard.now

@@ -9,7 +9,7 @@ package import WiberShardContext
 ///
 /// Copying starts when the node takes over a topic's consumers, because the positions are part of
 /// the same state (decision 40).
-package final class CopyService {
+package final class CopyService: TopicComponent {
     private let context: DeliveryContext
     private let groups: GroupTable
     private let consumers: ConsumerService
@@ -77,6 +77,8 @@ package final class CopyService {
         guard !copiers.isEmpty else { return }
         for copier in copiers[slot] ?? [] { copier.didCommit() }
     }
+
+    package func reset(_ slot: GroupSlot) { stopLeading(slot) }
 
     /// Stops copying into and from a topic that this node no longer leads.
     package func stopLeading(_ slot: GroupSlot) {

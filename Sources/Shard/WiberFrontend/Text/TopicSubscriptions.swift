@@ -13,7 +13,7 @@ import WiberTransport
 ///
 /// A subscription is a position in the topic's log. Nothing is queued for a slow subscriber: it
 /// falls behind, and later reads from disk.
-package final class TopicSubscriptions {
+package final class TopicSubscriptions: TopicComponent {
     private let shard: ShardContext
     private let diskReads: DiskReads
     private let clients: ClientTable

@@ -13,7 +13,7 @@ import WiberTopic
 /// and direct gets wait for a read index of their own.
 /// Every other request first waits until a majority has confirmed the leadership, and until the
 /// publishes before it are applied (docs/invariants.md, "Linearizable reads").
-package final class LeaderRequests: RequestHandler {
+package final class LeaderRequests: RequestHandler, TopicComponent {
     private let shard: ShardContext
     private let groups: GroupTable
     private let readIndex: ReadIndex
@@ -158,6 +158,9 @@ package final class LeaderRequests: RequestHandler {
             first.request.withMessage { performConfirmed($0, horizon: first.horizon, slot) }
         }
     }
+
+    /// Does nothing, because the retirement of the slot's replica has emptied its queue.
+    package func reset(_ slot: GroupSlot) {}
 
     /// Passes the waiting requests on to the next leader.
     ///

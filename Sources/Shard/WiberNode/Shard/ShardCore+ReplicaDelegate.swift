@@ -107,15 +107,7 @@ extension ShardCore: ReplicaDelegate {
         applier.replay(committed)
     }
 
-    package func slotWasReset(_ slot: GroupSlot) {
-        replicas.readIndex.reset(slot)
-        repair.eraser.reset(slot)
-        cluster.reset(slot)
-        broker.reset(slot)
-        copies.stopLeading(slot)
-        consumers.reset(slot)
-        frontend.subscriptions.reset(slot)
-    }
+    package func slotWasReset(_ slot: GroupSlot) { topics.reset(slot) }
 
     package func activationFailed(_ group: GroupID) { repair.segmentRepair.retryLater(group) }
 
@@ -123,16 +115,13 @@ extension ShardCore: ReplicaDelegate {
 
     package func didRetire(_ slot: GroupSlot) {
         cluster.meta.invalidateCache()
-        repair.eraser.didRetire(slot)
-        broker.didRetire(slot)
+        topics.didRetire(slot)
     }
 
     package func willRemoveReplica(of group: GroupID) { repair.forget(group) }
 
     private func stopLeading(_ slot: GroupSlot) {
         broker.stopLeading(slot)
-        copies.stopLeading(slot)
-        consumers.stopLeading(slot)
-        jetStream.leader.stopLeading(slot)
+        topics.stopLeading(slot)
     }
 }

@@ -35,6 +35,7 @@ public final class ShardCore {
     let frontend: Frontend
     let applier: MetaApplier
     let shutdown: Shutdown
+    let topics: TopicComponents
     private let sweeper: Sweeper
     let status: NodeStatus
     /// A read-only view of the shard, for the simulator and for tests.
@@ -114,7 +115,8 @@ public final class ShardCore {
         )
         applier = MetaApplier(lower)
         shutdown = Shutdown(lower)
-        sweeper = Sweeper(lower, shutdown)
+        topics = TopicComponents(lower)
+        sweeper = Sweeper(lower, topics, shutdown)
         status = NodeStatus(lower)
         inspector = ShardInspector(lower)
         start(recovery)

@@ -22,13 +22,13 @@ final class Sweeper {
     private let repair: Repair
     private let cluster: Cluster
     private let broker: Broker
-    private let consumers: ConsumerService
     private let copies: CopyService
     private let jetStream: JetStreamService
     private let frontend: Frontend
+    private let topics: TopicComponents
     private let shutdown: Shutdown
 
-    init(_ lower: NodeDependencies, _ shutdown: Shutdown) {
+    init(_ lower: NodeDependencies, _ topics: TopicComponents, _ shutdown: Shutdown) {
         shard = lower.shard
         storage = lower.storage
         transport = lower.transport
@@ -36,10 +36,10 @@ final class Sweeper {
         repair = lower.repair
         cluster = lower.cluster
         broker = lower.broker
-        consumers = lower.consumers
         copies = lower.copies
         jetStream = lower.jetStream
         frontend = lower.frontend
+        self.topics = topics
         self.shutdown = shutdown
     }
 
@@ -120,26 +120,7 @@ final class Sweeper {
 
     /// Advances the timeouts, retention and moves of one topic.
     private func sweepTopic(_ slot: GroupSlot) {
-        broker.publisher.expireQueued(slot)
-        replicas.readIndex.expire(slot)
-        broker.retention.deleteExpiredFiles(slot)
-        broker.consumerLog.load(slot)
-        consumers.sweep(slot)
-        copies.sweep(slot)
-        broker.purger.advance(slot)
-        broker.indexer.sweepRollups(slot)
-        broker.retention.sweep(slot)
-        broker.relocator.sweep(slot)
-        broker.timeEntries.sweep(slot)
-        cluster.reassigner.sweepMove(slot)
-        broker.idle.sweep(
-            slot,
-            hasSubscribers: !frontend.subscriptions.subscribers(slot).isEmpty
-                || consumers[slot]?.count ?? 0 > 0,
-            hasQueuedPublishes: broker.publisher.hasQueued(slot)
-        )
-        replicas.lifecycle.openReplica(slot)
-        cluster.reports.sendIfDue(slot)
+        topics.sweep(slot)
         if isBusy(slot) { replicas.groups.markActive(slot) }
     }
 

@@ -13,7 +13,7 @@ import WiberTopic
 ///
 /// The work survives a restart: the log records the erasures, and each segment records the last
 /// erasure that it reflects.
-package final class Eraser {
+package final class Eraser: TopicComponent {
     private let shard: ShardContext
     private let log: LogScheduler
     private let maintenance: SegmentMaintenance

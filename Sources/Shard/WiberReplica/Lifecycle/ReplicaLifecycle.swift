@@ -11,7 +11,7 @@ import WiberTransport
 /// A replica is first registered in the log store. Activation rebuilds its topic state from the log
 /// and creates its Raft state machine. Retiring it discards both, for example before a snapshot is
 /// installed. Removal then deletes its files.
-package final class ReplicaLifecycle {
+package final class ReplicaLifecycle: TopicComponent {
     let shard: ShardContext
     let log: LogScheduler
     let writer: LogWriter
@@ -441,4 +441,9 @@ package final class ReplicaLifecycle {
             ),
         ]
     }
+
+    /// Does nothing, because this component has no state of its own for a slot.
+    package func reset(_ slot: GroupSlot) {}
+
+    package func sweep(_ slot: GroupSlot) { openReplica(slot) }
 }

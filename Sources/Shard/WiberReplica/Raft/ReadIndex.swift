@@ -17,7 +17,7 @@ package enum ReadIndexResult {
 /// The leader confirms its commit index with a majority. The read proceeds once this node has
 /// applied that index (docs/invariants.md, "Linearizable reads"). Each read is identified by a
 /// token, its context.
-package final class ReadIndex {
+package final class ReadIndex: TopicComponent {
     private let shard: ShardContext
     private let peers: PeerTable
     private let links: PeerTransport
@@ -182,7 +182,7 @@ package final class ReadIndex {
     }
 
     /// Fails the reads whose deadline has passed, and repeats the requests that got no reply.
-    package func expire(_ slot: GroupSlot) {
+    package func sweep(_ slot: GroupSlot) {
         guard !states[slot].reads.isEmpty else { return }
         for context in states[slot].reads.keys.sorted() {
             guard let read = states[slot].reads[context] else { continue }

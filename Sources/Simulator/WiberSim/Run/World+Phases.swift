@@ -8,7 +8,7 @@ import WiberTime
 extension World {
     func begin(_ plan: FaultPlan) {
         for machineIndex in machines.indices { start(machineIndex) }
-        schedule(plan)
+        FaultInjector(world: self).schedule(plan)
         watchLeaders()
         for number in 0..<settings.workload.clients {
             let client = SimClient(name: "c\(number + 1)", seed: random.next())
@@ -29,7 +29,7 @@ extension World {
     /// a bounded time (docs/invariants.md, "Liveness").
     func checkLiveness() {
         guard checker.violation == nil else { return }
-        healAll()
+        FaultInjector(world: self).healAll()
         upgradeAll()
         for machine in members {
             machine.downFaults = 0

@@ -2,7 +2,6 @@ import WiberBase
 import WiberNode
 import WiberShardContext
 
-/// Membership changes: nodes join, leave, are replaced and are lost.
 extension World {
     /// The machine that runs a node.
     func machine(_ node: NodeID) -> Machine? {
@@ -19,7 +18,7 @@ extension World {
         return there.filter { core.inspector.hasNode($0.id) }
     }
 
-    private var newestCore: ShardCore? {
+    var newestCore: ShardCore? {
         machines.compactMap(\.core).max { one, other in
             (one.inspector.view(.meta)?.applied ?? .zero)
                 < (other.inspector.view(.meta)?.applied ?? .zero)
@@ -78,54 +77,6 @@ extension World {
         return core.inspector.nodesText + "; gone: \(gone.joined(separator: ", "))"
     }
 
-    /// Requests a membership change.
-    ///
-    /// A joining machine is started at about the same time.
-    func changeNodes(_ fault: Fault, _ machineIndex: Int, _ random: inout RandomSource) {
-        let token = UInt64(fault.number) + 6 << 32
-        let others = members.filter { $0.index != machineIndex }
-        guard let victim = random.pick(others) else { return }
-        if fault.kind == .removeNode {
-            // A topic with only two replicas cannot tolerate corruption of one.
-            if settings.scenario == .turnover, members.count(where: isStaying) < 4 { return }
-            promises[token] = .leaves(victim.id)
-            return handle(machineIndex, .admin(token, .removeNode(victim.name)))
-        }
-        // A machine that has failed to join tries again before the next spare is used.
-        guard let next = machines.first(where: { $0.id == .zero && !$0.isGone }) else { return }
-        defer { next.isAnnounced = true }
-        if fault.kind == .addNode {
-            let address = settings.address(next.index, next.name)
-            handle(machineIndex, .admin(token, .addNode(address)))
-            return startLater(next, &random)
-        }
-        if fault.kind == .loseNode {
-            guard mayLose(victim) else { return }
-            trace.record("lost", node: victim.name, [], now)
-            victim.isGone = true
-            kill(victim.index)
-        }
-        if !next.isAnnounced, random.chance(perMille: 500), !isNamed(victim.name, except: victim) {
-            next.name = victim.name
-        }
-        let address = settings.address(next.index, next.name)
-        promises[token] = .leaves(victim.id)
-        handle(machineIndex, .admin(token, .replaceNode(victim.name, by: address)))
-        startLater(next, &random)
-    }
-
-    private func isNamed(_ name: String, except other: Machine) -> Bool {
-        machines.contains { $0 !== other && $0.name == name && !$0.isGone }
-    }
-
-    private func startLater(_ machine: Machine, _ random: inout RandomSource) {
-        let machineIndex = machine.index
-        after(random.draw(0...1_000_000_000)) { world in
-            world.machines[machineIndex].isUnusedSpare = false
-            world.start(machineIndex)
-        }
-    }
-
     /// Whether every topic can lose any one node.
     ///
     /// No lost node may still be waiting for its replacement, and no topic may have two replicas.
@@ -134,14 +85,5 @@ extension World {
         guard let core = newestCore, core.inspector.isFormed else { return false }
         return !machines.contains { $0.isGone && core.inspector.hasNode($0.id) }
             && checker.groups.values.allSatisfy { $0.replicas.count != 2 }
-    }
-
-    /// Whether a node can be lost without losing acknowledged data.
-    ///
-    /// All members must be up and undamaged, and every earlier loss must have been replaced.
-    private func mayLose(_ victim: Machine) -> Bool {
-        guard let core = newestCore, !core.inspector.areNodesChanging else { return false }
-        return members.allSatisfy { $0.hasFormed && $0.core != nil }
-            && damagedMachines.isEmpty && canSpareOne
     }
 }

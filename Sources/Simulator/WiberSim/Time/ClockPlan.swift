@@ -93,7 +93,7 @@ extension World {
         for machineIndex in machines.indices {
             var outage = fault
             outage.length = machineIndex == first ? 10_000_000 : 1_000_000_000 + fault.length / 2
-            endProcess(machineIndex, outage) { $0.kill(machineIndex) }
+            ProcessFaults(world: self).endProcess(machineIndex, outage) { $0.kill(machineIndex) }
         }
     }
 

@@ -154,7 +154,9 @@ extension World {
             machine.logJobEnded = world.now
             let installs = machine.installs
             world.checker.completed(job, on: machine)
-            if machine.installs > installs { world.cutPowerAfterInstall(machine) }
+            if machine.installs > installs {
+                ProcessFaults(world: world).cutPowerAfterInstall(machine)
+            }
             world.handle(machineIndex, .logCompleted(job))
         }
     }

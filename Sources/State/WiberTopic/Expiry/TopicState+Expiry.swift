@@ -14,7 +14,7 @@ extension TopicState {
             && (configuration.allowsTimeToLive || configuration.timeToLiveDefault != nil)
     }
     /// Whether the TTLs of all messages are tracked, including those in the open chunk.
-    public var areDeadlinesComplete: Bool { deadlines?.next == openNext }
+    public var areDeadlinesComplete: Bool { deadlines?.next == openChunk.next }
     /// The number of tracked messages with a TTL.
     public var deadlineCount: Int { deadlines?.count ?? 0 }
 

@@ -82,11 +82,11 @@ extension TopicState {
 
     /// Whether a message exists, taking into account the open chunk and pending deletions.
     public func isLive(_ sequence: Sequence) -> Bool {
-        sequence >= openFirst && sequence < openNext && !removals.isGone(sequence)
+        sequence >= openFirst && sequence < openChunk.next && !removals.isGone(sequence)
     }
 
     /// The topic's first sequence once the open chunk is stored.
-    var openFirst: Sequence { max(tail.firstSequence, openRollup?.sequence ?? .zero) }
+    var openFirst: Sequence { max(tail.firstSequence, openChunk.rollup?.sequence ?? .zero) }
 
     /// Queues the removal of a message whose body has `length` bytes, unless it is already deleted.
     public mutating func remove(_ sequence: Sequence, length: UInt32) {

@@ -22,7 +22,7 @@ extension TopicState {
     /// Whether the index is needed, but did not fit the ``SubjectBudget``.
     public var isIndexTooLarge: Bool { !wantsIndex && subjects.wasOverBudget }
     /// Whether the index covers every message, including those in the open chunk.
-    public var isIndexComplete: Bool { subjects.index?.next == openNext }
+    public var isIndexComplete: Bool { subjects.index?.next == openChunk.next }
     /// The number of indexed subjects, or `nil` unless the index is complete.
     public var subjectCount: Int? { isIndexComplete ? index?.subjectCount : nil }
 
@@ -64,8 +64,8 @@ extension TopicState {
 
     /// Creates a complete index for an empty topic, which has nothing to read.
     mutating func beginIndexIfEmpty() {
-        guard committed.firstSequence == openNext, lacksMessages else { return }
-        begin(from: openNext)
+        guard committed.firstSequence == openChunk.next, lacksMessages else { return }
+        begin(from: openChunk.next)
     }
 
     /// Creates the index and the TTL tracking if needed, and advances both to `first`.
@@ -77,8 +77,8 @@ extension TopicState {
 
     /// Advances the index and the TTL tracking past messages that the log no longer has.
     public mutating func skipIndex(to sequence: Sequence) {
-        subjects.index?.skip(to: min(sequence, openNext))
-        deadlines?.skip(to: min(sequence, openNext))
+        subjects.index?.skip(to: min(sequence, openChunk.next))
+        deadlines?.skip(to: min(sequence, openChunk.next))
     }
 
     /// Adds a chunk to the index and the TTL tracking, if it has the next message that they need.
@@ -91,7 +91,7 @@ extension TopicState {
     ///
     /// - Precondition: All earlier messages that still exist have been added.
     public mutating func feedIndex(_ message: Message) {
-        guard message.sequence < openNext, !isRemoved(message.sequence) else { return }
+        guard message.sequence < openChunk.next, !isRemoved(message.sequence) else { return }
         deadlines?.feed(message)
         subjects.feed(message)
     }

@@ -30,7 +30,7 @@ extension TopicState {
         group: GroupID,
         entry: EntryID
     ) throws(ImportError) -> (chunk: Chunk, count: Int) {
-        guard configuration.isRestoring, builder.isEmpty, let first = messages.first else {
+        guard configuration.isRestoring, openChunk.isEmpty, let first = messages.first else {
             throw .notRestoring
         }
         guard first.sequence >= tail.nextSequence, first.time > tail.lastTime,
@@ -62,7 +62,7 @@ extension TopicState {
         group: GroupID,
         entry: EntryID
     ) throws(ImportError) -> Chunk? {
-        guard configuration.importsMessages, builder.isEmpty else { throw .notRestoring }
+        guard configuration.importsMessages, openChunk.isEmpty else { throw .notRestoring }
         guard next >= tail.nextSequence, next.rawValue < UInt64.max / 4 else {
             throw .outOfOrder(next)
         }

@@ -28,7 +28,7 @@ extension TopicState {
     func reachesFloor(_ rollup: PublishConditions.Rollup?, _ body: MessageBody) -> Bool {
         switch rollup {
         case nil: false
-        case .all: openNext > floor
+        case .all: openChunk.next > floor
         case .subject:
             (subjects.rolledUp(by: body) ?? []).contains { number in
                 subjects.newest(number) { !isLive($0) } >= floor

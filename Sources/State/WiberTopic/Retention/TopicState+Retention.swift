@@ -49,7 +49,7 @@ extension TopicState {
         wall: Timestamp,
         expiry: Timestamp
     ) -> Chunk? {
-        invariant(builder.isEmpty, "a trim beside \(builder.count) open messages")
+        invariant(openChunk.isEmpty, "a trim beside \(openChunk.count) open messages")
         var header = header(group: group, entry: entry)
         let before = header.firstSequence
         let removals = takeRemovals(&header, most: ChunkHeader.removalsMax)

@@ -45,10 +45,10 @@ extension Chunk {
 
 extension TopicState {
     /// Whether the ID of the last message, including the open chunk, is known.
-    public var knowsLastID: Bool { openID.sequence == openNext.previous }
+    public var knowsLastID: Bool { openChunk.lastID.sequence == openChunk.next.previous }
 
     /// The ID of the last message, including the open chunk; empty if it has none.
-    public var lastID: String { openID.text }
+    public var lastID: String { openChunk.lastID.text }
 
     /// Learns the last message's ID from the chunk that contains the message.
     ///
@@ -56,7 +56,7 @@ extension TopicState {
     ///   as having no ID.
     public mutating func findLastID(in chunk: Chunk?) {
         let last = tail.nextSequence.previous
-        guard !knowsLastID, builder.isEmpty else { return }
+        guard !knowsLastID, openChunk.isEmpty else { return }
         if let chunk {
             guard chunk.header.count > 0, chunk.header.nextSequence == tail.nextSequence else {
                 return
@@ -65,7 +65,7 @@ extension TopicState {
         } else {
             tailID.set(nil, of: last)
         }
-        openID = tailID
+        openChunk.lastID = tailID
     }
 
     /// Updates the last ID for a chunk that was appended to the log.

@@ -8,13 +8,13 @@ extension TopicState {
         ChunkHeader.lengthMax - ChunkHeader.size - ChunkHeader.rowSize
 
     /// Whether the open chunk has no messages.
-    public var isBuilderEmpty: Bool { builder.isEmpty }
+    public var isBuilderEmpty: Bool { openChunk.isEmpty }
     /// The size of the open chunk, in bytes.
-    public var builderByteCount: Int { builder.byteCount }
+    public var builderByteCount: Int { openChunk.byteCount }
 
     /// Whether a body of `length` bytes that arrives at time `wall` fits the open chunk.
     public func fits(length: Int, wall: Timestamp) -> Bool {
-        builder.fits(length: length, time: max(wall, openTime.next))
+        openChunk.fits(length: length, wall: wall)
     }
 
     /// Adds a message to the open chunk, unless it is a duplicate, fails a condition or is refused.
@@ -26,8 +26,8 @@ extension TopicState {
         wall: Timestamp,
         conditions: PublishConditions = PublishConditions()
     ) -> Admission {
-        var time = max(wall, openTime.next)
-        if Mutant.timeNotAfterLast.isOn, builder.isEmpty { time = wall }
+        var time = openChunk.nextTime(at: wall)
+        if Mutant.timeNotAfterLast.isOn, openChunk.isEmpty { time = wall }
         if let digest {
             if let original = dedup.location(of: digest, since: windowStart(time)) {
                 return .duplicate(of: original.sequence, at: original.index)
@@ -41,28 +41,23 @@ extension TopicState {
         if let other = check(conditions, body) { return other }
         let isLimited = !conditions.isDeleteMarker
         if isLimited, let refusal = refusalForMemory(body) { return .refused(refusal) }
-        let sequence = openNext
+        let sequence = openChunk.next
         beginIndexIfEmpty()
         let isIndexed = subjects.index?.next == sequence
         let isTimed = deadlines?.next == sequence
         if isLimited, let refusal = overQuota(body, conditions.rollup, isIndexed: isIndexed) {
             return .refused(refusal)
         }
-        let length = builder.append(body, time: time)
-        openNext = sequence.next
-        openTime = time
-        openBytes += UInt64(length)
+        let length = openChunk.append(body, time: time, rollsUpAll: conditions.rollup == .all)
         if let digest { dedup.insert(digest, sequence, time, Self.open) }
         if mayTrim {
             let row = HeadCursor.Row(sequence: sequence, time: time, length: UInt32(length))
             head.admit(row, from: tail.firstSequence)
         }
-        openID.set(body.id, of: sequence)
         if isTimed {
             deadlines?.append(sequence, time, body.timeToLive, UInt32(clamping: length))
             noteDeadlineMemory()
         }
-        if conditions.rollup == .all { openRollup = (sequence, openBytes - UInt64(length)) }
         if isIndexed { addOpen(body, sequence, UInt32(clamping: length), conditions.rollup) }
         return .accepted(sequence, time)
     }
@@ -100,14 +95,14 @@ extension TopicState {
             guard let newest else { return .refused(.wildcardTooCostly) }
             if newest.rawValue != expected { return .conflict(actual: newest) }
         }
-        var last = openNext.previous
+        var last = openChunk.next.previous
         if Mutant.conditionOnCommitted.isOn { last = appliedNextSequence.previous }
         if let expected = conditions.lastSequence, last.rawValue != expected {
             return .conflict(actual: last)
         }
         if let expected = conditions.lastID {
             guard knowsLastID else { return .refused(.lastIDUnknown) }
-            if !openID.is(expected) { return .otherID(actual: openNext.previous) }
+            if !openChunk.lastID.is(expected) { return .otherID(actual: openChunk.next.previous) }
         }
         if conditions.rollup == .subject,
             subjects.rolledUp(by: body, most: Self.wildcardSubjectsMax) == nil
@@ -132,7 +127,7 @@ extension TopicState {
 
     /// Discards the open chunk, and all deletions that are not in the log yet.
     public mutating func discardBuilder() {
-        builder = ChunkBuilder()
+        openChunk.discard()
         dedup.truncate(from: Self.open)
         head.discard(from: tail.nextSequence)
         let hadRemovals = removals.discard()
@@ -158,18 +153,11 @@ extension TopicState {
     ) -> Chunk {
         var header = header(group: group, entry: entry)
         header.baseLamport = max(header.baseLamport, lamport)
-        header.liveMessages &+= UInt64(builder.count)
-        header.liveBytes &+= openBytes
-        if let (sequence, bytesBefore) = openRollup {
-            header.firstSequence = sequence
-            header.liveMessages = openNext.rawValue - sequence.rawValue
-            header.liveBytes = openBytes - bytesBefore
-            openRollup = nil
-        }
-        let removals = takeRemovals(&header, most: builder.removalsMax)
-        trim(&header, next: openNext, expiry: expiry)
+        openChunk.account(in: &header)
+        let removals = takeRemovals(&header, most: openChunk.removalsMax)
+        trim(&header, next: openChunk.next, expiry: expiry)
         dedup.seal(entry.index, open: Self.open)
-        return builder.seal(header, removals: removals)
+        return openChunk.seal(header, removals: removals)
     }
 
     /// Builds a chunk without messages for the end of the log.
@@ -188,8 +176,8 @@ extension TopicState {
         header.kind = kind
         header.hasState = hasState ?? header.hasState
         if kind == .time { header.awaitsTimeEntry = false }
-        var mayMove = builder.isEmpty && !configuration.importsMessages
-        if Mutant.mirrorMovesTime.isOn { mayMove = builder.isEmpty && !configuration.isRestoring }
+        var mayMove = openChunk.isEmpty && !configuration.importsMessages
+        if Mutant.mirrorMovesTime.isOn { mayMove = openChunk.isEmpty && !configuration.isRestoring }
         header.baseTime = mayMove ? max(wall, tail.lastTime.next) : tail.lastTime
         return Chunk.control(header, bytes: bytes)
     }

@@ -28,7 +28,7 @@ extension TopicState {
             subjects.index?.goneFromWithin()
         }
         feedIndex(chunk)
-        if builder.isEmpty { resetOpen() }
+        if openChunk.isEmpty { resetOpen() }
     }
 
     /// Replays a committed chunk at startup, faster than appending and then applying it.
@@ -161,11 +161,8 @@ extension TopicState {
     private var startSequence: Sequence { Sequence(configuration.stream.firstSequence) }
 
     mutating func resetOpen() {
-        openNext = tail.nextSequence
-        openTime = tail.lastTime
-        if Mutant.tailNotFollowed.isOn { openTime = committed.lastTime }
-        openBytes = 0
-        openRollup = nil
-        openID = tailID
+        var time = tail.lastTime
+        if Mutant.tailNotFollowed.isOn { time = committed.lastTime }
+        openChunk.follow(tail.nextSequence, at: time, lastID: tailID)
     }
 }

@@ -57,15 +57,15 @@ extension TopicState {
 
     /// The usage once the open chunk is stored, without subtracting queued deletions.
     private var openUsage: Usage {
-        guard let (first, bytesBefore) = openRollup else {
+        guard let (first, bytesBefore) = openChunk.rollup else {
             return Usage(
-                messages: tail.liveMessages &+ UInt64(builder.count),
-                bytes: tail.liveBytes &+ openBytes
+                messages: tail.liveMessages &+ UInt64(openChunk.count),
+                bytes: tail.liveBytes &+ openChunk.bodyBytes
             )
         }
         return Usage(
-            messages: openNext.rawValue - first.rawValue,
-            bytes: openBytes - bytesBefore
+            messages: openChunk.next.rawValue - first.rawValue,
+            bytes: openChunk.bodyBytes - bytesBefore
         )
     }
 
@@ -79,7 +79,7 @@ extension TopicState {
         _ rollup: PublishConditions.Rollup?
     ) -> [MessageIndex.Row] {
         guard let number = number(of: body) else { return [] }
-        let end = openNext
+        let end = openChunk.next
         if rollup == .subject {
             return decide { index, isGone in
                 index.oldest(number, before: end, keep: 0, most: .max, isGone: isGone)

@@ -24,14 +24,7 @@ public struct TopicState {
     public internal(set) var tail = Tail()
     /// The state after the last applied chunk.
     public internal(set) var committed = Tail()
-    var builder = ChunkBuilder()
-    /// The next sequence, after the messages in the open chunk.
-    var openNext = Sequence(1)
-    var openTime = Timestamp.zero
-    var openBytes: UInt64 = 0
-    /// The open message that rolls up the entire topic, and the size of the open messages before
-    /// it.
-    var openRollup: (sequence: Sequence, bytesBefore: UInt64)?
+    var openChunk = OpenChunk()
     var dedup: DedupTable
     /// Whether an ID was refused for lack of memory since the last trim chunk.
     var wasIDRefused = false
@@ -56,10 +49,7 @@ public struct TopicState {
     /// The expired messages that may still need a delete marker.
     var markers = MarkerChecks()
     /// The ID of the last message in the log.
-    ///
-    /// `openID` also covers the open chunk.
     var tailID = LastID()
-    var openID = LastID()
     var rate = RateMeter()
     /// An upper bound on the timestamp of the last message with an event time, if known.
     var lastEventStamp: Timestamp?
@@ -130,7 +120,7 @@ public struct TopicState {
     /// The sequence after the last committed message.
     public var appliedNextSequence: Sequence { committed.nextSequence }
     /// The sequence after the last message that was admitted, which may not be committed.
-    public var admittedNextSequence: Sequence { openNext }
+    public var admittedNextSequence: Sequence { openChunk.next }
     /// The number of retained messages.
     public var liveMessages: UInt64 { committed.liveMessages }
     /// The total size of the retained messages' bodies, in bytes.
@@ -142,7 +132,7 @@ public struct TopicState {
     /// The timestamp of the last committed message or control entry.
     public var lastTime: Timestamp { committed.lastTime }
     /// The latest timestamp assigned so far, including the open chunk.
-    public var newestTime: Timestamp { openTime }
+    public var newestTime: Timestamp { openChunk.time }
     /// The timestamp of the message that retention would delete next, if it is loaded.
     public var headTime: Timestamp? { head.first?.time }
     /// The time since which the topic has needed a `time` entry, or `nil` if it needs none.

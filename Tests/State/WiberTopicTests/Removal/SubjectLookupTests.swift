@@ -37,10 +37,10 @@ struct SubjectLookupTests {
         for round in 1...60 as ClosedRange<UInt64> {
             for _ in 0..<Int.random(in: 1...4, using: &random) {
                 let subject = "t.\(Int.random(in: 0..<3, using: &random))"
-                subjects[topic.openNext] = subject
+                subjects[topic.openChunk.next] = subject
                 _ = topic.publish("x", subject: subject, wall: round)
             }
-            let some = UInt64.random(in: 1...topic.openNext.rawValue, using: &random)
+            let some = UInt64.random(in: 1...topic.openChunk.next.rawValue, using: &random)
             if round.isMultiple(of: 3) { topic.remove(Sequence(some), length: 6) }
             topic.applied(topic.sealed(at: round))
             if round.isMultiple(of: 5) { _ = topic.sweepSubjects(most: 8, isLeader: true) }

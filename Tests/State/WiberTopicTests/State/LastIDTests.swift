@@ -46,7 +46,9 @@ struct LastIDTests {
         var follower = TopicState(configuration: configuration(dedup: .none))
         for chunk in chunks { follower.follow(chunk) }
         func last(_ topic: TopicState) -> [String] {
-            ["a", "b", "c", "d"].filter { topic.openID.is(Array($0.utf8)) && topic.knowsLastID }
+            ["a", "b", "c", "d"].filter {
+                topic.openChunk.lastID.is(Array($0.utf8)) && topic.knowsLastID
+            }
         }
         #expect(last(leader) == ["d"] && last(follower) == ["d"])
         follower.truncated(from: LogIndex(3), last: chunks[1])

@@ -4,7 +4,9 @@ import WiberNode
 import WiberRaft
 
 /// Disks that are lost while a cluster forms (docs/invariants.md, "Cluster formation").
-extension World {
+struct FounderFaults {
+    unowned let world: World
+
     /// Whether a majority still has the `form` entry after this disk is lost.
     ///
     /// Otherwise the cluster has lost its majority, and forced founders can form a second one
@@ -12,14 +14,14 @@ extension World {
     func mayWipe(_ machine: Machine) -> Bool {
         func end(_ machine: Machine) -> LogIndex { machine.durable[.meta]?.through ?? .zero }
         // Until the entry is committed, assume that only the longest log has it.
-        let needed = checker.formation ?? machines.map(end).max() ?? .zero
-        let without = machines.filter { $0 === machine || end($0) < needed }
-        return end(machine) < (checker.formation ?? LogIndex(1))
-            || without.count <= machines.count / 2
+        let needed = world.checker.formation ?? world.machines.map(end).max() ?? .zero
+        let without = world.machines.filter { $0 === machine || end($0) < needed }
+        return end(machine) < (world.checker.formation ?? LogIndex(1))
+            || without.count <= world.machines.count / 2
     }
 
     func wipe(_ machine: Machine) {
-        kill(machine.index)
+        world.kill(machine.index)
         machine.disk.wipe()
         machine.isWiped = true
     }
@@ -31,53 +33,56 @@ extension World {
     /// founder then acknowledges further entries, loses its disk, and can reach only the stale
     /// nodes.
     func loseFounder(until end: UInt64) {
-        let late = machines.first { machine in
+        let late = world.machines.first { machine in
             guard let core = machine.core, !core.inspector.isFormed else { return false }
             return core.inspector.storesInLog != nil && core.inspector.view(.meta)?.role != .leader
         }
         guard let late else {
-            guard now < end else { return }
-            return after(200_000) { world in
-                if !world.areFaultsOver { world.loseFounder(until: end) }
+            guard world.now < end else { return }
+            return world.after(200_000) { world in
+                if !world.areFaultsOver { FounderFaults(world: world).loseFounder(until: end) }
             }
         }
-        let others = machines.map(\.index).filter { $0 != late.index }
+        let others = world.machines.map(\.index).filter { $0 != late.index }
         let pairs = others.flatMap { [($0, late.index), (late.index, $0)] }
-        for (from, to) in pairs { block(from: from, to: to) }
-        after(random.draw(100_000_000...400_000_000)) { world in
-            world.meet(late, until: world.now + 2_000_000_000)
+        for (from, to) in pairs { world.block(from: from, to: to) }
+        world.after(world.random.draw(100_000_000...400_000_000)) { world in
+            FounderFaults(world: world).meet(late, until: world.now + 2_000_000_000)
         }
-        after(5_000_000_000) { world in
+        world.after(5_000_000_000) { world in
             for (from, to) in pairs { world.unblock(from: from, to: to) }
         }
     }
 
     private func meet(_ late: Machine, until end: UInt64) {
         func known(_ machine: Machine) -> LogIndex { machine.durable[.meta]?.through ?? .zero }
-        let ahead = machines.filter { known($0) > known(late) }
-        let behind = machines.filter { known($0) <= known(late) }
-        guard !areFaultsOver, now < end else { return }
-        guard let founder = random.pick(ahead.filter { mayDamage($0) && mayWipe($0) }) else {
-            return after(20_000_000) { world in world.meet(late, until: end) }
+        let ahead = world.machines.filter { known($0) > known(late) }
+        let behind = world.machines.filter { known($0) <= known(late) }
+        guard !world.areFaultsOver, world.now < end else { return }
+        guard let founder = world.random.pick(ahead.filter { world.mayDamage($0) && mayWipe($0) })
+        else {
+            return world.after(20_000_000) { world in
+                FounderFaults(world: world).meet(late, until: end)
+            }
         }
-        trace.record("founder lost", node: founder.name, [("met", late.name)], now)
+        world.trace.record("founder lost", node: founder.name, [("met", late.name)], world.now)
         let together = behind + [founder]
         let others = ahead.filter { $0 !== founder }
         let pairs = others.flatMap { other in
             together.flatMap { [(other.index, $0.index), ($0.index, other.index)] }
         }
-        for (from, to) in pairs { block(from: from, to: to) }
+        for (from, to) in pairs { world.block(from: from, to: to) }
         for one in together where one !== late {
             for (from, to) in [(one.index, late.index), (late.index, one.index)] {
-                unblock(from: from, to: to)
-                after(2_500_000_000) { $0.block(from: from, to: to) }
+                world.unblock(from: from, to: to)
+                world.after(2_500_000_000) { $0.block(from: from, to: to) }
             }
         }
         founder.isDamaged = true
         founder.damageCount += 1
         wipe(founder)
-        after(10_000_000) { world in world.start(founder.index) }
-        after(2_500_000_000) { world in
+        world.after(10_000_000) { world in world.start(founder.index) }
+        world.after(2_500_000_000) { world in
             for (from, to) in pairs { world.unblock(from: from, to: to) }
         }
     }

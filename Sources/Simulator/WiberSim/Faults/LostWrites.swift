@@ -54,7 +54,7 @@ struct LostWrites {
         }
         partition(for: writing + 100_000_000) {
             guard mayDamage, hasWritten, victim.epoch == epoch else { return }
-            world.endProcess(leader, fault) { $0.kill(leader) }
+            ProcessFaults(world: world).endProcess(leader, fault) { $0.kill(leader) }
             if cutsPower { world.cutPower(victim.index) } else { world.kill(victim.index) }
             victim.disk.file("durable")?.sync()  // The kernel writes it back.
             damage {

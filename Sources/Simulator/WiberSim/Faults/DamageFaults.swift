@@ -1,7 +1,9 @@
 import WiberBase
 
 /// Faults that damage data on the disk.
-extension World {
+struct DamageFaults {
+    unowned let world: World
+
     /// Whether the damage would hit the last WAL batch before it is sealed.
     ///
     /// Such damage cannot be told from a torn write, so it is not injected (docs/invariants.md,
@@ -26,10 +28,10 @@ extension World {
     ///
     /// The node notices at its next start, or when it reads the data.
     func damage(_ fault: Fault, _ machine: Machine, _ random: inout RandomSource) {
-        if fault.kind == .wipe, !mayWipe(machine) { return }
+        if fault.kind == .wipe, !FounderFaults(world: world).mayWipe(machine) { return }
         machine.isDamaged = true
         if random.chance(perMille: 700) {
-            endProcess(machine.index, fault) { $0.kill(machine.index) }
+            ProcessFaults(world: world).endProcess(machine.index, fault) { $0.kill(machine.index) }
         }
         let disk = machine.disk
         guard let (path, offset) = damageTarget(disk, &random), let file = disk.file(path) else {
@@ -38,12 +40,12 @@ extension World {
         if isOpenEnd(fault, machine, file, path, offset) { return }
         // More damage could destroy both copies of a record, which would end the useful part of the
         // run.
-        if settings.scenario == .damage, machine.damageCount > 0 { return }
-        trace.record(
+        if world.settings.scenario == .damage, machine.damageCount > 0 { return }
+        world.trace.record(
             "damaged",
             node: machine.name,
             [("file", path), ("offset", "\(offset)"), ("kind", fault.kind.rawValue)],
-            now
+            world.now
         )
         machine.damageCount += 1
         let sector = offset / SimFile.sector * SimFile.sector
@@ -59,7 +61,7 @@ extension World {
         case .lostFile:
             disk.lose(path)
             machine.hasLostFile = machine.core != nil && !path.hasSuffix(".seg")
-        case .wipe: wipe(machine)
+        case .wipe: FounderFaults(world: world).wipe(machine)
         case .kill, .crashAtEffect, .powerCut, .powerCutAll, .pause, .shutdown, .isolate, .oneWay,
             .split, .partial, .reset, .stall, .slowDisk, .hungDisk, .failedSync, .fullDisk,
             .unreadable, .crashLoop, .clockJump, .transfer, .move, .scratch, .drain, .purge,
@@ -83,7 +85,9 @@ extension World {
         var kinds = ["wal/", "wal/", ".seg", ".seg"]
         // Damage to these files can stop a node permanently, which would block the moves to that
         // node.
-        if !settings.scenario.damagesWhatMoves { kinds += ["hard", "groups", "super", "durable"] }
+        if !world.settings.scenario.damagesWhatMoves {
+            kinds += ["hard", "groups", "super", "durable"]
+        }
         let kind = random.pick(kinds) ?? "wal/"
         if kind == "wal/", random.chance(perMille: 500), let path = disk.newestWAL,
             let written = disk.file(path)?.lastWritten, !written.isEmpty

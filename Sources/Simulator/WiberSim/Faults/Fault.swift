@@ -47,7 +47,7 @@ package struct Fault: Sendable {
         /// The end of a follower's write-ahead log reads as zeros, seals included, while only the
         /// leader has the same entries. The leader is killed too.
         case lostTail
-        /// See ``World/loseFounder(until:)``.
+        /// See ``FounderFaults/loseFounder(until:)``.
         ///
         /// Not in the `swarm` scenario.
         case lostFounder
@@ -55,11 +55,11 @@ package struct Fault: Sendable {
         ///
         /// Not in the `swarm` scenario.
         case cutAtInstall
-        /// See ``World/crashLoop(_:_:)``.
+        /// See ``ProcessFaults/crashLoop(_:_:)``.
         ///
         /// Not in the `swarm` scenario.
         case crashLoop
-        /// See ``World/rotEverywhere(_:)`` and ``World/rotAlone(_:_:)``.
+        /// See ``EntryFaults/rotEverywhere(_:)`` and ``EntryFaults/rotAlone(_:_:)``.
         ///
         /// The latter is not in the `swarm` scenario.
         case rotEverywhere, rotAlone

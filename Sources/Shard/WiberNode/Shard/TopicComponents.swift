@@ -1,0 +1,59 @@
+import WiberBase
+import WiberBroker
+import WiberCluster
+import WiberDelivery
+import WiberFrontend
+import WiberJetStreamService
+import WiberRepair
+import WiberReplica
+import WiberShardContext
+
+/// The one list of all components with state or background work for each topic.
+///
+/// Its order is behaviour. A component comes after those that it builds on, so it is swept after
+/// them and stops before them.
+struct TopicComponents {
+    private let all: [any TopicComponent]
+
+    init(_ lower: NodeDependencies) {
+        let (replicas, cluster, broker) = (lower.replicas, lower.cluster, lower.broker)
+        let (subscriptions, consumers) = (lower.frontend.subscriptions, lower.consumers)
+        broker.idle.hasSubscribers = { [unowned subscriptions, unowned consumers] slot in
+            !subscriptions.subscribers(slot).isEmpty || consumers[slot]?.count ?? 0 > 0
+        }
+        let withoutSweep: [any TopicComponent] = [
+            lower.jetStream.leader, lower.repair.eraser, cluster.leadership, broker.commits,
+            subscriptions,
+        ]
+        let swept: [any TopicComponent] = [
+            broker.publisher, replicas.readIndex, ExpiredFiles(broker.retention),
+            broker.consumerLog, consumers, lower.copies,
+            broker.purger, broker.indexer, broker.retention, broker.relocator, broker.timeEntries,
+            cluster.reassigner, broker.idle, replicas.lifecycle, cluster.reports,
+        ]
+        all = withoutSweep + broker.privateComponents + swept
+    }
+
+    func reset(_ slot: GroupSlot) { for component in all { component.reset(slot) } }
+
+    func sweep(_ slot: GroupSlot) { for component in all { component.sweep(slot) } }
+
+    func stopLeading(_ slot: GroupSlot) {
+        for component in all.reversed() { component.stopLeading(slot) }
+    }
+
+    func didRetire(_ slot: GroupSlot) {
+        for component in all.reversed() { component.didRetire(slot) }
+    }
+}
+
+/// Deletes expired segments early in a sweep, apart from the rest of retention.
+private final class ExpiredFiles: TopicComponent {
+    private let retention: Retention
+
+    init(_ retention: Retention) { self.retention = retention }
+
+    func reset(_ slot: GroupSlot) {}
+
+    func sweep(_ slot: GroupSlot) { retention.deleteExpiredFiles(slot) }
+}

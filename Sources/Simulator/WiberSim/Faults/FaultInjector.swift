@@ -1,0 +1,158 @@
+import WiberBase
+import WiberLog
+import WiberNode
+import WiberShardContext
+
+/// Injects the planned faults, and ends them.
+///
+/// Each fault's own seed determines its victim and details.
+struct FaultInjector {
+    unowned let world: World
+
+    private var topics: TopicFaults { TopicFaults(world: world) }
+    private var disks: DiskFaults { DiskFaults(world: world) }
+    private var network: NetworkFaults { NetworkFaults(world: world) }
+    private var processes: ProcessFaults { ProcessFaults(world: world) }
+
+    func schedule(_ plan: FaultPlan) {
+        for fault in plan.faults {
+            world.at(fault.at) { world in
+                guard !world.areFaultsOver else { return }
+                FaultInjector(world: world).begin(fault)
+            }
+        }
+    }
+
+    private func begin(_ fault: Fault) {
+        var random = RandomSource(seed: fault.seed)
+        guard let machineIndex = victim(&random, fault.kind) else { return }
+        world.statistics.faults += 1
+        world.trace.note(.fault, machineIndex, UInt64(fault.number), fault.length, world.now)
+        world.trace.record(
+            "fault",
+            node: world.machines[machineIndex].name,
+            [("kind", fault.kind.rawValue), ("number", "\(fault.number)")],
+            world.now
+        )
+        switch fault.kind {
+        case .kill: processes.endProcess(machineIndex, fault) { $0.kill(machineIndex) }
+        case .powerCut:
+            switch random.draw(0...9) {
+            case 0...2: processes.cutPowerAfterStart(machineIndex, fault, &random)
+            case 3...6:
+                processes.whenWriting(
+                    machineIndex,
+                    aHardState: true,
+                    until: world.now + 2_000_000_000
+                ) { world in
+                    guard !world.areFaultsOver else { return }
+                    processes.endProcess(machineIndex, fault) { $0.cutPower(machineIndex) }
+                }
+            default: processes.endProcess(machineIndex, fault) { $0.cutPower(machineIndex) }
+            }
+        case .powerCutAll:
+            for machineIndex in world.machines.indices {
+                processes.endProcess(machineIndex, fault) { $0.cutPower(machineIndex) }
+            }
+        case .crashAtEffect:
+            world.machines[machineIndex].effectsUntilCrash = Int(random.draw(0...60))
+        case .crashLoop: processes.crashLoop(machineIndex, &random)
+        case .shutdown: world.handle(machineIndex, .shutdown)
+        case .pause:
+            world.pause(machineIndex)
+            world.after(fault.length) { $0.resume(machineIndex) }
+        case .isolate, .oneWay, .split, .partial: network.partition(fault, machineIndex, &random)
+        case .reset: network.resetSome(machineIndex, &random)
+        case .stall: network.stallSome(machineIndex, fault, &random)
+        case .slowDisk, .hungDisk, .failedSync, .fullDisk, .unreadable:
+            disks.inject(fault, world.machines[machineIndex], &random)
+        case .clockJump: world.stepClock(fault, machineIndex, &random)
+        case .cutAtInstall:
+            for machine in world.machines {
+                machine.cutAfterInstall = (random.draw(0...30_000_000), fault.length)
+            }
+        case .transfer:
+            let topic = random.pick(world.settings.topics) ?? "news"
+            let node = world.machines[random.index(below: world.machines.count)].name
+            world.handle(
+                machineIndex,
+                .admin(UInt64(fault.number), .transfer(topic: topic, node: node))
+            )
+        case .move: topics.move(fault, machineIndex, &random)
+        case .scratch: topics.scratch(fault, machineIndex, &random)
+        case .drain: topics.drain(fault, machineIndex, &random)
+        case .purge: topics.purge(fault, machineIndex, &random)
+        case .remove: topics.remove(fault, machineIndex, &random)
+        case .idleExpiry: topics.useIdleTopic(fault, machineIndex, &random)
+        case .backup: BackupFaults(world: world).backUp(fault, machineIndex, &random)
+        case .quota: disks.limitDisk(fault, machineIndex, &random)
+        case .addNode, .removeNode, .replaceNode, .loseNode:
+            NodeFaults(world: world).changeNodes(fault, machineIndex, &random)
+        case .upgrade: world.changeRelease(world.machines[machineIndex], to: .testing)
+        case .downgrade: world.changeRelease(world.machines[machineIndex], to: .supported)
+        case .rot, .staleSector, .misdirected, .lostEnd, .lostFile, .wipe:
+            DamageFaults(world: world).damage(fault, world.machines[machineIndex], &random)
+        case .lostPromise:
+            LostWrites(world, victim: world.machines[machineIndex], &random)?.loseFile(&random)
+        case .lostTail:
+            LostWrites(world, victim: world.machines[machineIndex], &random)?.loseTail(
+                fault,
+                &random
+            )
+        case .lostFounder: FounderFaults(world: world).loseFounder(until: world.now + 2_000_000_000)
+        case .rotEverywhere: EntryFaults(world: world).rotEverywhere(&random)
+        case .rotAlone: EntryFaults(world: world).rotAlone(fault, &random)
+        }
+    }
+
+    /// Chooses the machine that a fault hits, preferably a leader.
+    ///
+    /// While one machine has unrepaired damage, no other machine is damaged.
+    private func victim(_ random: inout RandomSource, _ kind: Fault.Kind) -> Int? {
+        let there = world.members.map(\.index)
+        let drawn = there.isEmpty ? 0 : there[random.index(below: there.count)]
+        if kind.isDamage {
+            // A node that has never joined counts as lost, and the cluster tolerates only one loss.
+            guard world.settings.scenario == .wipes || world.members.allSatisfy(\.hasFormed),
+                world.settings.spares == 0 || world.canSpareOne
+            else {
+                return nil
+            }
+            let damaged = world.damagedMachines
+            if damaged.count > 1 { return nil }
+            if let first = damaged.first { return first.index }
+        }
+        let topic = random.pick(world.settings.topics) ?? "news"
+        guard random.chance(perMille: 600), let leader = world.leader(of: topic) else {
+            return drawn
+        }
+        return leader
+    }
+
+    /// Ends all network and disk faults.
+    ///
+    /// Stopped processes stay down until they are started.
+    func healAll() {
+        world.areFaultsOver = true
+        for machineIndex in world.machines.indices {
+            world.machines[machineIndex].effectsUntilCrash = nil
+            world.machines[machineIndex].diskSlowness = 1
+            world.machines[machineIndex].disk.isFull = false
+            world.machines[machineIndex].disk.failsNextSync = false
+            world.machines[machineIndex].disk.unreadable = nil
+            world.releaseDisk(machineIndex)
+            disks.liftQuota(machineIndex)
+        }
+        for from in world.machines.indices {
+            for to in world.machines.indices where world.isBlocked(from: from, to: to) {
+                while world.isBlocked(from: from, to: to) { world.unblock(from: from, to: to) }
+            }
+        }
+        for link in world.links {
+            link.stalledUntil = 0
+            for side in 0...1 { world.releaseHeld(link, side) }
+            // A real peer link never loses frames without closing, so reset the lossy ones.
+            if world.settings.network.losesFrames, link.isPeerLink { world.reset(link) }
+        }
+    }
+}

@@ -1,0 +1,111 @@
+import WiberBase
+import WiberLog
+import WiberNode
+import WiberShardContext
+
+/// Kills, pauses and restarts processes, and cuts their power.
+struct ProcessFaults {
+    unowned let world: World
+
+    func endProcess(_ machineIndex: Int, _ fault: Fault, _ end: (World) -> Void) {
+        world.machines[machineIndex].downFaults += 1
+        end(world)
+        world.after(fault.length) { world in
+            world.machines[machineIndex].downFaults = max(
+                0,
+                world.machines[machineIndex].downFaults - 1
+            )
+            world.start(machineIndex)
+        }
+    }
+
+    /// Restarts a node several times while the other nodes' disks hang.
+    ///
+    /// Each process forwards publishes, and the last one receives the replies to all of them
+    /// (docs/invariants.md, "Forwarding").
+    func crashLoop(_ machineIndex: Int, _ random: inout RandomSource) {
+        let uptime = random.draw(50_000_000...200_000_000)
+        let restarts: UInt64 = 3
+        for other in world.machines.indices where other != machineIndex {
+            world.machines[other].isDiskHung = true
+            world.after(restarts * uptime) { $0.releaseDisk(other) }
+        }
+        for number in 0..<restarts {
+            let client = SimClient(name: "l\(number)-\(world.now)", seed: random.next())
+            client.isIdle = true
+            world.clients.append(client)
+            world.after(number * uptime) { world in
+                guard !world.areFaultsOver else { return }
+                world.kill(machineIndex)
+                world.start(machineIndex)
+                client.connect(world, to: machineIndex)
+                guard client.link != nil else { return }
+                for topic in world.settings.topics {
+                    client.publish(client.newPublish(topic, world), world)
+                }
+            }
+        }
+    }
+
+    /// Triggers a pending `cutAtInstall` fault, after the machine has installed a snapshot.
+    func cutPowerAfterInstall(_ machine: Machine) {
+        guard let (wait, length) = machine.cutAfterInstall else { return }
+        machine.cutAfterInstall = nil
+        let machineIndex = machine.index
+        world.after(wait) { world in
+            guard !world.areFaultsOver else { return }
+            world.machines[machineIndex].downFaults += 1
+            world.cutPower(machineIndex)
+            world.after(length) { world in
+                world.machines[machineIndex].downFaults = max(
+                    0,
+                    world.machines[machineIndex].downFaults - 1
+                )
+                world.start(machineIndex)
+            }
+        }
+    }
+
+    /// Kills the process, and cuts the power just after the next process has recovered from the
+    /// page cache.
+    func cutPowerAfterStart(
+        _ machineIndex: Int,
+        _ fault: Fault,
+        _ random: inout RandomSource
+    ) {
+        let start = random.draw(1_000_000...20_000_000)
+        let cut = start + random.draw(0...20_000_000)
+        whenWriting(machineIndex, aHardState: false, until: world.now + 500_000_000) { world in
+            guard !world.areFaultsOver else { return }
+            world.kill(machineIndex)
+            world.after(start) { world in world.start(machineIndex) }
+            world.after(cut) { world in
+                guard !world.areFaultsOver else { return }
+                ProcessFaults(world: world).endProcess(machineIndex, fault) {
+                    $0.cutPower(machineIndex)
+                }
+            }
+        }
+    }
+
+    /// Runs `action` as soon as the machine is writing to its log, or at `end`.
+    func whenWriting(
+        _ machineIndex: Int,
+        aHardState isHard: Bool,
+        until end: UInt64,
+        _ action: @escaping World.Action
+    ) {
+        if let job = world.machines[machineIndex].logJob, !isHard || job.hasHardState {
+            return action(world)
+        }
+        guard world.now < end else { return action(world) }
+        world.after(100_000) { world in
+            ProcessFaults(world: world).whenWriting(
+                machineIndex,
+                aHardState: isHard,
+                until: end,
+                action
+            )
+        }
+    }
+}

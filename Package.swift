@@ -299,6 +299,7 @@ targets += folder(
 targets += folder(
     "Server",
     [
+        library("WiberProcess", ["CWiber"]),
         library(
             "WiberCredentials",
             [
@@ -437,7 +438,7 @@ targets += folder(
             ]
         ),
         executable("explore", ["WiberModelCheck", "ArgumentParser"]),
-        executable("mutants", ["WiberBase", "WiberModelCheck", "WiberSim"]),
+        executable("mutants", ["WiberBase", "WiberModelCheck", "WiberProcess", "WiberSim"]),
         tests(
             "WiberSimTests",
             ["WiberBase", "WiberLog", "WiberSim"],
@@ -474,7 +475,7 @@ targets += folder(
         library(
             "WiberConsole",
             [
-                "CConsole", "CWiber", "WiberConfig", "WiberGuides", "WiberJSON", "WiberSim",
+                "CConsole", "WiberConfig", "WiberGuides", "WiberJSON", "WiberProcess", "WiberSim",
                 "HTTPTypes", "Hummingbird", "NIOCore",
             ]
         ),
@@ -488,9 +489,9 @@ targets += folder(
                 "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase", "WiberBench",
                 "WiberClient", "WiberClientProtocols", "WiberConfig", "WiberConsole",
                 "WiberConsumer", "WiberCredentials", "WiberHTTP", "WiberJSON", "WiberJetStream",
-                "WiberLog", "WiberNIO", "WiberNode", "WiberServer", "WiberShardContext", "WiberSim",
-                "WiberTime", "ArgumentParser", "HTTPTypes", "Hummingbird", "NIOCore", "NIOPosix",
-                "UnixSignals",
+                "WiberLog", "WiberNIO", "WiberNode", "WiberProcess", "WiberServer",
+                "WiberShardContext", "WiberSim", "WiberTime", "ArgumentParser", "HTTPTypes",
+                "Hummingbird", "NIOCore", "NIOPosix", "UnixSignals",
             ]
         ),
         executable(

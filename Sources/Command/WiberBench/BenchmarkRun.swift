@@ -22,7 +22,6 @@ package struct BenchmarkRun {
     /// - Throws: ``ClientError``, also at the first refusal.
     package mutating func run(progress: (Int) -> Void) throws -> Double {
         let start = ContinuousClock.now
-        var lastReplyAt = start
         while pipeline.stored < messages {
             while pipeline.sent < messages, !pipeline.isFull, pipeline.batchLength < 64 << 10 {
                 pipeline.add(request)
@@ -32,15 +31,9 @@ package struct BenchmarkRun {
                 latencies.record(nanoseconds: UInt64(max(0, span / .nanoseconds(1))))
             }
             if replies > 0 {
-                lastReplyAt = .now
                 progress(pipeline.stored)
             } else if pipeline.isFull || pipeline.sent == messages {
                 pipeline.wait()
-                if ContinuousClock.now - lastReplyAt > BulkPublisher.replyTimeout {
-                    let address = "\(pipeline.line.connection.address)"
-                    let seconds = Int(BulkPublisher.replyTimeout / .seconds(1))
-                    throw ClientError.timeout(address: address, seconds: seconds)
-                }
             }
             if let refusal = pipeline.firstRefusal { throw ClientError.refused(refusal.line) }
         }

@@ -1,4 +1,3 @@
-import Glibc
 import WiberAdminClient
 import WiberNATSProtocol
 
@@ -6,14 +5,7 @@ import WiberNATSProtocol
 ///
 /// Messages are parsed in the receive buffer and are not copied.
 final class NATSSession {
-    /// The initial size of the receive buffer, in bytes.
-    private static let chunkBytes = 256 << 10
-
     let connection: Connection
-    /// `buffer[start..<end]` holds the bytes that are received but not yet consumed.
-    private var buffer = [UInt8](repeating: 0, count: chunkBytes)
-    private var start = 0
-    private var end = 0
     private var pongs = 0
 
     /// Connects to the first server that answers, and completes the handshake.
@@ -26,9 +18,6 @@ final class NATSSession {
             try connection.logInOverNATS(to: servers, info: info, name: name)
             return connection
         }
-        let rest = connection.takeBuffered()
-        buffer.insert(contentsOf: rest, at: 0)
-        end = rest.count
     }
 
     func send(_ bytes: [UInt8]) throws { try connection.send(bytes) }
@@ -44,13 +33,7 @@ final class NATSSession {
     func receive(until isDone: () -> Bool, each body: (NATSDelivery) throws -> Void) throws {
         try consume(body)
         while !isDone() {
-            guard connection.canRead(within: Int32(connection.timeout * 1_000)) else {
-                throw ClientError.timeout(
-                    address: "\(connection.address)",
-                    seconds: connection.timeout
-                )
-            }
-            try read()
+            try connection.receive()
             try consume(body)
         }
     }
@@ -60,43 +43,18 @@ final class NATSSession {
         milliseconds: Int32,
         each body: (NATSDelivery) throws -> Void = { _ in }
     ) throws -> Bool {
-        guard connection.canRead(within: milliseconds) else { return false }
-        try read()
+        guard try connection.receive(within: milliseconds) else { return false }
         try consume(body)
         return true
     }
 
-    private func read() throws {
-        if end == buffer.count { makeSpace() }
-        let count = buffer.withUnsafeMutableBytes {
-            recv(connection.socket, $0.baseAddress?.advanced(by: end), $0.count - end, 0)
-        }
-        if count < 0, errno == EINTR { return }
-        guard count > 0 else { throw ClientError.closed(address: "\(connection.address)") }
-        end += count
-    }
-
-    private func makeSpace() {
-        if start > 0 {
-            buffer.withUnsafeMutableBytes { bytes in
-                guard let base = bytes.baseAddress else { return }
-                memmove(base, base + start, end - start)
-            }
-            end -= start
-            start = 0
-        } else {
-            // The message is longer than the buffer. The scanner bounds this growth.
-            buffer += [UInt8](repeating: 0, count: buffer.count)
-        }
-    }
-
     private func consume(_ body: (NATSDelivery) throws -> Void) throws {
-        var consumed = start
         var pings = 0
         var failure: ClientError?
-        try buffer.withUnsafeBytes { bytes in
-            scan: while consumed < end, failure == nil {
-                let rest = UnsafeRawBufferPointer(rebasing: bytes[consumed..<end])
+        try connection.consume { bytes in
+            var consumed = 0
+            scan: while consumed < bytes.count, failure == nil {
+                let rest = UnsafeRawBufferPointer(rebasing: bytes[consumed...])
                 switch NATSServerScanner.next(in: rest) {
                 case .needMore: break scan
                 case .failed:
@@ -113,9 +71,8 @@ final class NATSSession {
                     }
                 }
             }
+            return consumed
         }
-        start = consumed
-        if start == end { (start, end) = (0, 0) }
         if let failure { throw failure }
         for _ in 0..<pings { try send(Array("PONG\r\n".utf8)) }
     }

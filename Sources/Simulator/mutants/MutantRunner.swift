@@ -1,5 +1,6 @@
 import Glibc
 import WiberBase
+import WiberProcess
 
 /// Tests all mutants, with several child processes in parallel.
 struct MutantRunner {
@@ -56,7 +57,9 @@ struct MutantRunner {
     /// Waits up to a second for output, kills children that are over their time limit, and reports
     /// those that have exited.
     private mutating func listen() {
-        var polls = running.map { pollfd(fd: $0.descriptor, events: Int16(POLLIN), revents: 0) }
+        var polls = running.map {
+            pollfd(fd: $0.process.descriptor, events: Int16(POLLIN), revents: 0)
+        }
         guard poll(&polls, nfds_t(polls.count), 1_000) >= 0 || errno == EINTR else { exit(2) }
         for index in running.indices.reversed() {
             let isLate = running[index].seconds > Double(options.minutes * 60)

@@ -12,7 +12,7 @@ struct HistoryQueryTests {
 
     private static func message(_ sequence: UInt64) throws -> StoredMessage {
         let subject = sequence.isMultiple(of: 7) ? "a.rare" : "a.usual"
-        return try .decode(#"{"sequence":\#(sequence),"time":"","subject":"\#(subject)"}"#)
+        return try .init(json: #"{"sequence":\#(sequence),"time":"","subject":"\#(subject)"}"#)
     }
 
     /// Reads a page from a server whose replies have at most `replyMax` messages.

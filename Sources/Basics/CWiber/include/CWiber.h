@@ -37,6 +37,9 @@ int wiber_signal_on_parent_death(int signal);
 /// Adds an action to a `posix_spawn_file_actions_t` that closes every descriptor from `first` on.
 int wiber_spawn_close_from(void *actions, int first);
 
+/// Adds an action to a `posix_spawn_file_actions_t` that changes the working directory.
+int wiber_spawn_in_directory(void *actions, const char *path);
+
 /// Compresses `count` bytes into a zstd frame of at most `capacity` bytes.
 /// Returns the length of the frame, or 0 if it does not fit or compression fails.
 size_t wiber_zstd_compress(void *frame, size_t capacity, const void *bytes, size_t count);

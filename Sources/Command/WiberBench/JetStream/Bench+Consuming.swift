@@ -67,8 +67,7 @@ private final class ConsumeRun {
         api = try BenchAPI(servers, name: "bench consumer")
         self.stream = stream
         self.messages = messages
-        let state = try api.call("STREAM.INFO.\(stream)")["state"] as? [String: Any]
-        let stored = state?["messages"] as? Int ?? 0
+        let stored = try api.call("STREAM.INFO.\(stream)").state?.messages ?? 0
         guard stored >= messages else {
             throw ClientError.refused(
                 "Stream \(stream) has only \(stored) of \(messages) messages. Fill it with"

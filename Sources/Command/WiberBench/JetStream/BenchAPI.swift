@@ -1,4 +1,3 @@
-import Foundation
 import WiberAdminClient
 import WiberNATSProtocol
 
@@ -6,6 +5,15 @@ import WiberNATSProtocol
 ///
 /// It builds its JSON by hand, so that both servers get the same bytes.
 final class BenchAPI {
+    /// The fields of all responses that the benchmarks read.
+    struct Response: JSONReply {
+        struct Failure: JSONReply { let description: String? }
+        struct State: JSONReply { let messages: Int }
+
+        let error: Failure?
+        let state: State?
+    }
+
     let session: NATSSession
     /// The reply subject of requests, whose subscription has the ID 1.
     let inbox: String
@@ -30,15 +38,12 @@ final class BenchAPI {
         _ request: String,
         _ json: String = "",
         other: (NATSDelivery) throws -> Void = { _ in }
-    ) throws -> [String: Any] {
+    ) throws -> Response {
         let reply = try ask("$JS.API." + request, json, other: other)
-        guard let fields = try? JSONSerialization.jsonObject(with: Data(reply)) as? [String: Any]
-        else { throw ClientError.unexpected(String(decoding: reply, as: UTF8.self)) }
-        if let error = fields["error"] as? [String: Any] {
-            let reason = error["description"] as? String ?? "no reason given"
-            throw ClientError.refused("The request \(request) failed: \(reason).")
-        }
-        return fields
+        let response = try Response(json: String(decoding: reply, as: UTF8.self))
+        guard let error = response.error else { return response }
+        let reason = error.description ?? "no reason given"
+        throw ClientError.refused("The request \(request) failed: \(reason).")
     }
 
     /// Sends a request to any subject, and returns the payload of its reply.

@@ -22,7 +22,7 @@ struct Shell: ParsableCommand {
         try client.guarded {
             let line = try LineClient(servers: client.server)
             Terminal.printError(
-                "Connected to \(line.infoFields["server_name"] ?? "") at \(line.connection.address)."
+                "Connected to \(line.info.serverName ?? "") at \(line.connection.address)."
                     + " Type HELP for the commands, or exit to leave."
             )
             var editor = LineEditor(
@@ -76,10 +76,12 @@ struct Shell: ParsableCommand {
     }
 
     private static func topicNames(_ line: LineClient) -> [String] {
-        guard let reply = try? line.request("TOPICS"), let topics = try? Terminal.list(reply) else {
-            return []
-        }
-        return topics.compactMap { $0["name"] as? String }
+        (try? [TopicReport](json: line.request("TOPICS")).map(\.name)) ?? []
+    }
+
+    private struct Help: JSONReply {
+        struct Entry: JSONReply { let command, what: String }
+        let commands: [Entry]
     }
 
     /// Prints a reply, formatted for reading unless JSON was requested.
@@ -88,19 +90,16 @@ struct Shell: ParsableCommand {
         let json = String(reply.dropFirst(3))
         switch request.split(separator: " ").first?.uppercased() {
         case "HISTORY":
-            guard let page = try? HistoryPage.decode(json) else { return Terminal.say(reply) }
+            guard let page = try? HistoryPage(json: json) else { return Terminal.say(reply) }
             for message in page.messages { MessagePrinter.text.print(message, of: page.topic) }
             if page.messages.isEmpty { Terminal.say("No messages.") }
         case "TOPICS", "STATS":
-            if let topics = try? Terminal.list(json) {
-                Terminal.topics(topics)
-            } else {
-                Terminal.say(reply)
-            }
+            let list = json.hasPrefix("[") ? json : "[\(json)]"
+            guard let topics = try? [TopicReport](json: list) else { return Terminal.say(reply) }
+            TopicTable.print(topics)
         case "HELP":
-            let commands = (try? Terminal.object(json))?["commands"] as? [[String: Any]] ?? []
-            guard !commands.isEmpty else { return Terminal.say(reply) }
-            Terminal.table(commands.map { ["\($0["command"] ?? "")", "\($0["what"] ?? "")"] })
+            guard let help = try? Help(json: json) else { return Terminal.say(reply) }
+            Terminal.table(help.commands.map { [$0.command, $0.what] })
         case _: Terminal.say(reply)
         }
     }

@@ -26,7 +26,7 @@ struct Ping: ParsableCommand {
                 let start = ContinuousClock.now
                 _ = try line.request("PING")
                 let span = (ContinuousClock.now - start) / .milliseconds(1)
-                let node = line.infoFields["server_name"] ?? ""
+                let node = line.info.serverName ?? ""
                 switch client.output {
                 case .text:
                     Terminal.say("PONG from \(node) in \(String(format: "%.3f", span)) ms")

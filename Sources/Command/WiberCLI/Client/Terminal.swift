@@ -64,50 +64,13 @@ enum Terminal {
         }
     }
 
-    static func printJSON(_ value: [String: Any]) { printEncoded(value) }
+    static func printJSON(_ value: [String: Any]) { say(encodeJSON(value)) }
 
-    static func printJSON(list: [Any]) { printEncoded(list) }
-
-    private static func printEncoded(_ value: Any) {
-        let options: JSONSerialization.WritingOptions = [.sortedKeys, .withoutEscapingSlashes]
-        guard let data = try? JSONSerialization.data(withJSONObject: value, options: options) else {
-            return
-        }
-        say(String(decoding: data, as: UTF8.self))
-    }
-
-    static func object(_ json: String) throws -> [String: Any] {
-        guard let object = try? JSONSerialization.jsonObject(with: Data(json.utf8)),
-            let fields = object as? [String: Any]
-        else { throw ClientError.unexpected(json) }
-        return fields
-    }
-
-    static func list(_ json: String) throws -> [[String: Any]] {
-        guard let object = try? JSONSerialization.jsonObject(with: Data(json.utf8)) else {
-            throw ClientError.unexpected(json)
-        }
-        if let one = object as? [String: Any] { return [one] }
-        return object as? [[String: Any]] ?? []
-    }
+    static func printJSON(list: [Any]) { say(encodeJSON(list)) }
 
     /// Prints rows of text as a ``Table``.
     static func table(_ rows: [[String]]) {
         let count = rows.map(\.count).max() ?? 0
         Table(columns: Array(repeating: .text, count: count), rows: rows).print()
-    }
-
-    /// Prints the objects of `/api/topics` as a ``TopicTable``.
-    static func topics(_ topics: [[String: Any]]) {
-        TopicTable.print(topics.map { TopicOverview($0) })
-    }
-
-    static func text(_ value: Any?) -> String {
-        // `JSONSerialization` represents a Boolean as an `NSNumber` of this type.
-        if let number = value as? NSNumber, String(cString: number.objCType) == "c" {
-            return "\(number.boolValue)"
-        }
-        guard let value, !(value is NSNull) else { return "-" }
-        return "\(value)"
     }
 }

@@ -1,5 +1,6 @@
 import Foundation
 import WiberAdminClient
+import WiberProcess
 
 /// The actions and checks of a demo.
 ///
@@ -21,8 +22,8 @@ struct DemoSession {
         let result = try cluster.command(arguments)
         let words = arguments.map { $0.contains(" ") ? "\"\($0)\"" : $0 }
         try show((["wiber"] + words).joined(separator: " "), result.output)
-        guard result.status == status else {
-            throw CheckFailure(expectation: "exit status \(status), but got \(result.status)")
+        guard result.exit == .status(status) else {
+            throw CheckFailure(expectation: "exit status \(status), but got \(result.exit)")
         }
         guard result.output.hasPrefix(start) else {
             throw CheckFailure(expectation: "the output '\(start)'")
@@ -69,9 +70,8 @@ struct DemoSession {
             try await cluster.wait(for: "\(node.name) to see all replicas in sync") {
                 () async throws -> Bool? in
                 let line = try LineClient(servers: node.server)
-                let nodes = try Terminal.object(try await line.read("/api/cluster"))["nodes"]
-                let peers = (nodes as? [[String: Any]] ?? []).map { NodeOverview($0) }
-                let topics = try Terminal.list(try line.request("TOPICS")).map { TopicOverview($0) }
+                let peers = try await ClusterReport(json: line.read("/api/cluster")).nodes
+                let topics = try [TopicReport](json: line.request("TOPICS"))
                 let isInSync = topics.allSatisfy { $0.replicas.allSatisfy { $0.isInSync == true } }
                 return peers.allSatisfy(\.isUp) && !topics.isEmpty && isInSync ? true : nil
             }
@@ -86,7 +86,7 @@ struct DemoSession {
         try await cluster.wait(for: "a leader of \(topic)") { () throws -> TemporaryCluster.Node? in
             let names = try nodes.map { node in
                 let stats = try LineClient(servers: node.server).request("STATS \(topic)")
-                return TopicOverview(try Terminal.object(stats)).leader
+                return try TopicReport(json: stats).leader
             }
             return nodes.first { node in names.allSatisfy { $0 == node.name } }
         }
@@ -102,7 +102,7 @@ struct DemoSession {
             let page = try await cluster.wait(for: "\(node.name) to serve \(topic)") {
                 () throws -> HistoryPage? in
                 let reply = try LineClient(servers: node.server).request("HISTORY \(topic)")
-                return try HistoryPage.decode(reply)
+                return try HistoryPage(json: reply)
             }
             let found = page.messages.map { String(decoding: $0.payload, as: UTF8.self) }
             guard found == payloads else {

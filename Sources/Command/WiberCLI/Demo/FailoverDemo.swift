@@ -75,7 +75,7 @@ struct FailoverDemo: AsyncParsableCommand {
         // A follower shows the old leader's report until the new leader has sent its own.
         try await demo.cluster.wait(for: "the topic to be reported as under-replicated") {
             () throws -> Bool? in
-            let topic = TopicOverview(try Terminal.object(try producer.request("STATS orders")))
+            let topic = try TopicReport(json: producer.request("STATS orders"))
             return topic.health == .underReplicated ? true : nil
         }
         try demo.wiber("topic", "ls")

@@ -61,7 +61,7 @@ struct TimeDemo: AsyncParsableCommand {
         try DemoCommand.say("1. The nodes measure each other's clocks.\n\n$ wiber time")
         let overview = try await cluster.wait(for: "the wrong clock to be found") {
             () async throws -> TimeOverview? in
-            let overview = try TimeOverview.decode(try await line.read("/timez"))
+            let overview = try TimeOverview(json: try await line.read("/timez"))
             let states = overview.peers.sorted { $0.node < $1.node }.map(\.state)
             let isSettled = overview.quality == "synchronized" && overview.state != "unsynchronized"
             return isSettled && states.last == "outlier" ? overview : nil
@@ -69,7 +69,7 @@ struct TimeDemo: AsyncParsableCommand {
         try DemoCommand.say(overview.text)
         let leader = try await cluster.wait(for: "a leader with a good clock") {
             () throws -> String? in
-            let leader = try Terminal.object(try line.request("STATS orders"))["leader"] as? String
+            let leader = try TopicReport(json: line.request("STATS orders")).leader
             return leader == "n3" ? nil : leader
         }
         try DemoCommand.say(
@@ -137,7 +137,7 @@ struct TimeDemo: AsyncParsableCommand {
         while messages.count < events.count {
             let text = try line.connection.line()
             guard let message = MessageLine(text) else { throw ClientError.unexpected(text) }
-            messages.append(try StoredMessage.decode(message.text))
+            messages.append(try StoredMessage(json: message.text))
         }
         return messages
     }

@@ -9,6 +9,7 @@ import WiberConfig
 import WiberConsole
 import WiberHTTP
 import WiberNIO
+import WiberProcess
 import WiberShardContext
 
 /// Runs every node of a cluster as a child process, and reports their state changes.
@@ -20,7 +21,7 @@ final class ClusterLauncher: Sendable {
     static let consolePort = 13_100
 
     private struct Child {
-        var process: Process
+        var id: Int32
         var startedAt: ContinuousClock.Instant
     }
 
@@ -28,7 +29,7 @@ final class ClusterLauncher: Sendable {
         case signal
         case terminalClosed
         case maintenance(signal: Int32)
-        case ended(node: String, status: Int32, wasSignal: Bool)
+        case ended(node: String, ChildProcess.Exit)
         case startAgain(node: String)
         case startRequested(node: String)
         case changes([String])
@@ -180,11 +181,11 @@ final class ClusterLauncher: Sendable {
             case .startRequested(let node):
                 starting.remove(node)
                 if !isStopping, children.withLock({ $0[node] == nil }) { await startAgain(node) }
-            case .ended(let node, let status, let wasSignal):
+            case .ended(let node, let exit):
                 let uptime = remove(node)
                 guard !isStopping else { break }
-                report(node, status, wasSignal)
-                if wasSignal || status == 0 { failed.remove(node) } else { failed.insert(node) }
+                report(node, exit)
+                if case .status(1...) = exit { failed.insert(node) } else { failed.remove(node) }
                 if restarts, !stoppedOnPurpose.withLock({ $0.contains(node) }),
                     schedule(node, policy.pause(for: node, after: uptime))
                 {
@@ -203,28 +204,16 @@ final class ClusterLauncher: Sendable {
     // MARK: Children
 
     private func start(_ node: String) async throws {
-        let errors = Pipe()
-        forwardProblems(of: node, errors)
-        let child = try await spawner.run { [self] in
-            let process = NodeProcess.make(
+        let id = try await spawner.run { [self] in
+            try NodeProcess.start(
                 node,
                 configurationPath: configurationPath,
-                dataDirectory: dataDirectory
+                dataDirectory: dataDirectory,
+                logged: { self.forward($0, of: node) },
+                ended: { self.events.continuation.yield(.ended(node: node, $0)) }
             )
-            process.standardError = errors
-            process.terminationHandler = { [events] process in
-                events.continuation.yield(
-                    .ended(
-                        node: node,
-                        status: process.terminationStatus,
-                        wasSignal: process.terminationReason == .uncaughtSignal
-                    )
-                )
-            }
-            try process.run()
-            return Child(process: process, startedAt: .now)
         }
-        children.withLock { $0[node] = child }
+        children.withLock { $0[node] = Child(id: id, startedAt: .now) }
         stoppedOnPurpose.withLock { _ = $0.remove(node) }
     }
 
@@ -274,8 +263,8 @@ final class ClusterLauncher: Sendable {
     }
 
     private func signal(_ number: Int32) {
-        for child in children.withLock({ Array($0.values) }) where child.process.isRunning {
-            RunningProcess(id: child.process.processIdentifier)?.send(number)
+        for child in children.withLock({ Array($0.values) }) {
+            RunningProcess(id: child.id)?.send(number)
         }
     }
 
@@ -283,7 +272,7 @@ final class ClusterLauncher: Sendable {
 
     /// A node's process, also if it was started by hand; `nil` if it is not running.
     func process(of node: String) -> RunningProcess? {
-        guard let id = children.withLock({ $0[node]?.process.processIdentifier }) else {
+        guard let id = children.withLock({ $0[node]?.id }) else {
             return RunningProcess(nodeDirectory: "\(dataDirectory)/\(node)")
         }
         return RunningProcess(id: id)
@@ -323,7 +312,7 @@ final class ClusterLauncher: Sendable {
     private func hasEnded(_ node: String, _ process: RunningProcess?) async -> Bool {
         let deadline = ContinuousClock.now + Self.stopTimeout
         while .now < deadline {
-            let child = children.withLock { $0[node]?.process.processIdentifier }
+            let child = children.withLock { $0[node]?.id }
             let isReported = child == nil || process != nil && child != process?.id
             if isReported, process.flatMap({ RunningProcess(id: $0.id) }) == nil { return true }
             guard (try? await Task.sleep(for: .milliseconds(10))) != nil else { break }
@@ -353,29 +342,19 @@ final class ClusterLauncher: Sendable {
         }
     }
 
-    /// Records a node's standard error, and prints the lines that are not info or warning lines.
-    private func forwardProblems(of node: String, _ pipe: Pipe) {
-        let splitter = LineSplitter()
-        pipe.fileHandleForReading.readabilityHandler = {
-            [say, isSecured, log = logs[node]] handle in
-            let data = handle.availableData
-            var lines = splitter.lines(in: data)
-            if data.isEmpty {
-                handle.readabilityHandler = nil
-                lines += splitter.last().map { [$0] } ?? []
-            }
-            for line in lines { log?.add(line) }
-            if isSecured, lines.contains(where: { $0.contains(" info Server is ready") }) {
-                say("\(node) is up.")
-            }
-            for line in lines where !line.contains(" info ") && !line.contains(" warning ") {
-                say("\(node): \(line)")
-            }
-        }
+    /// Records a line of a node's standard error, and prints it unless it is an info or a warning.
+    private func forward(_ line: String, of node: String) {
+        logs[node]?.add(line)
+        if isSecured, line.contains(" info Server is ready") { say("\(node) is up.") }
+        if !line.contains(" info "), !line.contains(" warning ") { say("\(node): \(line)") }
     }
 
-    private func report(_ node: String, _ status: Int32, _ wasSignal: Bool) {
-        let how = wasSignal ? "was killed by signal \(status)" : "exited with status \(status)"
+    private func report(_ node: String, _ exit: ChildProcess.Exit) {
+        let how =
+            switch exit {
+            case .signal(let number): "was killed by signal \(number)"
+            case .status(let status): "exited with status \(status)"
+            }
         logs[node]?.add("\(node) \(how).")
         say("\(node) \(how). Log: \(dataDirectory)/\(node)/logs/console.log")
         guard !restarts else { return }

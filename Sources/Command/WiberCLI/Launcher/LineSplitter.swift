@@ -2,10 +2,13 @@ import Synchronization
 
 /// Splits the output of a pipe into lines.
 final class LineSplitter: Sendable {
-    /// An incomplete line is emitted once it exceeds this many bytes.
     static let lengthMax = 64 << 10
 
+    private let lengthMax: Int
     private let rest = Mutex<[UInt8]>([])
+
+    /// An incomplete line is emitted once it exceeds `lengthMax` bytes.
+    init(lengthMax: Int = LineSplitter.lengthMax) { self.lengthMax = lengthMax }
 
     /// The lines that `bytes` completes.
     ///
@@ -20,7 +23,7 @@ final class LineSplitter: Sendable {
                 start = end + 1
             }
             rest.removeFirst(start)
-            if rest.count > Self.lengthMax {
+            if rest.count > lengthMax {
                 lines.append(String(decoding: rest, as: UTF8.self))
                 rest.removeAll()
             }

@@ -3,6 +3,7 @@ import Glibc
 import Synchronization
 import UnixSignals
 import WiberAdminClient
+import WiberProcess
 
 /// Nodes on free ports in a temporary directory, which exist for the duration of one closure.
 final class TemporaryCluster: Sendable {
@@ -38,6 +39,14 @@ final class TemporaryCluster: Sendable {
         }
     }
 
+    private final class Child: Sendable {
+        let id = Atomic<Int32>(0)
+        let hasEnded = Atomic(false)
+        let lastLine = Mutex("It logged nothing.")
+
+        var isRunning: Bool { !hasEnded.load(ordering: .acquiring) }
+    }
+
     private static let waitTimeout = Duration.seconds(30)
 
     /// The nodes, sorted by name.
@@ -45,7 +54,7 @@ final class TemporaryCluster: Sendable {
     /// The directory with the configuration and the data of all nodes.
     let directory: String
     /// The nodes that should be running, by name; `nil` after the cluster is removed.
-    private let processes = Mutex<[String: Process]?>([:])
+    private let processes = Mutex<[String: Child]?>([:])
     private let spawner = SpawnThread()
 
     private init(environments: [[String: String]]) throws {
@@ -139,25 +148,22 @@ final class TemporaryCluster: Sendable {
 
     /// Runs a `wiber` command in ``directory``, with the running nodes as its default servers.
     ///
-    /// - Returns: The exit status, and standard output together with standard error.
-    func command(_ arguments: [String]) throws -> (status: Int32, output: String) {
+    /// - Returns: How it ended, and standard output together with standard error.
+    func command(_ arguments: [String]) throws -> (exit: ChildProcess.Exit, output: String) {
         let running = processes.withLock { $0 } ?? [:]
         let servers = nodes.filter { running[$0.name] != nil }.map(\.server)
-        let (process, pipe) = (Process(), Pipe())
-        process.executableURL = URL(filePath: "/proc/self/exe").resolvingSymlinksInPath()
-        process.arguments = arguments
-        process.currentDirectoryURL = URL(filePath: directory)
         var environment = ProcessInfo.processInfo.environment
         for key in ConnectionSettings.Key.allCases { environment[key.rawValue] = nil }
         environment["WIBER_SERVER"] = servers.joined(separator: ",")
-        process.environment = environment
-        process.standardInput = FileHandle.nullDevice
-        process.standardOutput = pipe
-        process.standardError = pipe
-        try process.run()
-        let output = try pipe.fileHandleForReading.readToEnd() ?? Data()
-        process.waitUntilExit()
-        return (process.terminationStatus, String(decoding: output, as: UTF8.self))
+        let child = try ChildProcess(
+            arguments,
+            streams: [STDOUT_FILENO, STDERR_FILENO],
+            environment: environment,
+            directory: directory,
+            hasOwnGroup: true
+        )
+        let output = child.readAll()
+        return (child.wait(), output)
     }
 
     private var configurationPath: String { directory + "/cluster.yaml" }
@@ -173,23 +179,22 @@ final class TemporaryCluster: Sendable {
     }
 
     private func launch(_ node: Node) throws {
-        let process = NodeProcess.make(
-            node.name,
-            configurationPath: configurationPath,
-            dataDirectory: directory
-        )
-        process.environment = ProcessInfo.processInfo.environment.merging(node.environment) { $1 }
         // Under the lock, so that no node starts after a signal has removed the cluster.
         try processes.withLock { running in
             guard running != nil else { throw Failure.interrupted }
-            try Data().write(to: errorFile(of: node.name))
-            process.standardError = try FileHandle(forWritingTo: errorFile(of: node.name))
-            try process.run()
-            running?[node.name] = process
+            let child = Child()
+            let id = try NodeProcess.start(
+                node.name,
+                configurationPath: configurationPath,
+                dataDirectory: directory,
+                adding: node.environment,
+                logged: { line in child.lastLine.withLock { $0 = line } },
+                ended: { _ in child.hasEnded.store(true, ordering: .releasing) }
+            )
+            child.id.store(id, ordering: .relaxed)
+            running?[node.name] = child
         }
     }
-
-    private func errorFile(of node: String) -> URL { URL(filePath: "\(directory)/\(node).stderr") }
 
     private func waitUntilReady(_ nodes: [Node]) async throws {
         for node in nodes {
@@ -206,11 +211,10 @@ final class TemporaryCluster: Sendable {
 
     private func checkProcesses() throws {
         guard let running = processes.withLock({ $0 }) else { throw Failure.interrupted }
-        let exited = nodes.first { running[$0.name]?.isRunning == false }
-        guard let node = exited else { return }
-        let errors = (try? String(contentsOf: errorFile(of: node.name), encoding: .utf8)) ?? ""
-        let reason = errors.split(separator: "\n").last.map { String($0) }
-        throw Failure.exited(node: node.name, reason: reason ?? "It logged nothing.")
+        for node in nodes {
+            guard let child = running[node.name], !child.isRunning else { continue }
+            throw Failure.exited(node: node.name, reason: child.lastLine.withLock { $0 })
+        }
     }
 
     /// Kills the nodes, because their data is about to be deleted anyway.
@@ -223,8 +227,10 @@ final class TemporaryCluster: Sendable {
         try? FileManager.default.removeItem(atPath: directory)
     }
 
-    private static func kill(_ children: [Process]) {
-        for child in children where child.isRunning { Glibc.kill(child.processIdentifier, SIGKILL) }
+    private static func kill(_ children: [Child]) {
+        for child in children where child.isRunning {
+            Glibc.kill(child.id.load(ordering: .relaxed), SIGKILL)
+        }
         let end = ContinuousClock.now + .seconds(5)
         while children.contains(where: { $0.isRunning }), ContinuousClock.now < end {
             Thread.sleep(forTimeInterval: 0.002)

@@ -1,5 +1,4 @@
 import ArgumentParser
-import Foundation
 import WiberAdminClient
 import WiberConfig
 
@@ -88,7 +87,7 @@ private struct HistoryOutput {
         count += 1
         guard printer == .json else { return printer.print(message, of: topic) }
         let prefix = count == 1 ? opening(from: message.sequence) : ","
-        MessagePrinter.write((prefix + Self.json(message.fields)).utf8)
+        MessagePrinter.write((prefix + encodeJSON(message.fields)).utf8)
     }
 
     func finish(start: UInt64, more: More?) {
@@ -112,14 +111,6 @@ private struct HistoryOutput {
     /// The start of an object with the keys of the text protocol's reply to `HISTORY`.
     private func opening(from: UInt64) -> String {
         let limit = limit.map { "\($0)" } ?? "null"
-        return "{\"topic\":\(Self.json(topic)),\"from\":\(from),\"limit\":\(limit),\"messages\":["
-    }
-
-    private static func json(_ value: Any) -> String {
-        let options: JSONSerialization.WritingOptions = [
-            .sortedKeys, .withoutEscapingSlashes, .fragmentsAllowed,
-        ]
-        let data = try? JSONSerialization.data(withJSONObject: value, options: options)
-        return data.map { String(decoding: $0, as: UTF8.self) } ?? "null"
+        return "{\"topic\":\(encodeJSON(topic)),\"from\":\(from),\"limit\":\(limit),\"messages\":["
     }
 }

@@ -156,7 +156,7 @@ struct Pub: AsyncParsableCommand {
     // MARK: The NATS protocol
 
     /// NATS addresses subjects only, so a topic must capture the name that the user gave.
-    private func prepareSubject(_ found: TopicSummary?, on line: LineClient) async throws {
+    private func prepareSubject(_ found: TopicReport?, on line: LineClient) async throws {
         guard let found else { return try await line.createImplicitTopic(topic.text) }
         guard !found.captures(topic.text) else { return }
         let subjects = found.subjects.isEmpty ? "none" : found.subjects.joined(separator: ", ")

@@ -88,7 +88,7 @@ struct TopicSubscription {
                     ? ClientError.refused("Topic \(topic) was deleted.")
                     : ClientError.unexpected(text)
             }
-            if show(try StoredMessage.decode(message.text)) { left -= 1 }
+            if show(try StoredMessage(json: message.text)) { left -= 1 }
             if order == nil { start = .at(message.sequence &+ 1) }
             cursor?.skip &+= 1
         }

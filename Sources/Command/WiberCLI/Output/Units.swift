@@ -79,4 +79,9 @@ enum Units {
         let text = String(format: "%.1f", value)
         return text.hasSuffix(".0") ? String(text.dropLast(2)) : text
     }
+
+    /// The seconds from now to an RFC 3339 time in UTC; 0 if the text is invalid.
+    static func secondsUntil(_ time: String) -> Double {
+        (try? Date("\(time.prefix(19))Z", strategy: .iso8601))?.timeIntervalSinceNow ?? 0
+    }
 }

@@ -1,5 +1,4 @@
 import ArgumentParser
-import Foundation
 import WiberAdminClient
 import WiberConfig
 
@@ -27,12 +26,13 @@ extension ClusterCommand {
         func run() async throws {
             try await client.guarded {
                 let line = try LineClient(servers: client.server)
-                let body = leadersOnly ? #"{"leaders_only":true}"# : "{}"
+                let body = leadersOnly ? ["leaders_only": true] : [:]
                 while true {
-                    let reply = try Terminal.object(
-                        try await line.post("/api/cluster/balance", json: body)
-                    )
-                    guard let moving = reply["topics_moving"] as? Int else { return report(reply) }
+                    let json = try await line.post("/api/cluster/balance", body)
+                    let reply = try Progress(json: json)
+                    guard let moving = reply.topicsMoving else {
+                        return client.output == .text ? report(reply) : Terminal.say(json)
+                    }
                     if client.output == .text {
                         Terminal.say(
                             "Moving the replicas of \(Plural.of(max(1, moving), "topic"))."
@@ -42,12 +42,13 @@ extension ClusterCommand {
             }
         }
 
-        private func report(_ reply: [String: Any]) {
-            guard client.output == .text else { return Terminal.printJSON(reply) }
+        private struct Progress: JSONReply { let topicsMoving, topicsMissingReplicas: Int? }
+
+        private func report(_ reply: Progress) {
             Terminal.say(
                 "The \(leadersOnly ? "leaders" : "replicas and leaders") are spread evenly."
             )
-            guard let short = reply["topics_missing_replicas"] as? Int else { return }
+            guard let short = reply.topicsMissingReplicas else { return }
             Terminal.printError(
                 "Warning: too few nodes are available for the replicas of"
                     + " \(Plural.of(short, "topic")). Start, add or undrain nodes, then run the"

@@ -1,5 +1,4 @@
 import ArgumentParser
-import Foundation
 import WiberAdminClient
 import WiberConfig
 
@@ -26,8 +25,7 @@ extension ClusterCommand {
         func run() async throws {
             try await client.guarded {
                 let line = try LineClient(servers: client.server)
-                let body = "{\"drained\":\(!undo)}"
-                try await line.post("/api/nodes/\(node.inPath)/drain", json: body)
+                try await line.post("/api/nodes/\(node.inPath)/drain", ["drained": !undo])
                 guard !undo else {
                     return say("Node \(node) is no longer drained.", ["done": true])
                 }
@@ -102,24 +100,19 @@ extension ClusterCommand {
             let lacking: Int
 
             init(of node: String, _ line: LineClient) async throws {
-                let cluster = try Terminal.object(try await line.readAll("/api/cluster"))
-                let nodes = cluster["nodes"] as? [[String: Any]] ?? []
-                let own = nodes.first { $0["id"] as? String == node } ?? [:]
-                holds = own["replicas"] as? Int ?? 0
-                leads = own["leaders"] as? Int ?? 0
+                let cluster = try await ClusterReport(json: line.readAll("/api/cluster"))
+                let own = cluster.nodes.first { $0.id == node }
+                (holds, leads) = (own?.replicas ?? 0, own?.leaders ?? 0)
                 var moving = 0
                 var lacking = 0
                 var others = 0
-                for topic in try Terminal.list(try await line.readAll("/api/topics")) {
-                    guard let target = topic["moving_to"] as? [String],
-                        let replicas = topic["replicas"] as? [[String: Any]]
-                    else { continue }
-                    let isHere = replicas.contains { $0["node"] as? String == node }
+                for topic in try await [TopicReport](json: line.readAll("/api/topics")) {
+                    guard let target = topic.movingTo else { continue }
+                    let isHere = topic.replicas.contains { $0.node == node }
                     if isHere && !target.contains(node) { moving += 1 } else { others += 1 }
-                    let end = replicas.compactMap { $0["match_index"] as? Int }.max() ?? 0
                     for name in target {  // A node that is not a member yet lacks the whole log.
-                        let replica = replicas.first { $0["node"] as? String == name }
-                        lacking += end - (replica?["match_index"] as? Int ?? 0)
+                        let replica = topic.replicas.first { $0.node == name }
+                        lacking += topic.endIndex - (replica?.matchIndex ?? 0)
                     }
                 }
                 (self.moving, self.lacking, self.others) = (moving, lacking, others)

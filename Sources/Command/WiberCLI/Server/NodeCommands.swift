@@ -1,5 +1,4 @@
 import ArgumentParser
-import Foundation
 import WiberAdminClient
 import WiberConfig
 
@@ -21,10 +20,6 @@ struct NodeOptions: ParsableArguments {
         request["rpc_port"] = rpcPort
         request["http_port"] = httpPort
         return request
-    }
-
-    static func json(_ request: [String: Any]) throws -> String {
-        String(decoding: try JSONSerialization.data(withJSONObject: request), as: UTF8.self)
     }
 }
 
@@ -58,7 +53,7 @@ extension ClusterCommand {
             try await client.guarded {
                 let line = try LineClient(servers: client.server)
                 let request = try address.request(node.text) ?? [:]
-                try await line.post("/api/nodes", json: try NodeOptions.json(request))
+                try await line.post("/api/nodes", request)
                 switch client.output {
                 case .json: Terminal.printJSON(["node": node.text, "added": true])
                 case .text:
@@ -101,7 +96,7 @@ extension ClusterCommand {
             )
             try await client.guarded {
                 let line = try LineClient(servers: client.server)
-                try await line.post("/api/nodes/\(node.inPath)", json: "{}", method: "DELETE")
+                try await line.post("/api/nodes/\(node.inPath)", method: "DELETE")
                 try await NodeProgress(client: client, node: node).run(line, waits: wait)
             }
         }
@@ -148,7 +143,7 @@ extension ClusterCommand {
                 let line = try LineClient(servers: client.server)
                 let request = try address.request(by?.text ?? node.text) ?? [:]
                 let path = "/api/nodes/\(node.inPath)/replace"
-                try await line.post(path, json: try NodeOptions.json(request))
+                try await line.post(path, request)
                 if client.output == .text {
                     Terminal.say(
                         "Start \(by ?? node) with an empty data directory, unless it is running."
@@ -169,10 +164,12 @@ struct NodeProgress {
         var last = ""
         var unchanged = 0
         while waits, let leaving = try await ask({ try await leaving(line) }) {
-            let topics = try await ask { try Terminal.list(try await line.readAll("/api/topics")) }
-            let moving = topics.filter { $0["moving_to"] is [String] }.count
-            let held = leaving["replicas"] as? Int ?? 0
-            let part = leaving["meta"] as? String == "voter" ? " and is still a meta voter" : ""
+            let topics = try await ask {
+                try await [TopicReport](json: line.readAll("/api/topics"))
+            }
+            let moving = topics.count { $0.movingTo != nil }
+            let held = leaving.replicas
+            let part = leaving.meta == "voter" ? " and is still a meta voter" : ""
             let text =
                 "Node \(node) has \(Plural.of(held, "replica"))\(part). Topics moving: \(moving)."
             if text != last, client.output == .text { Terminal.say(text) }
@@ -205,11 +202,8 @@ struct NodeProgress {
         }
     }
 
-    private func leaving(_ line: LineClient) async throws -> [String: Any]? {
-        let cluster = try Terminal.object(try await line.readAll("/api/cluster"))
-        let nodes = cluster["nodes"] as? [[String: Any]] ?? []
-        return nodes.first {
-            $0["id"] as? String == node.text && $0["leaving"] as? Bool == true
-        }
+    private func leaving(_ line: LineClient) async throws -> ClusterReport.Node? {
+        try await ClusterReport(json: line.readAll("/api/cluster")).nodes
+            .first { $0.id == node.text && $0.leaving }
     }
 }

@@ -1,5 +1,4 @@
 import ArgumentParser
-import Foundation
 import WiberAdminClient
 
 extension ClusterCommand {
@@ -36,7 +35,7 @@ extension ClusterCommand {
                 while true {
                     // The node answers both requests from its own state, without a quorum.
                     let topics = try line.request("TOPICS")
-                    let cluster = try await line.get("/api/cluster")
+                    let cluster = try await line.read("/api/cluster")
                     let overview = try ClusterOverview(cluster: cluster, topics: topics)
                     if overview.isElecting, ContinuousClock.now < deadline {
                         try await Task.sleep(for: .milliseconds(100))

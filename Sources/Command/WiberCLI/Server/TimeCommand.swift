@@ -41,7 +41,7 @@ struct TimeCommand: AsyncParsableCommand {
 
     private func show(_ json: String) throws {
         guard client.output == .text else { return Terminal.say(json) }
-        let text = try TimeOverview.decode(json).text
+        let text = try TimeOverview(json: json).text
         guard watch else { return Terminal.say(text) }
         let clearScreen = "\u{1B}[H\u{1B}[2J"
         Terminal.say(isatty(STDOUT_FILENO) == 1 ? clearScreen + text : text + "\n")

@@ -1,5 +1,4 @@
 import ArgumentParser
-import Foundation
 import WiberAdminClient
 
 extension ClusterCommand {
@@ -22,11 +21,7 @@ extension ClusterCommand {
         func run() async throws {
             try await client.guarded {
                 let line = try LineClient(servers: client.server)
-                let body = try JSONEncoder().encode(["node": node.text])
-                try await line.post(
-                    "/api/topics/\(topic.inPath)/transfer",
-                    json: String(decoding: body, as: UTF8.self)
-                )
+                try await line.post("/api/topics/\(topic.inPath)/transfer", ["node": node.text])
                 switch client.output {
                 case .text: Terminal.say("Node \(node) now leads \(topic).")
                 case .json: Terminal.printJSON(["topic": topic.text, "leader": node.text])

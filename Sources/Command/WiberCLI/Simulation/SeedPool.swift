@@ -1,5 +1,6 @@
 import Foundation
 import Synchronization
+import WiberProcess
 import WiberSim
 
 /// Runs many seeds in parallel worker processes.
@@ -43,7 +44,7 @@ final class SeedPool: Sendable {
 
     /// Runs all seeds and blocks until they have finished.
     ///
-    /// - Throws: ``WorkerError`` if a worker cannot be started or read.
+    /// - Throws: ``WorkerError`` if a worker cannot be started.
     func run() throws -> [SeedOutcome] {
         DispatchQueue.concurrentPerform(iterations: jobs) { _ in
             while let batch = takeBatch() { run(batch) }
@@ -77,55 +78,32 @@ final class SeedPool: Sendable {
 
     /// - Returns: the next seed to run.
     private func runWorker(_ seeds: Range<UInt64>) throws -> UInt64 {
-        let process = Process()
-        process.executableURL = URL(filePath: "/proc/self/exe").resolvingSymlinksInPath()
-        process.arguments = [
-            "sim", "worker", "--from", "\(seeds.lowerBound)", "--count", "\(seeds.count)",
-            "--scenario", scenario.rawValue,
-        ]
-        var environment = ProcessInfo.processInfo.environment
-        environment["SWIFT_BACKTRACE"] = "enable=no"
-        process.environment = environment
-        let output = Pipe()
-        let errors = FileManager.default.temporaryDirectory
-            .appendingPathComponent("wiber-sim-\(UUID().uuidString)")
-        _ = FileManager.default.createFile(atPath: errors.path, contents: nil)
-        defer { try? FileManager.default.removeItem(at: errors) }  // A leftover file is harmless.
-        process.standardOutput = output
-        process.standardError = try FileHandle(forWritingTo: errors)
-        try process.run()
-        let next = try read(output.fileHandleForReading, from: seeds.lowerBound)
-        process.waitUntilExit()
-        guard process.terminationStatus != 0, next < seeds.upperBound else { return next }
-        let errorText = try String(contentsOf: errors, encoding: .utf8)
-        let last = errorText.split(separator: "\n").first { $0.contains("Fatal error") }
-        note(
-            Self.trap(
-                next,
-                last.map(String.init) ?? "no error message; replay the seed to find the cause"
-            )
+        let worker = try ChildProcess(
+            [
+                "sim", "worker", "--from", "\(seeds.lowerBound)", "--count", "\(seeds.count)",
+                "--scenario", scenario.rawValue,
+            ],
+            streams: [STDOUT_FILENO, STDERR_FILENO],
+            environment: ChildProcess.withoutBacktraces
         )
-        return next + 1
-    }
-
-    /// Reads a worker's output until it exits, and returns the first seed without an outcome.
-    private func read(_ handle: FileHandle, from first: UInt64) throws -> UInt64 {
-        var next = first
-        var rest = Data()
-        let decoder = JSONDecoder()
-        while true {
-            let data = handle.availableData
-            guard !data.isEmpty else { return next }
-            rest += data
-            while let end = rest.firstIndex(of: UInt8(ascii: "\n")) {
-                let line = rest[rest.startIndex..<end]
-                rest = Data(rest[rest.index(after: end)...])
-                guard line.first == UInt8(ascii: "{") else { continue }
-                let outcome = try decoder.decode(SeedOutcome.self, from: line)
-                next = outcome.seed + 1
-                note(outcome)
+        var next = seeds.lowerBound
+        var trap: String?
+        let splitter = LineSplitter(lengthMax: .max)
+        while let bytes = worker.read() {
+            for line in splitter.lines(in: bytes) {
+                if let outcome = try? JSONDecoder().decode(SeedOutcome.self, from: Data(line.utf8))
+                {
+                    next = outcome.seed + 1
+                    note(outcome)
+                } else if line.contains("Fatal error") {
+                    trap = trap ?? line
+                }
             }
         }
+        worker.wait()
+        guard next < seeds.upperBound else { return next }
+        note(Self.trap(next, trap ?? "no error message; replay the seed to find the cause"))
+        return next + 1
     }
 
     private static func trap(_ seed: UInt64, _ errorText: String) -> SeedOutcome {
@@ -152,7 +130,7 @@ final class SeedPool: Sendable {
     }
 }
 
-/// A worker process of the simulator cannot be started or read.
+/// A worker process of the simulator cannot be started.
 struct WorkerError: Error, CustomStringConvertible {
     let reason: String
 

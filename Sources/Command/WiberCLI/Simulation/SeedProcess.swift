@@ -1,40 +1,35 @@
-import Foundation
+import Glibc
+import WiberAdminClient
+import WiberProcess
 import WiberSim
 
 /// Runs one seed in a child process, so that a trap in the code under test counts as a failure.
 enum SeedProcess {
+    private struct Report: JSONReply {
+        let violations: [String]
+        /// In seconds.
+        let violatedAt: Double?
+    }
+
     /// Runs the seed and returns its failure; `nil` if it passes.
     ///
-    /// - Throws: ``WorkerError`` if the process cannot be started.
+    /// - Throws: `ChildProcess.Failure` if the process cannot be started.
     static func run(
         _ seed: UInt64,
         _ options: SimulationOptions
     ) throws -> Shrink.Failure? {
-        let process = Process()
-        process.executableURL = URL(filePath: "/proc/self/exe").resolvingSymlinksInPath()
-        process.arguments = arguments(seed, options) + ["--output", "json"]
-        var environment = ProcessInfo.processInfo.environment
-        environment["SWIFT_BACKTRACE"] = "enable=no"
-        process.environment = environment
-        let output = Pipe()
-        process.standardOutput = output
-        process.standardError = FileHandle.nullDevice
-        do {
-            try process.run()
-        } catch {
-            throw WorkerError(reason: "\(error)")
-        }
-        let data = output.fileHandleForReading.readDataToEndOfFile()
-        process.waitUntilExit()
-        let object = try? JSONSerialization.jsonObject(with: data) as? [String: Any]
-        guard let violations = object?["violations"] as? [String] else {
-            return Shrink.Failure(check: "trap", at: nil)
-        }
-        guard let violation = violations.first else { return nil }
-        let seconds = object?["violated_at"] as? Double
+        let child = try ChildProcess(
+            arguments(seed, options) + ["--output", "json"],
+            streams: [STDOUT_FILENO],
+            environment: ChildProcess.withoutBacktraces
+        )
+        defer { child.wait() }
+        guard let report = try? Report(json: child.readAll())
+        else { return Shrink.Failure(check: "trap", at: nil) }
+        guard let violation = report.violations.first else { return nil }
         return Shrink.Failure(
             check: violation.split(separator: ":").first.map(String.init) ?? violation,
-            at: seconds.map { UInt64(($0 * 1e9).rounded()) }
+            at: report.violatedAt.map { UInt64(($0 * 1e9).rounded()) }
         )
     }
 

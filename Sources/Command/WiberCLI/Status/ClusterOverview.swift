@@ -1,20 +1,20 @@
+import WiberAdminClient
 import WiberLog
 
 /// The health of a cluster as one node sees it.
 struct ClusterOverview {
-    private let fields: [String: Any]
-    private let nodes: [NodeOverview]
-    private let topics: [TopicOverview]
+    private let report: ClusterReport
+    private let topics: [TopicReport]
+    private var nodes: [ClusterReport.Node] { report.nodes }
     /// The leader of the meta group, or `nil` if there is none or it is down.
     private let metaLeader: String?
 
     /// Reads the JSON of `/api/cluster` and of `/api/topics`.
     init(cluster: String, topics: String) throws {
-        fields = try Terminal.object(cluster)
-        nodes = (fields["nodes"] as? [[String: Any]] ?? []).map { NodeOverview($0) }
-        let down = Set(nodes.filter { !$0.isUp }.map(\.id))
-        self.topics = try Terminal.list(topics).map { TopicOverview($0, downNodes: down) }
-        metaLeader = (fields["meta_leader"] as? String).flatMap { down.contains($0) ? nil : $0 }
+        report = try ClusterReport(json: cluster)
+        let down = Set(report.nodes.filter { !$0.isUp }.map(\.id))
+        self.topics = try [TopicReport](json: topics).map { $0.discounting(down) }
+        metaLeader = report.metaLeader.flatMap { down.contains($0) ? nil : $0 }
     }
 
     /// Whether the meta group can commit changes.
@@ -26,11 +26,11 @@ struct ClusterOverview {
     /// Whether the answering node belongs to a cluster.
     ///
     /// Until then, its cluster ID is zero.
-    private var isFormed: Bool { (fields["cluster_id"] as? String)?.contains { $0 != "0" } ?? true }
+    private var isFormed: Bool { report.clusterId.contains { $0 != "0" } }
 
     /// The voters of the meta group, or all nodes before the cluster has formed.
-    private var voters: [NodeOverview] {
-        let voters = nodes.filter { $0.metaRole == "voter" }
+    private var voters: [ClusterReport.Node] {
+        let voters = nodes.filter { $0.meta == "voter" }
         return voters.isEmpty ? nodes : voters
     }
 
@@ -43,12 +43,10 @@ struct ClusterOverview {
     }
 
     func print() {
-        let name = Terminal.text(fields["cluster"])
-        let node = Terminal.text(fields["node"])
-        let level = Terminal.text(fields["feature_level"])
+        let (name, node, level) = (report.cluster, report.node, report.featureLevel)
         let leader = metaLeader.map { "meta leader \($0)" } ?? "no meta leader"
         var heading = [["Cluster \(name), as seen by \(node): \(leader), feature level \(level)"]]
-        if let reason = fields["feature_level_waits_for"] as? String {
+        if let reason = report.featureLevelWaitsFor {
             heading.append(["The next feature level is not enabled yet: \(reason)"])
         }
         Table(columns: [.text], rows: heading).print()
@@ -57,7 +55,7 @@ struct ClusterOverview {
         printCertificateWarnings()
         Terminal.say("")
         TopicTable.print(topics)
-        if topics.contains(where: \.isLost) {
+        if topics.contains(where: { $0.lost == true }) {
             Terminal.say("\nRestore or delete the lost topics. See \(RecoveryAdvice.page).")
         }
         if !hasQuorum, isFormed { Terminal.say("\n" + RecoveryAdvice.lostMajority) }

@@ -1,8 +1,7 @@
-import Foundation
 import WiberAdminClient
 
 /// Cluster time and the clocks of all nodes, read from `/timez`.
-struct TimeOverview: Decodable {
+struct TimeOverview: JSONReply {
     /// Another node's clock; the numbers are `nil` without a recent measurement.
     struct Peer: Decodable {
         let node: String
@@ -29,17 +28,6 @@ struct TimeOverview: Decodable {
     let policy: String
     let peers: [Peer]
     let topicsAhead: [TopicAhead]
-
-    /// - Throws: `ClientError.unexpected`
-    static func decode(_ json: String) throws -> TimeOverview {
-        let decoder = JSONDecoder()
-        decoder.keyDecodingStrategy = .convertFromSnakeCase
-        do {
-            return try decoder.decode(TimeOverview.self, from: Data(json.utf8))
-        } catch {
-            throw ClientError.unexpected(json)
-        }
-    }
 
     /// A clock's state as tables show it: an outlier stands out in capitals.
     static func label(_ state: String) -> String { state == "outlier" ? "OUTLIER" : state }

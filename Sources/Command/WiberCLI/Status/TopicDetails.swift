@@ -1,14 +1,72 @@
+import WiberAdminClient
+
 /// The grouped description of one topic that `topic info` prints.
 struct TopicDetails {
     private typealias Row = DetailSection.Row
 
-    private let fields: [String: Any]
-    private let topic: TopicOverview
+    /// The fields of `/api/topics/<name>` that no other command reads.
+    private struct Fields: JSONReply {
+        struct Retention: JSONReply {
+            let policy: String?
+            let maxAgeMs, maxBytes, maxMessages, maxPerSubject: UInt64?
+        }
+        struct Quota: JSONReply { let bytes, messages: UInt64? }
+        struct Placement: JSONReply {
+            let tags: [String]
+            let spread: String?
+        }
+        struct Dedup: JSONReply {
+            let by: String
+            let windowMs: UInt64
+        }
+
+        let description, compression, firstTime, lastTime: String?
+        let transform, republish: Rule?
+        let retention: Retention
+        let quota: Quota?
+        let placement: Placement?
+        let dedup: Dedup
+        let archive, rollup, messageTtl: Bool
+        let defaultTtlMs, keepFrom, deleteAfterIdleMs, erasuresPending, subjectCount: UInt64?
+        let term, removed, subscribers, consumers: UInt64
+        let origins: [Origin]?
+    }
+
+    /// A filter or a transform of subjects.
+    private struct Rule: JSONReply {
+        let source, destination: String?
+
+        /// `nil` if the rule keeps all subjects as they are.
+        var text: String? {
+            guard let destination = destination?.unlessEmpty else { return source?.unlessEmpty }
+            return "\(source?.unlessEmpty ?? ">") as \(destination)"
+        }
+    }
+
+    /// The mirror, or one source.
+    private struct Origin: JSONReply {
+        let kind, name: String
+        let rules: [Rule]
+        let sequence, lag: UInt64?
+        let lastContact, error: String?
+
+        var section: [String] {
+            let rows: [Row] = [
+                ("Subjects", list(rules.compactMap(\.text)) ?? "all"),
+                ("Read up to", count(sequence)), ("Lag", count(lag)),
+                ("Last contact", lastContact.map { "\($0.prefix(19))Z" } ?? "never"),
+                ("Error", error?.unlessEmpty),
+            ]
+            return DetailSection.lines("\(kind == "mirror" ? "Mirror of" : "Source") \(name)", rows)
+        }
+    }
+
+    private let topic: TopicReport
+    private let fields: Fields
 
     /// Reads the object of `/api/topics/<name>`.
-    init(_ fields: [String: Any]) {
-        self.fields = fields
-        topic = TopicOverview(fields)
+    init(json: String) throws {
+        (topic, fields) = try (TopicReport(json: json), Fields(json: json))
     }
 
     func print() {
@@ -17,85 +75,59 @@ struct TopicDetails {
                 DetailSection.lines("Configuration", configuration),
                 DetailSection.lines("Limits", limits), DetailSection.lines("State", state),
                 ["Replicas"] + replicas.lines,
-            ] + origins
+            ] + (fields.origins ?? []).map(\.section)
         )
-    }
-
-    /// One section for the mirror, or for each source.
-    private var origins: [[String]] {
-        (fields["origins"] as? [[String: Any]] ?? []).map { entry in
-            let origin = TopicDetails(entry)
-            let rules = (entry["rules"] as? [[String: Any]] ?? []).compactMap(Self.rule)
-            let kind = origin.text("kind") == "mirror" ? "Mirror of" : "Source"
-            let rows: [Row] = [
-                ("Subjects", rules.isEmpty ? "all" : rules.joined(separator: ", ")),
-                ("Read up to", origin.count("sequence")), ("Lag", origin.count("lag")),
-                (
-                    "Last contact",
-                    origin.text("last_contact").map { "\($0.prefix(19))Z" } ?? "never"
-                ),
-                ("Error", origin.text("error")),
-            ]
-            return DetailSection.lines("\(kind) \(origin.text("name") ?? "")", rows)
-        }
-    }
-
-    /// Describes a filter or a transform, or returns `nil` if it keeps all subjects as they are.
-    private static func rule(_ fields: [String: Any]) -> String? {
-        let (source, destination) = (fields["source"] as? String, fields["destination"] as? String)
-        guard let destination, !destination.isEmpty else { return source == "" ? nil : source }
-        return "\(source.flatMap { $0.isEmpty ? nil : $0 } ?? ">") as \(destination)"
     }
 
     private var configuration: [Row] {
         [
             ("Name", topic.name),
-            ("Description", text("description")),
-            ("Subjects", list("subjects") ?? "none"),
-            ("Subject transform", (fields["transform"] as? [String: Any]).flatMap(Self.rule)),
-            ("Republish", (fields["republish"] as? [String: Any]).flatMap(Self.rule)),
-            ("Required tags", list("placement", "tags")),
-            ("Spread by", text("placement", "spread")),
+            ("Description", fields.description?.unlessEmpty),
+            ("Subjects", list(topic.subjects) ?? "none"),
+            ("Subject transform", fields.transform?.text),
+            ("Republish", fields.republish?.text),
+            ("Required tags", list(fields.placement?.tags)),
+            ("Spread by", fields.placement?.spread?.unlessEmpty),
             ("Deduplication", deduplication),
-            ("Compression", text("compression")),
-            ("Archive", flag("archive")),
-            ("Allow rollup", flag("rollup")),
-            ("Allow message TTL", flag("message_ttl")),
-            ("Restored from", text("restored_from")),
+            ("Compression", fields.compression),
+            ("Archive", flag(fields.archive)),
+            ("Allow rollup", flag(fields.rollup)),
+            ("Allow message TTL", flag(fields.messageTtl)),
+            ("Restored from", topic.restoredFrom),
         ]
     }
 
     private var limits: [Row] {
         [
-            ("Retention policy", text("retention", "policy")),
-            ("Maximum age", duration("retention", "max_age_ms") ?? "unlimited"),
-            ("Maximum size", size("retention", "max_bytes") ?? "unlimited"),
-            ("Maximum messages", count("retention", "max_messages") ?? "unlimited"),
-            ("Maximum per subject", count("retention", "max_per_subject") ?? "unlimited"),
-            ("Default TTL", duration("default_ttl_ms")),
-            ("Keep from sequence", count("keep_from")),
-            ("Size quota", size("quota", "bytes")),
-            ("Message quota", count("quota", "messages")),
-            ("Delete after idle", duration("delete_after_idle_ms")),
+            ("Retention policy", fields.retention.policy),
+            ("Maximum age", duration(fields.retention.maxAgeMs) ?? "unlimited"),
+            ("Maximum size", size(fields.retention.maxBytes) ?? "unlimited"),
+            ("Maximum messages", count(fields.retention.maxMessages) ?? "unlimited"),
+            ("Maximum per subject", count(fields.retention.maxPerSubject) ?? "unlimited"),
+            ("Default TTL", duration(fields.defaultTtlMs)),
+            ("Keep from sequence", count(fields.keepFrom)),
+            ("Size quota", size(fields.quota?.bytes)),
+            ("Message quota", count(fields.quota?.messages)),
+            ("Delete after idle", duration(fields.deleteAfterIdleMs)),
         ]
     }
 
     private var state: [Row] {
-        let hasGaps = value(["removed"]) as? UInt64 ?? 0 > 0
+        let first = sequence(topic.firstSequence, at: fields.firstTime)
         return [
             ("Status", topic.status + (topic.isCopyingStopped ? " (see below)" : "")),
-            ("Messages", Units.count(topic.messages)),
-            ("Size", Units.bytes(topic.bytes)),
-            ("First sequence", topic.messages == 0 ? nil : sequence("first")),
-            ("Last sequence", sequence("last")),
-            ("Removed messages", hasGaps ? count("removed") : nil),
-            ("Pending erasures", count("erasures_pending")),
-            ("Distinct subjects", count("subject_count")),
+            ("Messages", count(topic.messages)),
+            ("Size", size(topic.bytes)),
+            ("First sequence", topic.messages == 0 ? nil : first),
+            ("Last sequence", sequence(topic.lastSequence, at: fields.lastTime)),
+            ("Removed messages", fields.removed > 0 ? count(fields.removed) : nil),
+            ("Pending erasures", count(fields.erasuresPending)),
+            ("Distinct subjects", count(fields.subjectCount)),
             ("Publish rate", "\(Units.rate(topic.publishRate)) messages/s"),
-            ("Subscribers", count("subscribers").map { "\($0) on this node" }),
-            ("Consumers", count("consumers")),
-            ("Leader", topic.leader.map { "\($0) (term \(count("term") ?? "0"))" } ?? "none"),
-            ("Moving to", list("moving_to")),
+            ("Subscribers", "\(Units.count(fields.subscribers)) on this node"),
+            ("Consumers", count(fields.consumers)),
+            ("Leader", topic.leader.map { "\($0) (term \(Units.count(fields.term)))" } ?? "none"),
+            ("Moving to", list(topic.movingTo)),
         ]
     }
 
@@ -109,46 +141,24 @@ struct TopicDetails {
     }
 
     private var deduplication: String {
-        guard let key = text("dedup", "by"), key != "none",
-            value(["dedup", "window_ms"]) as? UInt64 != 0
-        else { return "off" }
-        let window = duration("dedup", "window_ms") ?? "0s"
-        return "by \(key == "id" ? "message ID" : key), within \(window)"
+        let (key, window) = (fields.dedup.by, fields.dedup.windowMs)
+        guard key != "none", window != 0 else { return "off" }
+        return
+            "by \(key == "id" ? "message ID" : key), within \(Units.duration(milliseconds: window))"
     }
 
-    /// The first or the last sequence, with the time of its message to the second.
-    private func sequence(_ end: String) -> String? {
-        let time = text("\(end)_time").map { " at \($0.prefix(19))Z" } ?? ""
-        return count("\(end)_sequence").map { $0 + time }
+    /// A sequence, with the time of its message to the second.
+    private func sequence(_ number: UInt64, at time: String?) -> String {
+        Units.count(number) + (time.map { " at \($0.prefix(19))Z" } ?? "")
     }
+}
 
-    private func value(_ path: [String]) -> Any? {
-        var value: Any? = fields
-        for key in path { value = (value as? [String: Any])?[key] }
-        return value
-    }
+private func list(_ texts: [String]?) -> String? { texts?.joined(separator: ", ").unlessEmpty }
+private func flag(_ isOn: Bool) -> String { isOn ? "yes" : "no" }
+private func count(_ number: UInt64?) -> String? { number.map { Units.count($0) } }
+private func size(_ bytes: UInt64?) -> String? { bytes.map { Units.bytes($0) } }
+private func duration(_ span: UInt64?) -> String? { span.map { Units.duration(milliseconds: $0) } }
 
-    private func text(_ path: String...) -> String? {
-        (value(path) as? String).flatMap { $0.isEmpty ? nil : $0 }
-    }
-
-    private func list(_ path: String...) -> String? {
-        (value(path) as? [String]).flatMap { $0.isEmpty ? nil : $0.joined(separator: ", ") }
-    }
-
-    private func flag(_ path: String...) -> String? {
-        (value(path) as? Bool).map { $0 ? "yes" : "no" }
-    }
-
-    private func count(_ path: String...) -> String? {
-        (value(path) as? UInt64).map { Units.count($0) }
-    }
-
-    private func size(_ path: String...) -> String? {
-        (value(path) as? UInt64).map { Units.bytes($0) }
-    }
-
-    private func duration(_ path: String...) -> String? {
-        (value(path) as? UInt64).map { Units.duration(milliseconds: $0) }
-    }
+extension String {
+    fileprivate var unlessEmpty: String? { isEmpty ? nil : self }
 }

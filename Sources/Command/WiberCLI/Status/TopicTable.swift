@@ -1,6 +1,8 @@
+import WiberAdminClient
+
 /// The list of topics that `topic ls`, `stats` and `cluster status` print.
 enum TopicTable {
-    static func print(_ topics: [TopicOverview]) {
+    static func print(_ topics: [TopicReport]) {
         guard !topics.isEmpty else {
             return Terminal.say("There are no topics. Create one with `wiber topic add NAME`.")
         }
@@ -24,7 +26,7 @@ enum TopicTable {
         )
     }
 
-    private static func row(_ topic: TopicOverview) -> [String] {
+    private static func row(_ topic: TopicReport) -> [String] {
         [
             topic.name, Units.count(topic.messages), Units.bytes(topic.bytes),
             Units.count(topic.lastSequence), Units.rate(topic.publishRate), topic.leader ?? "-",

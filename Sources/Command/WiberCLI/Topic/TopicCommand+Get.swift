@@ -52,7 +52,7 @@ extension TopicCommand {
                 let reply = try await LineClient(servers: client.server).read(path)
                 switch client.output {
                 case .json: Terminal.say(reply)
-                case .text: try Terminal.message(reply)
+                case .text: Terminal.show(try StoredMessage(json: reply))
                 }
             }
         }
@@ -71,21 +71,18 @@ extension TopicCommand {
 
 extension Terminal {
     /// Prints a message with one field per line.
-    fileprivate static func message(_ json: String) throws {
-        let message = try object(json)
-        let keys = ["sequence", "time", "lamport", "event_time", "subject", "id"]
-        var rows = keys.compactMap { key in
-            message[key].map { [key, safe(text($0))] }
+    fileprivate static func show(_ message: StoredMessage) {
+        var fields: [(name: String, value: String?)] = [
+            ("sequence", "\(message.sequence)"), ("time", message.time),
+            ("lamport", message.lamport?.description), ("event_time", message.eventTime),
+            ("subject", message.subject), ("id", message.id),
+        ]
+        for (name, values) in (message.headers ?? [:]).sorted(by: { $0.key < $1.key }) {
+            fields += values.map { ("header", "\(name): \($0)") }
         }
-        let headers = message["headers"] as? [String: [String]] ?? [:]
-        for (name, values) in headers.sorted(by: { $0.key < $1.key }) {
-            for value in values { rows.append(["header", safe("\(name): \(value)")]) }
-        }
-        if let headers = message["headers_base64"] {
-            rows.append(["headers", "base64:\(text(headers))"])
-        }
-        let data = (message["data"] as? String).map(safe)
-        rows.append(["data", data ?? "base64:\(text(message["data_base64"]))"])
+        fields.append(("headers", message.headersBase64.map { "base64:\($0)" }))
+        fields.append(("data", message.data ?? "base64:\(message.dataBase64 ?? "")"))
+        let rows = fields.compactMap { name, value in value.map { [name, safe($0)] } }
         // The payload is never wrapped, so that it can be copied.
         Table(columns: [.label, .label], rows: rows).print()
     }

@@ -56,8 +56,8 @@ extension ClientOptions {
             let reply = try line.request("TOPICS")
             guard output == .text else { return Terminal.say(reply) }
             // The list is still useful if only the client port is reachable.
-            guard let cluster = try? await line.get("/api/cluster") else {
-                return Terminal.topics(try Terminal.list(reply))
+            guard let cluster = try? await line.read("/api/cluster") else {
+                return TopicTable.print(try [TopicReport](json: reply))
             }
             try ClusterOverview(cluster: cluster, topics: reply).printTopics()
         }
@@ -73,7 +73,7 @@ extension ClientOptions {
             let reply = try line.request("STATS \(found.name)")
             switch output {
             case .json: Terminal.say(reply)
-            case .text: TopicDetails(try Terminal.object(reply)).print()
+            case .text: try TopicDetails(json: reply).print()
             }
         }
     }

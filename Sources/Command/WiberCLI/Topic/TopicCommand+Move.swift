@@ -1,5 +1,4 @@
 import ArgumentParser
-import Foundation
 import WiberAdminClient
 
 extension TopicCommand {
@@ -67,14 +66,12 @@ struct MoveProgress {
 
     func run(_ path: String, _ body: [String: Any], waits: Bool) async throws {
         let line = try LineClient(servers: client.server)
-        let json = try JSONSerialization.data(withJSONObject: body)
-        try await line.post(path, json: String(decoding: json, as: UTF8.self))
+        try await line.post(path, body)
         var last = ""
         var unchanged = 0
         while waits {
-            let status = try Terminal.object(try await line.get("/api/topics/\(topic.inPath)"))
-            if let error = status["error"] as? String { throw ClientError.refused(error) }
-            guard let target = status["moving_to"] as? [String] else { break }
+            let status = try await TopicReport(json: line.read("/api/topics/\(topic.inPath)"))
+            guard let target = status.movingTo else { break }
             let text = "Moving \(topic) to \(target.joined(separator: ", ")): \(progress(status))."
             if text != last, client.output == .text { Terminal.say(text) }
             unchanged = text == last ? unchanged + 1 : 0
@@ -94,14 +91,12 @@ struct MoveProgress {
     }
 
     /// How much of the log each new node has.
-    private func progress(_ status: [String: Any]) -> String {
-        let replicas = status["replicas"] as? [[String: Any]] ?? []
-        let end = replicas.compactMap { $0["match_index"] as? Int }.max() ?? 0
-        let learners = replicas.filter { $0["role"] as? String == "learner" }
-        guard !learners.isEmpty, end > 0 else { return "changing the voters" }
-        return learners.map { learner in
-            let match = learner["match_index"] as? Int ?? 0
-            return "\(learner["node"] ?? "") has copied \(match * 100 / end)%"
-        }.joined(separator: ", ")
+    private func progress(_ status: TopicReport) -> String {
+        let learners = status.replicas.filter { $0.role == "learner" }
+        guard !learners.isEmpty, status.endIndex > 0 else { return "changing the voters" }
+        return learners.map {
+            "\($0.node) has copied \(($0.matchIndex ?? 0) * 100 / status.endIndex)%"
+        }
+        .joined(separator: ", ")
     }
 }

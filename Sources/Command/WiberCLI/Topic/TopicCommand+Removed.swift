@@ -27,14 +27,19 @@ extension TopicCommand {
                     let reply = try await line.read(
                         "/api/topics/\(topic.inPath)/removed?from=\(start)"
                     )
-                    let answer = try Terminal.object(reply)
-                    for run in answer["removed"] as? [[UInt64]] ?? [] {
+                    let answer = try Page(json: reply)
+                    for run in answer.removed {
                         guard run.count == 2 else { throw ClientError.unexpected(reply) }
                         show(run[0], run[1])
                     }
-                    next = (answer["next"] as? UInt64).flatMap { $0 > start ? $0 : nil }
+                    next = answer.next.flatMap { $0 > start ? $0 : nil }
                 }
             }
+        }
+
+        private struct Page: JSONReply {
+            let removed: [[UInt64]]
+            let next: UInt64?
         }
 
         private func show(_ first: UInt64, _ last: UInt64) {

@@ -1,5 +1,4 @@
 import ArgumentParser
-import Foundation
 import WiberAdminClient
 
 /// The command `wiber topic`.
@@ -160,8 +159,7 @@ extension ClientOptions {
     ) async throws {
         try await guarded {
             let line = try LineClient(servers: server)
-            let json = try JSONSerialization.data(withJSONObject: body)
-            try await line.post(path, json: String(decoding: json, as: UTF8.self), method: method)
+            try await line.post(path, body, method: method)
             switch output {
             case .text: Terminal.say(await result(line))
             case .json: Terminal.printJSON(["status": "done"])

@@ -86,8 +86,8 @@ struct TopicLimits: ParsableArguments {
     ///
     /// The change has already succeeded, so a failed lookup only leaves the sentence out.
     func captureNote(for topic: ProtocolToken, _ line: LineClient) async -> String {
-        let current = try? await Terminal.object(line.get("/api/topics/\(topic.inPath)"))
-        guard let captured = requestedSubjects ?? current?["subjects"] as? [String] else {
+        let current = try? await TopicReport(json: line.get("/api/topics/\(topic.inPath)"))
+        guard let captured = requestedSubjects ?? current?.subjects else {
             return ""
         }
         guard !captured.isEmpty else { return " It captures no subjects." }

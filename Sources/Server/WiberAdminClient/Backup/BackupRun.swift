@@ -1,5 +1,6 @@
 import Foundation
 package import WiberBackup
+import WiberClient
 
 /// Reads topics from a node, verifies each block, and writes the backup.
 package struct BackupRun {
@@ -25,11 +26,8 @@ package struct BackupRun {
     ///
     /// - Throws: ``ClientError``, also if the node cannot confirm the list within 10 seconds.
     package static func allTopics(_ client: LineClient) async throws -> [String] {
-        let json = try await client.readAll("/api/topics")
-        let list = try? JSONSerialization.jsonObject(with: Data(json.utf8)) as? [[String: Any]]
-        guard let list else { throw ClientError.unexpected(json) }
-        return list.filter { $0["restoring"] == nil && $0["lost"] == nil }
-            .compactMap { $0["name"] as? String }
+        try await [TopicReport](json: client.readAll("/api/topics"))
+            .filter { $0.restoring == nil && $0.lost == nil }.map(\.name)
     }
 
     /// Backs up the topics in order.
@@ -48,7 +46,9 @@ package struct BackupRun {
             guard stream.status == 200 else {
                 let body = try await stream.text()
                 let text = NodeResponse.errorMessage(in: body) ?? String(body.prefix(200))
-                guard areOptional, try await !Self.allTopics(client).contains(topic) else {
+                guard areOptional,
+                    try await !Self.allTopics(client).contains(where: topic.hasSameBytes)
+                else {
                     throw ClientError.refused("Cannot back up topic \(topic). " + text)
                 }
                 deleted.append(topic)

@@ -1,4 +1,3 @@
-import Foundation
 package import WiberBackup
 import WiberBase
 
@@ -103,8 +102,9 @@ package struct RestoreRun {
         progress.add(.topic(topic))
         policy = topic.configuration.stream.retentionPolicy
         guard let name = target else { return }
-        if let existing = try await status(of: name), existing.backup == topic.backup.description,
-            !existing.isRestoring
+        if let existing = try await status(of: name),
+            existing.restoredFrom == topic.backup.description,
+            existing.restoring == nil
         {
             target = nil
             return alreadyRestored.append(name)
@@ -116,7 +116,7 @@ package struct RestoreRun {
             target = nil
             return refused.append(text)
         }
-        restored = try await status(of: name)?.last ?? 0
+        restored = try await status(of: name)?.lastSequence ?? 0
     }
 
     private var query: String {
@@ -134,49 +134,32 @@ package struct RestoreRun {
         // Retention deletes messages as soon as the restore ends, so change it first. Without its
         // consumers, an interest topic would delete all of them.
         if changes.keepsAll || changes.omitsConsumers && policy == .interest {
-            let hold = changes.keepsAll ? #","keep_from":1"# : ""
-            let json = #"{"retention":{"policy":"limits"}\#(hold)}"#
+            var body: [String: Any] = ["retention": ["policy": "limits"]]
+            if changes.keepsAll { body["keep_from"] = 1 }
             try await withRetries { client in
-                let path = "/api/topics/\(topic.inURL)"
-                _ = try await client.post(path, json: json, method: "PATCH")
+                try await client.post("/api/topics/\(topic.inURL)", body, method: "PATCH")
             }
         }
         do {
             try await withRetries { client in
-                _ = try await client.post("/api/topics/\(topic.inURL)/restored", json: "{}")
+                try await client.post("/api/topics/\(topic.inURL)/restored")
             }
         } catch ClientError.refused(let text) {
             // The refusal may answer a retry of a request whose reply was lost.
-            guard let status = try await status(of: topic), !status.isRestoring else {
+            guard let status = try await status(of: topic), status.restoring == nil else {
                 throw ClientError.refused(text)
             }
         }
     }
 
     /// A topic's status on one node; `nil` if the topic does not exist.
-    private func status(of topic: String) async throws -> Status? {
-        var found: Status?
+    private func status(of topic: String) async throws -> TopicReport? {
+        var found: TopicReport?
         try await withRetries { client in
             let json = try await client.get("/api/topics/\(topic.inURL)")
-            let object = try? JSONSerialization.jsonObject(with: Data(json.utf8))
-            guard let fields = object as? [String: Any] else {
-                throw ClientError.unexpected(json)
-            }
-            guard fields["name"] != nil else { return }
-            let last = (fields["last_sequence"] as? NSNumber)?.uint64Value ?? 0
-            found = Status(
-                last: last,
-                backup: fields["restored_from"] as? String,
-                isRestoring: fields["restoring"] != nil
-            )
+            if NodeResponse.errorMessage(in: json) == nil { found = try TopicReport(json: json) }
         }
         return found
-    }
-
-    private struct Status {
-        var last: UInt64
-        var backup: String?
-        var isRestoring: Bool
     }
 
     private func post(_ what: String, _ bytes: ArraySlice<UInt8>, _ topic: String) async throws {

@@ -1,12 +1,14 @@
-import Foundation
 import Glibc
 import NIOCore
 import WiberClient
 
 /// A minimal blocking connection with timeouts and optional TLS.
+///
+/// It carries the text protocol and the benchmarks. An event loop would add its own delay to the
+/// latencies that they measure (decision 55).
 package final class Connection {
-    /// The longest accepted line, in bytes, which fits a HISTORY reply with every byte escaped.
-    static let lineLengthMax = 64 << 20
+    /// The buffer stops growing above this size, which fits a fully escaped HISTORY reply.
+    private static let bufferLengthMax = 64 << 20
 
     /// How long to wait for a reply after the handshake, in seconds.
     ///
@@ -16,12 +18,12 @@ package final class Connection {
 
     /// The server's address.
     package let address: ServerAddress
-    /// The descriptor, for a caller that reads into its own buffer.
-    package private(set) var socket: Int32
+    private var socket: Int32
     private var tunnel: TLSTunnel?
-    private var buffer: [UInt8] = []
-    private var offset = 0
-    private var chunk = [UInt8](repeating: 0, count: 64 << 10)
+    /// `buffer[start..<end]` holds the bytes that are received but not yet consumed.
+    private var buffer = [UInt8](repeating: 0, count: 256 << 10)
+    private var start = 0
+    private var end = 0
     /// The read timeout in seconds; 0 disables it.
     package var timeout = 10
 
@@ -43,12 +45,22 @@ package final class Connection {
         defer { freeaddrinfo(first) }
         var reason = "The host has no address"
         for candidate in sequence(first: first, next: { $0.pointee.ai_next }) {
-            switch Self.connect(candidate.pointee, timeout) {
-            case .success(let socket):
+            let info = candidate.pointee
+            let socket = Glibc.socket(
+                info.ai_family,
+                info.ai_socktype | Int32(SOCK_CLOEXEC.rawValue),
+                0
+            )
+            // The send timeout also limits `connect`, which then fails with EINPROGRESS.
+            if socket >= 0 { Self.makeBlocking(socket, seconds: timeout) }
+            if socket >= 0, connect(socket, info.ai_addr, info.ai_addrlen) == 0 {
+                Self.makeBlocking(socket)
+                Self.setTCPOptions(socket)
                 self.socket = socket
                 return
-            case .failure(let failure): reason = failure.text
             }
+            reason = String(cString: strerror(errno == EINPROGRESS ? ETIMEDOUT : errno))
+            close(socket)
         }
         throw ClientError.unreachable(address: "\(address)", reason: reason)
     }
@@ -64,12 +76,10 @@ package final class Connection {
 
     var isEncrypted: Bool { tunnel != nil }
 
-    /// Performs the TLS handshake, after which ``socket`` is another descriptor.
+    /// Performs the TLS handshake, and encrypts all later traffic.
     func startTLS(_ options: TLSOptions) throws {
         // An attacker may have added these bytes, so they must not pass for a later reply.
-        guard buffer.isEmpty else {
-            throw ClientError.unexpected(String(decoding: buffer[offset...], as: UTF8.self))
-        }
+        guard start == end else { throw ClientError.unexpected(unreadText) }
         let (context, tunnel) = (try options.makeContext(), TLSTunnel())
         self.tunnel = tunnel
         do {
@@ -78,7 +88,7 @@ package final class Connection {
             socket = plain
             Self.makeBlocking(plain)
         } catch let error as IOError {
-            let reason = "\(Failure(error.errnoCode).text) during the TLS handshake"
+            let reason = "\(String(cString: strerror(error.errnoCode))) during the TLS handshake"
             throw ClientError.unreachable(address: "\(address)", reason: reason)
         } catch {
             throw closure
@@ -90,36 +100,10 @@ package final class Connection {
         tunnel?.problem.map { ClientError($0, at: "\(address)") } ?? .closed(address: "\(address)")
     }
 
-    /// Returns the bytes that were received but not read, for a caller with its own buffer.
-    package func takeBuffered() -> [UInt8] {
-        defer { (buffer, offset) = ([], 0) }
-        return Array(buffer[offset...])
-    }
+    /// The bytes that are received but not yet consumed.
+    var unreadText: String { String(decoding: buffer[start..<end], as: UTF8.self) }
 
-    private struct Failure: Error {
-        var text: String
-
-        init(_ code: Int32) { text = String(cString: strerror(code)) }
-    }
-
-    private static func connect(_ info: addrinfo, _ timeout: Int) -> Result<Int32, Failure> {
-        let socket = Glibc.socket(
-            info.ai_family,
-            Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue)
-                | Int32(SOCK_NONBLOCK.rawValue),
-            0
-        )
-        guard socket >= 0 else { return .failure(Failure(errno)) }
-        var code: Int32 = 0
-        if Glibc.connect(socket, info.ai_addr, info.ai_addrlen) != 0 {
-            code = errno
-            if code == EINPROGRESS { code = outcome(socket, Int32(clamping: timeout * 1_000)) }
-        }
-        guard code == 0 else {
-            close(socket)
-            return .failure(Failure(code))
-        }
-        makeBlocking(socket)
+    private static func setTCPOptions(_ socket: Int32) {
         var isOn: Int32 = 1
         setsockopt(socket, Int32(IPPROTO_TCP), TCP_NODELAY, &isOn, 4)
         // Keepalives let a client that only reads detect a dead server.
@@ -128,23 +112,12 @@ package final class Connection {
             var value = Int32(value)
             setsockopt(socket, Int32(IPPROTO_TCP), option, &value, 4)
         }
-        return .success(socket)
     }
 
-    private static func makeBlocking(_ socket: Int32) {
+    private static func makeBlocking(_ socket: Int32, seconds: Int = 30) {
         _ = fcntl(socket, F_SETFL, fcntl(socket, F_GETFL) & ~O_NONBLOCK)
-        var limit = timeval(tv_sec: 30, tv_usec: 0)
+        var limit = timeval(tv_sec: seconds, tv_usec: 0)
         setsockopt(socket, SOL_SOCKET, SO_SNDTIMEO, &limit, socklen_t(MemoryLayout<timeval>.size))
-    }
-
-    /// Waits for a non-blocking connect, and returns 0 or an `errno` value.
-    private static func outcome(_ socket: Int32, _ milliseconds: Int32) -> Int32 {
-        var poll = pollfd(fd: socket, events: Int16(POLLOUT), revents: 0)
-        guard Glibc.poll(&poll, 1, milliseconds) > 0 else { return ETIMEDOUT }
-        var code: Int32 = 0
-        var length = socklen_t(MemoryLayout<Int32>.size)
-        guard getsockopt(socket, SOL_SOCKET, SO_ERROR, &code, &length) == 0 else { return errno }
-        return code
     }
 
     /// Sends all bytes.
@@ -172,34 +145,12 @@ package final class Connection {
     }
 
     /// Whether a complete line is buffered.
-    package var hasLine: Bool { buffer[offset...].contains(UInt8(ascii: "\n")) }
+    package var hasLine: Bool { buffer[start..<end].contains(UInt8(ascii: "\n")) }
 
     /// Waits until the socket is readable or closed; returns `false` on timeout.
     package func canRead(within milliseconds: Int32) -> Bool {
         var poll = pollfd(fd: socket, events: Int16(POLLIN), revents: 0)
         return Glibc.poll(&poll, 1, milliseconds) > 0
-    }
-
-    /// - Throws: ``ClientError/closed(address:)`` if the other side has closed.
-    package func checkOpen() throws {
-        guard canRead(within: 0) else { return }
-        var byte: UInt8 = 0
-        guard recv(socket, &byte, 1, Int32(MSG_PEEK)) > 0 else {
-            throw ClientError.closed(address: "\(address)")
-        }
-    }
-
-    /// Checks, without waiting, that the server has not refused this connection after its INFO.
-    ///
-    /// - Throws: ``ClientError/refused(_:)`` if the server has reached its connection limit.
-    package func checkAccepted() throws {
-        let count = recv(socket, &chunk, chunk.count, Int32(MSG_PEEK) | Int32(MSG_DONTWAIT))
-        let text = String(decoding: buffer[offset...] + chunk[..<max(0, count)], as: UTF8.self)
-        guard text.firstRange(of: "-ERR 'maximum connections exceeded'") != nil else { return }
-        throw ClientError.refused(
-            "ERR LIMIT The server at \(address) has reached its connection limit. Close other"
-                + " connections, raise max_connections, or choose another server with --server."
-        )
     }
 
     /// Waits up to a second until the connection or `descriptor` (−1 for none) is readable.
@@ -218,41 +169,53 @@ package final class Connection {
 
     /// Passes the bytes of the next line, without its line ending, to `body`.
     func withLine<Value>(_ body: (ArraySlice<UInt8>) throws -> Value) throws -> Value {
-        var scanned = offset
+        var scanned = 0
         while true {
-            if let end = buffer[scanned...].firstIndex(of: UInt8(ascii: "\n")) {
-                var last = end
-                if last > offset, buffer[last - 1] == UInt8(ascii: "\r") { last -= 1 }
-                defer { consume(through: end) }
-                return try body(buffer[offset..<last])
+            if let newline = buffer[(start + scanned)..<end].firstIndex(of: UInt8(ascii: "\n")) {
+                let line = buffer[start..<newline]
+                start = newline + 1
+                return try body(line.last == UInt8(ascii: "\r") ? line.dropLast() : line)
             }
-            scanned = buffer.count
-            guard buffer.count - offset <= Self.lineLengthMax else {
-                throw ClientError.unexpected("a line of more than \(Self.lineLengthMax) bytes")
-            }
-            if offset > 1 << 20 {
-                buffer.removeFirst(offset)
-                scanned -= offset
-                offset = 0
-            }
-            try fill()
+            scanned = end - start
+            try receive()
         }
     }
 
-    private func consume(through end: Int) {
-        offset = end + 1
-        guard offset == buffer.count else { return }
-        buffer.removeAll(keepingCapacity: true)
-        offset = 0
+    /// Lends the received bytes to `body`, which returns how many of them it has consumed.
+    package func consume(_ body: (UnsafeRawBufferPointer) throws -> Int) rethrows {
+        start += try buffer[start..<end].withUnsafeBytes(body)
     }
 
-    private func fill() throws {
-        if timeout > 0, !canRead(within: Int32(clamping: timeout * 1_000)) {
+    /// Waits up to ``timeout`` for more bytes, and adds them to the buffer.
+    package func receive() throws {
+        guard try receive(within: timeout > 0 ? Int32(clamping: timeout * 1_000) : -1) else {
             throw ClientError.timeout(address: "\(address)", seconds: timeout)
         }
-        let count = recv(socket, &chunk, chunk.count, 0)
-        if count < 0, errno == EINTR { return }
-        guard count > 0 else { throw closure }
-        buffer += chunk[..<count]
+    }
+
+    /// Adds the bytes that arrive within a time to the buffer; returns `false` if there are none.
+    ///
+    /// - Throws: ``ClientError/closed(address:)`` if the other side has closed.
+    @discardableResult package func receive(within milliseconds: Int32) throws -> Bool {
+        guard milliseconds < 0 || canRead(within: milliseconds) else { return false }
+        if start == end { (start, end) = (0, 0) }
+        if end == buffer.count { try makeSpace() }
+        let count = buffer.withUnsafeMutableBytes {
+            recv(socket, $0.baseAddress?.advanced(by: end), $0.count - end, 0)
+        }
+        guard count > 0 || count < 0 && errno == EINTR else { throw closure }
+        end += max(0, count)
+        return true
+    }
+
+    private func makeSpace() throws {
+        if start > 0 {
+            buffer.withUnsafeMutableBytes { $0.copyMemory(from: .init(rebasing: $0[start..<end])) }
+            (start, end) = (0, end - start)
+        } else if buffer.count <= Self.bufferLengthMax {
+            buffer += repeatElement(0, count: buffer.count)
+        } else {
+            throw ClientError.unexpected("a reply of more than \(Self.bufferLengthMax) bytes")
+        }
     }
 }

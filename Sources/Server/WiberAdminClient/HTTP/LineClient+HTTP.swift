@@ -9,11 +9,11 @@ extension LineClient {
     @discardableResult
     package func post(
         _ path: String,
-        json: String,
+        _ body: [String: Any] = [:],
         method: String = "POST"
     ) async throws -> String {
         let response = try await overHTTP {
-            try await http().send(method, path, body: Array(json.utf8))
+            try await http().send(method, path, body: Array(encodeJSON(body).utf8))
         }
         return try await Self.acceptedBody(of: response)
     }
@@ -55,15 +55,14 @@ extension LineClient {
 
     /// A client of the server's HTTP port, with this client's credentials and TLS settings.
     func http(timeout: Int = Connection.replyWait) throws -> NodeHTTPClient {
-        struct Scheme: Decodable { let https: Bool? }
         var client = NodeHTTPClient(httpAddress, timeout: timeout)
-        if try decodeReply(Scheme.self, info).https == true {
+        if info.https == true {
             var tls = servers.tls ?? TLSOptions()
             tls.caFile = servers.httpCAFile ?? tls.caFile
             client.tls = try tls.makeConfiguration()
         }
         var servers = servers
-        if !ServerDemands(info: info).requiresLogin {
+        if info.authRequired != true {
             guard servers.tls != nil else { return client }
             servers.credentials = nil
         }

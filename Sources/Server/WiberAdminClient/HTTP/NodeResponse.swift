@@ -1,5 +1,4 @@
 import AsyncHTTPClient
-import Foundation
 import NIOCore
 import NIOHTTP1
 
@@ -59,7 +58,7 @@ package final class NodeResponse {
 
     /// The message in the JSON body of an error response, or `nil` if it has none.
     static func errorMessage(in body: String) -> String? {
-        let object = try? JSONSerialization.jsonObject(with: Data(body.utf8)) as? [String: Any]
-        return object?["error"] as? String
+        struct Failure: JSONReply { let error: String }
+        return try? Failure(json: body).error
     }
 }

@@ -1,4 +1,3 @@
-import Foundation
 import WiberClient
 import WiberConfig
 
@@ -13,29 +12,35 @@ extension Connection {
             throw ClientError(.silentServer, at: "\(address)")
         }
         guard text.hasPrefix("INFO ") else { throw ClientError.unexpected(text) }
-        try checkAccepted()
+        // A server at its limit sends a refusal after INFO. A later read reports any other end.
+        _ = try? receive(within: 0)
+        guard unreadText.firstRange(of: "-ERR 'maximum connections exceeded'") == nil else {
+            throw ClientError.refused(
+                "ERR LIMIT The server at \(address) has reached its connection limit. Close other"
+                    + " connections, raise max_connections, or choose another server with --server."
+            )
+        }
         return String(text.dropFirst(5))
     }
 
-    /// Returns the JSON of INFO, once the connection is encrypted if either side asks for that.
-    package func negotiate(with servers: Servers) throws -> String {
+    /// Returns the server's INFO, once the connection is encrypted if either side asks for that.
+    package func negotiate(with servers: Servers) throws -> NodeInfo {
         let info = try readInfo(tls: servers.tls)
         if !isEncrypted, try ServerDemands(info: info).needsUpgrade(for: servers.tls) {
             try startTLS(servers.tls ?? TLSOptions())
         }
-        return info
+        return try NodeInfo(json: info)
     }
 
     /// Sends the NATS protocol's `CONNECT`, and waits until the server has accepted it.
-    package func logInOverNATS(to servers: Servers, info: String, name: String) throws {
+    package func logInOverNATS(to servers: Servers, info: NodeInfo, name: String) throws {
         var fields: [String: Any] = [
             "verbose": false, "pedantic": false, "headers": true, "no_responders": true,
             "protocol": 1, "lang": "wiber", "version": Version.current, "name": name,
         ]
-        let proof = try servers.credentials?.connectFields(nonce: ServerDemands(info: info).nonce)
+        let proof = try servers.credentials?.connectFields(nonce: info.nonce)
         for (key, value) in proof ?? [:] { fields[key] = value }
-        let json = try JSONSerialization.data(withJSONObject: fields)
-        try send(Array("CONNECT \(String(decoding: json, as: UTF8.self))\r\nPING\r\n".utf8))
+        try send(Array("CONNECT \(encodeJSON(fields))\r\nPING\r\n".utf8))
         while true {
             switch try line() {
             case "PONG": return
@@ -50,13 +55,12 @@ extension Connection {
 extension LineClient {
     /// Authenticates, if the server has users.
     func logIn() throws {
-        let demands = ServerDemands(info: info)
-        guard demands.requiresLogin else { return }
+        guard info.authRequired == true else { return }
         guard isWiber else {
             return try connection.logInOverNATS(to: servers, info: info, name: "wiber")
         }
         do {
-            _ = try request(try loginRequest(nonce: demands.nonce))
+            _ = try request(try loginRequest())
         } catch let error as ClientError where error.code == "UNAUTHORIZED" {
             // A login that arrived too late may succeed on the next attempt.
             guard !"\(error)".hasPrefix("Authentication Timeout") else {
@@ -66,7 +70,7 @@ extension LineClient {
         }
     }
 
-    private func loginRequest(nonce: String?) throws -> String {
+    private func loginRequest() throws -> String {
         func line(_ word: String, _ rest: String...) throws -> String {
             let line = (["AUTH", word] + rest).joined(separator: " ")
             guard !word.contains(where: \.isWhitespace), !line.contains(where: \.isNewline) else {
@@ -82,7 +86,7 @@ extension LineClient {
         case .password(let user, let password): return try line(user, password)
         case .token(let token): return try line(token)
         case .nkey(let seed):
-            guard let nonce else { throw servers.rejection.error }
+            guard let nonce = info.nonce else { throw servers.rejection.error }
             let proof = try seed.sign(nonce: nonce)
             return "AUTHKEY \(proof.key) \(proof.signature)"
         }

@@ -59,21 +59,17 @@ struct HTTPLogin: Sendable {
     private func session(of seed: NKeySeed, at client: NodeHTTPClient) async throws -> String {
         let address = "\(client.address)"
         if let token = servers.sessions.tokens.withLock({ $0[address] }) { return token }
-        func field(_ name: String, of response: NodeResponse) async throws -> String {
+        struct Challenge: JSONReply { let nonce: String }
+        struct Grant: JSONReply { let session: String }
+        func body(of response: NodeResponse) async throws -> String {
             guard response.status == 200 else { throw try await refusal(response, at: address) }
-            let body = Data(try await response.bytes(limit: 64 << 10))
-            let fields = try? JSONSerialization.jsonObject(with: body) as? [String: Any]
-            guard let text = fields?[name] as? String else {
-                throw ClientError.unexpected("a login without a \(name)")
-            }
-            return text
+            return String(decoding: try await response.bytes(limit: 64 << 10), as: UTF8.self)
         }
-        let nonce = try await field("nonce", of: client.send("GET", "/api/login"))
+        let nonce = try await Challenge(json: body(of: client.send("GET", "/api/login"))).nonce
         let proof = try seed.sign(httpNonce: nonce)
-        let body = try JSONEncoder()
-            .encode(["nkey": proof.key, "nonce": nonce, "sig": proof.signature])
-        let response = try await client.send("POST", "/api/login", body: Array(body))
-        let token = try await field("session", of: response)
+        let request = encodeJSON(["nkey": proof.key, "nonce": nonce, "sig": proof.signature])
+        let response = try await client.send("POST", "/api/login", body: Array(request.utf8))
+        let token = try await Grant(json: body(of: response)).session
         servers.sessions.tokens.withLock { $0[address] = token }
         return token
     }

@@ -4,8 +4,6 @@ import Glibc
 package struct BulkPublisher {
     /// The longest line, in bytes: the payload limit.
     static let lineLengthMax = 1 << 20
-    /// How long to wait for an outstanding reply.
-    package static let replyTimeout = Duration.seconds(Connection.replyWait)
 
     private let topic: String
     private let input: Int32
@@ -44,25 +42,18 @@ package struct BulkPublisher {
     package mutating func run(
         progress: (Int) -> Void = { _ in }
     ) throws -> (stored: Int, lastSequence: UInt64) {
-        var lastReplyAt = ContinuousClock.now
         do {
             while !isAtEnd || pipeline.waiting > 0 {
                 let wantsInput = !isAtEnd && !pipeline.isFull
                 if wantsInput { try addLines() }
                 try pipeline.flush()
                 if try pipeline.takeReady() > 0 || pipeline.waiting == 0 {
-                    lastReplyAt = .now
                     progress(pipeline.stored)
-                } else if ContinuousClock.now - lastReplyAt > Self.replyTimeout {
-                    throw ClientError.timeout(
-                        address: "\(pipeline.line.connection.address)",
-                        seconds: Int(Self.replyTimeout / .seconds(1))
-                    )
                 }
                 if pipeline.refused > 0 { isAtEnd = true }
                 if !isAtEnd, !pipeline.isFull, hasCompleteLine { continue }
                 guard !isAtEnd || pipeline.waiting > 0 else { break }
-                if pipeline.waiting == 0 { try pipeline.line.connection.checkOpen() }
+                if pipeline.waiting == 0 { try pipeline.line.connection.receive(within: 0) }
                 pipeline.wait(or: isAtEnd || pipeline.isFull ? -1 : input)
                 if !isAtEnd, !pipeline.isFull { fill() }
             }

@@ -17,14 +17,10 @@ package struct HistoryReader {
     /// Reads the messages of `topic` for which `isWanted` is true.
     package init(
         _ line: LineClient,
-        topic: TopicSummary,
+        topic: TopicReport,
         where isWanted: @escaping (StoredMessage) -> Bool
     ) {
-        self.init(firstSequence: topic.firstSequence, where: isWanted) { from, limit in
-            let start = from.map { "\($0)" } ?? "-"
-            let reply = try line.request("HISTORY \(topic.name) \(start) \(limit)")
-            return try HistoryPage.decode(reply).messages
-        }
+        self.init(firstSequence: topic.firstSequence, where: isWanted, pages: line.pages(of: topic))
     }
 
     package init(

@@ -1,16 +1,15 @@
-import Foundation
 import WiberClient
 
 /// A blocking client of the text protocol.
 package final class LineClient {
     /// The connection, whose INFO line has been read.
     package let connection: Connection
-    /// The JSON of the server's INFO line.
-    package let info: String
+    /// The server's INFO line.
+    package let info: NodeInfo
     /// The settings for further connections to the same server.
     package let servers: Servers
 
-    private init(_ connection: Connection, info: String, _ servers: Servers) {
+    private init(_ connection: Connection, info: NodeInfo, _ servers: Servers) {
         var own = servers
         own.addresses = [connection.address]
         if connection.isEncrypted { own.tls = own.tls ?? TLSOptions() }
@@ -24,11 +23,8 @@ package final class LineClient {
     package convenience init(servers: Servers) throws {
         let client = try servers.first { address in
             let connection = try Connection(address)
-            let client = LineClient(
-                connection,
-                info: try connection.negotiate(with: servers),
-                servers
-            )
+            let info = try connection.negotiate(with: servers)
+            let client = LineClient(connection, info: info, servers)
             try client.logIn()
             return client
         }
@@ -46,7 +42,7 @@ package final class LineClient {
     package convenience init(connected descriptor: CInt) throws {
         let servers = try Servers("localhost")
         let connection = Connection(connected: descriptor, to: servers.addresses[0])
-        self.init(connection, info: try connection.readInfo(tls: nil), servers)
+        self.init(connection, info: try NodeInfo(json: connection.readInfo(tls: nil)), servers)
     }
 
     /// Sends a request line, and adds the line ending.
@@ -106,25 +102,18 @@ package final class LineClient {
         return try reply()
     }
 
-    /// The JSON fields of INFO.
-    package var infoFields: [String: String] {
-        let object = try? JSONSerialization.jsonObject(with: Data(info.utf8)) as? [String: Any]
-        return (object ?? [:]).mapValues { "\($0)" }
-    }
-
     /// Whether the server is a Wiber node, and not another NATS server.
-    package var isWiber: Bool { infoFields["wiber_version"] != nil }
+    package var isWiber: Bool { info.wiberVersion != nil }
 
     /// The server's HTTP address from INFO, which defaults to the client port + 4000.
     ///
     /// The advertised address applies unless this client has bypassed the advertised client address
     /// and connected to the node's own port, as it does on the node's machine.
     package var httpAddress: ServerAddress {
-        let fields = infoFields
         let isDirect =
-            fields["listen_port"] == "\(connection.address.port)"
-            && fields["host"]?.lowercased() != connection.address.host.lowercased()
-        if !isDirect, let text = fields["http_advertise"],
+            info.listenPort == connection.address.port
+            && info.host?.lowercased() != connection.address.host.lowercased()
+        if !isDirect, let text = info.httpAdvertise,
             let advertised = try? ServerAddress.list(text).first
         {
             // An attacker can forge an INFO that precedes the handshake, and get a certificate for
@@ -135,7 +124,7 @@ package final class LineClient {
             guard mayBeForged == true else { return advertised }
             return ServerAddress(host: connection.address.host, port: advertised.port)
         }
-        let port = fields["http_port"].flatMap { Int($0) } ?? connection.address.port + 4_000
+        let port = info.httpPort ?? connection.address.port + 4_000
         return ServerAddress(host: connection.address.host, port: port)
     }
 }

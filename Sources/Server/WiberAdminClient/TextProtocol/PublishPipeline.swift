@@ -17,6 +17,7 @@ package struct PublishPipeline {
 
     private var batch: [UInt8] = []
     private var unsent = 0
+    private var lastReplyAt = ContinuousClock.now
     /// The number of outstanding replies and the time of each flush, oldest first.
     private var flushes: [(left: Int, at: ContinuousClock.Instant)] = []
 
@@ -57,6 +58,7 @@ package struct PublishPipeline {
     /// `latency` receives the time from each publish's flush to its reply.
     ///
     /// - Returns: the number of replies.
+    /// - Throws: ``ClientError``, also if the outstanding replies are overdue.
     @discardableResult
     package mutating func takeReady(latency: (Duration) -> Void = { _ in }) throws -> Int {
         var taken = 0
@@ -76,6 +78,11 @@ package struct PublishPipeline {
         }
         while done < flushes.count, flushes[done].left == 0 { done += 1 }
         flushes.removeFirst(done)
+        if taken > 0 || waiting == 0 { lastReplyAt = .now }
+        guard now - lastReplyAt <= .seconds(Connection.replyWait) else {
+            let address = "\(line.connection.address)"
+            throw ClientError.timeout(address: address, seconds: Connection.replyWait)
+        }
         return taken
     }
 

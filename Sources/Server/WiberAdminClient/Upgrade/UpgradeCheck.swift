@@ -27,11 +27,11 @@ package struct UpgradeCheck: Sendable {
         self.levels = levels
         self.wire = wire
         self.software = software
-        let report: ClusterReport = try ClusterReport.decode(cluster)
-        let list: [ClusterReport.Topic] = try ClusterReport.decode(topics)
+        let report = try ClusterReport(json: cluster)
+        let list = try [TopicReport](json: topics)
         summary =
             "Cluster \(report.cluster): \(Plural.of(report.nodes.count, "node")), feature level"
-            + " \(report.level)"
+            + " \(report.featureLevel)"
         check(report)
         check(list)
     }
@@ -40,12 +40,12 @@ package struct UpgradeCheck: Sendable {
     package var isReady: Bool { problems.isEmpty }
 
     private mutating func check(_ report: ClusterReport) {
-        for node in report.nodes where node.state != "alive" {
+        for node in report.nodes where !node.isUp {
             problems.append(
                 "Node \(node.id) is \(node.state). Start it before you stop another node."
             )
         }
-        for node in report.nodes where node.leaving == true {
+        for node in report.nodes where node.leaving {
             problems.append("Node \(node.id) is leaving the cluster. Wait until it has left.")
         }
         if report.metaLeader == nil {
@@ -59,10 +59,10 @@ package struct UpgradeCheck: Sendable {
                     + " a node is stopped."
             )
         }
-        check(report.level, report)
+        check(report.featureLevel, report)
         for node in report.nodes {
-            guard let low = node.wireMin.flatMap({ UInt8(exactly: $0) }),
-                let high = node.wireMax.flatMap({ UInt8(exactly: $0) }), low <= high
+            guard let low = node.wireVersionMin.flatMap({ UInt8(exactly: $0) }),
+                let high = node.wireVersionMax.flatMap({ UInt8(exactly: $0) }), low <= high
             else { continue }
             let theirs = WireVersions(low, high)
             guard wire.common(with: theirs) == nil else { continue }
@@ -83,7 +83,7 @@ package struct UpgradeCheck: Sendable {
                         + " release that supports both first."
             )
         }
-        let others = report.nodes.compactMap(\.levelMax)
+        let others = report.nodes.compactMap(\.featureLevelMax)
         if range.upperBound > level {
             notes.append(
                 "Once all nodes run this binary, the feature level rises from \(level) to"
@@ -101,7 +101,7 @@ package struct UpgradeCheck: Sendable {
         }
     }
 
-    private mutating func check(_ topics: [ClusterReport.Topic]) {
+    private mutating func check(_ topics: [TopicReport]) {
         for topic in topics {
             if topic.leader == nil {
                 problems.append("Topic \(topic.name) has no leader. See `wiber cluster status`.")

@@ -18,7 +18,7 @@ struct TopicDataRoutes: Sendable {
     private static let example = #"{"subject":"orders.eu","data":"hello","headers":{"A":["b"]}}"#
 
     let host: ShardHost
-    private let calls = BlockingCalls(limit: 16)
+    private let reads = CallLimit(16)
     private let publishes = CallLimit(16)
 
     private struct Publish: RequestBody {
@@ -48,8 +48,16 @@ struct TopicDataRoutes: Sendable {
             }
             let caller = Caller.current
             return try await host.withTopic(context.name) { json in
-                await calls.respond {
-                    Self.response { try history(query, ofTopic: json, for: caller) }
+                await reads.respond {
+                    // The text client blocks, so it needs a thread of its own.
+                    await withCheckedContinuation { continuation in
+                        Thread.detachNewThread {
+                            let page = Self.response {
+                                try history(query, ofTopic: json, for: caller)
+                            }
+                            continuation.resume(returning: page)
+                        }
+                    }
                 }
             }
         }
@@ -72,13 +80,9 @@ struct TopicDataRoutes: Sendable {
         ofTopic json: [UInt8],
         for caller: Caller
     ) throws -> [String: Any] {
-        let topic = try decodeReply(TopicSummary.self, String(decoding: json, as: UTF8.self))
+        let topic = try TopicReport(json: String(decoding: json, as: UTF8.self))
         let line = try caller.lineClient(of: host)
-        let page = try query.read(first: topic.firstSequence) { from, limit in
-            let start = from.map { "\($0)" } ?? "-"
-            let reply = try line.request("HISTORY \(topic.name) \(start) \(limit)")
-            return try HistoryPage.decode(reply).messages
-        }
+        let page = try query.read(first: topic.firstSequence, line.pages(of: topic))
         return [
             "messages": page.messages.map(\.fields), "scanned_from": page.scannedFrom,
             "scanned_to": page.scannedTo,
@@ -166,10 +170,7 @@ struct TopicDataRoutes: Sendable {
         _ body: () throws -> [String: Any]
     ) -> Response {
         do {
-            let options: JSONSerialization.WritingOptions = [.sortedKeys, .withoutEscapingSlashes]
-            return .json(
-                Array(try JSONSerialization.data(withJSONObject: body(), options: options))
-            )
+            return .json(Array(encodeJSON(try body()).utf8))
         } catch {
             guard let failure = ClientError(reporting: error) else {
                 return .error(.internalServerError, "\(error)")

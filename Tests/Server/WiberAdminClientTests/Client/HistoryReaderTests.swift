@@ -13,8 +13,9 @@ struct HistoryReaderTests {
     /// A reader of multiples of `divisor`, from a server that cuts pages at `pageSize` messages.
     private func reader(divisor: UInt64 = 1, pageSize: Int = 1_000) throws -> HistoryReader {
         let all = try Self.sequences.map {
-            try StoredMessage.decode(
-                #"{"sequence":\#($0),"time":"\#(Self.time($0).rfc3339)","subject":"t","data":""}"#
+            try StoredMessage(
+                json:
+                    #"{"sequence":\#($0),"time":"\#(Self.time($0).rfc3339)","subject":"t","data":""}"#
             )
         }
         let isWanted: (StoredMessage) -> Bool = { $0.sequence % divisor == 0 }

@@ -31,7 +31,7 @@ struct LineClientTests {
         let server = try FakeServer { _, _ in .lines(["PONG"]) }
         let client = try LineClient(servers: "127.0.0.1:\(port),\(server.address)")
         #expect(try client.request("PING") == "PONG")
-        #expect(client.infoFields["server_name"] == "n1")
+        #expect(client.info.serverName == "n1")
         #expect(client.httpAddress.port == 1)
     }
 
@@ -66,6 +66,17 @@ struct LineClientTests {
         #expect(server.lines == ["STATS", "UNSUB t", "X"])
     }
 
+    @Test func `lines survive the compaction and the growth of the buffer`() throws {
+        let lines = [1, 200_000, 200_000, 0, 3_000_000, 7].enumerated().map { index, length in
+            String(repeating: "\(index)", count: length)
+        }
+        let server = try FakeServer { _, _ in .lines(lines) }
+        let client = try LineClient(servers: server.address)
+        try client.send("PING")
+        let isIntact = try lines.allSatisfy { try client.connection.line() == $0 }
+        #expect(isIntact)
+    }
+
     @Test func `a first line other than INFO is refused`() throws {
         let server = try FakeServer(handshake: "HTTP/1.1 400 Bad Request") { _, _ in .close([]) }
         #expect(throws: ClientError.self) { try LineClient(servers: server.address) }
@@ -76,7 +87,7 @@ struct LineClientTests {
         let client = try LineClient(servers: server.address)
         #expect(try client.request("PUB t x") == "unfinish")
         #expect(throws: ClientError.self) { try client.reply() }
-        #expect(throws: ClientError.self) { try client.connection.checkOpen() }
+        #expect(throws: ClientError.self) { try client.connection.receive(within: 0) }
     }
 }
 

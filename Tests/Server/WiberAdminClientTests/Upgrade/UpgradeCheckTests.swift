@@ -12,7 +12,11 @@ struct UpgradeCheckTests {
         levels: String = #""feature_level_min":1,"feature_level_max":\#(LevelRange.testing.max)"#,
         wire: String = #""wire_version_min":9,"wire_version_max":9"#
     ) -> String {
-        #"{"id":"\#(id)","state":"\#(state)","leaving":\#(leaving),"version":"0.1.0",\#(levels),\#(wire)}"#
+        """
+        {"id":"\(id)","host":"h","port":1,"http_port":2,"state":"\(state)","drained":false,
+        "leaving":\(leaving),"meta":"voter","tags":[],"replicas":0,"leaders":0,"version":"0.1.0",
+        \(levels),\(wire)}
+        """
     }
 
     private func cluster(
@@ -20,7 +24,10 @@ struct UpgradeCheckTests {
         level: String = #""feature_level":1,"#,
         leader: String = #""n1""#
     ) -> String {
-        #"{"cluster":"demo","meta_leader":\#(leader),\#(level)"nodes":[\#(nodes.joined(separator: ","))]}"#
+        """
+        {"cluster":"demo","cluster_id":"1","node":"n1","meta_leader":\(leader),\(level)
+        "nodes":[\(nodes.joined(separator: ","))]}
+        """
     }
 
     private func topic(
@@ -28,7 +35,11 @@ struct UpgradeCheckTests {
         isCurrent: Bool = true,
         more: String = ""
     ) -> String {
-        #"[{"name":"news","leader":\#(leader),"replicas":[{"node":"n2","current":\#(isCurrent)}]\#(more)}]"#
+        """
+        [{"name":"news","subjects":[],"leader":\(leader),"first_sequence":1,"last_sequence":0,
+        "messages":0,"bytes":0,"publish_rate":0,
+        "replicas":[{"node":"n2","role":"follower","current":\(isCurrent)}]\(more)}]
+        """
     }
 
     private func check(_ cluster: String, _ topics: String = "[]") throws -> UpgradeCheck {

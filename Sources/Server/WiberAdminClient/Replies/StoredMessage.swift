@@ -1,8 +1,8 @@
-import Foundation
+package import Foundation
 package import WiberClient
 
 /// A message of a topic, as `HISTORY` and `SUB … JSON` return it.
-package struct StoredMessage: Decodable, Equatable, Sendable {
+package struct StoredMessage: JSONReply, Equatable {
     /// The message's position in its topic, from 1.
     package let sequence: UInt64
     /// When the leader accepted the message: RFC 3339 in UTC, with nine fractional digits.
@@ -21,8 +21,8 @@ package struct StoredMessage: Decodable, Equatable, Sendable {
     package let headers: [String: [String]]?
     /// The whole header block, instead of ``headers``, if it is not UTF-8.
     package let headersBase64: String?
-    private let data: String?
-    private let dataBase64: String?
+    /// The payload, as text if it is UTF-8, and otherwise in Base64.
+    package let data, dataBase64: String?
 
     private enum CodingKeys: String, CodingKey {
         case sequence, time, lamport, subject, id, headers, data
@@ -32,12 +32,8 @@ package struct StoredMessage: Decodable, Equatable, Sendable {
         case dataBase64 = "data_base64"
     }
 
-    /// Reads the JSON object in a `MSG` line.
-    ///
-    /// - Throws: ``ClientError/unexpected(_:)``
-    package static func decode(_ json: String) throws -> StoredMessage {
-        try decodeReply(StoredMessage.self, json)
-    }
+    /// Converting the keys of every message would slow down long reads.
+    package static var keys: JSONDecoder.KeyDecodingStrategy { .useDefaultKeys }
 
     /// The payload's bytes.
     package var payload: [UInt8] {
@@ -83,27 +79,11 @@ extension StoredMessage {
 }
 
 /// The reply to one `HISTORY` request.
-package struct HistoryPage: Decodable, Sendable {
+package struct HistoryPage: JSONReply {
     /// The topic's name.
     package let topic: String
     /// The messages, oldest first.
     package let messages: [StoredMessage]
 
-    /// Reads the JSON that follows `OK`.
-    ///
-    /// - Throws: ``ClientError/unexpected(_:)``
-    package static func decode(_ json: String) throws -> HistoryPage {
-        try decodeReply(HistoryPage.self, json)
-    }
-}
-
-/// Decodes a server's JSON reply.
-///
-/// - Throws: ``ClientError/unexpected(_:)``
-package func decodeReply<Value: Decodable>(_ type: Value.Type, _ json: String) throws -> Value {
-    do {
-        return try JSONDecoder().decode(type, from: Data(json.utf8))
-    } catch {
-        throw ClientError.unexpected(json)
-    }
+    package static var keys: JSONDecoder.KeyDecodingStrategy { StoredMessage.keys }
 }

@@ -1,39 +1,13 @@
-import Foundation
 import WiberClient
-
-/// The properties of a topic that clients need to publish and read.
-package struct TopicSummary: Decodable, Sendable {
-    /// The topic's name.
-    package let name: String
-    /// The subjects that the topic captures, possibly with wildcards.
-    package let subjects: [String]
-    /// The sequence of the oldest message that has not expired.
-    package let firstSequence: UInt64
-    /// The sequence of the newest message.
-    ///
-    /// A replica that lags reports an older one.
-    package let lastSequence: UInt64
-
-    private enum CodingKeys: String, CodingKey {
-        case name, subjects
-        case firstSequence = "first_sequence"
-        case lastSequence = "last_sequence"
-    }
-
-    /// Whether the topic stores a message that a NATS client publishes to `subject`.
-    package func captures(_ subject: String) -> Bool {
-        subjects.contains { SubjectFilter($0)?.matches(subject) == true }
-    }
-}
 
 extension LineClient {
     /// Finds the topic that has a name, or that captures a subject, without creating anything.
     ///
     /// - Returns: `nil` if there is no such topic.
     /// - Throws: ``ClientError``, also if a subject with wildcards spans several topics.
-    package func findTopic(_ nameOrSubject: String) throws -> TopicSummary? {
+    package func findTopic(_ nameOrSubject: String) throws -> TopicReport? {
         do {
-            return try decodeReply(TopicSummary.self, try request("STATS \(nameOrSubject)"))
+            return try TopicReport(json: request("STATS \(nameOrSubject)"))
         } catch let error as ClientError where error.code == "NO_TOPIC" {
             return nil
         } catch let error as ClientError where error.code == "BAD_NAME" {
@@ -43,8 +17,17 @@ extension LineClient {
         }
     }
 
-    private func findTopic(overlapping filter: SubjectFilter) throws -> TopicSummary? {
-        let topics = try decodeReply([TopicSummary].self, try request("TOPICS"))
+    /// Reads a topic with `HISTORY` requests.
+    package func pages(of topic: TopicReport) -> HistoryReader.Pages {
+        { from, limit in
+            let start = from.map { "\($0)" } ?? "-"
+            return try HistoryPage(json: self.request("HISTORY \(topic.name) \(start) \(limit)"))
+                .messages
+        }
+    }
+
+    private func findTopic(overlapping filter: SubjectFilter) throws -> TopicReport? {
+        let topics = try [TopicReport](json: request("TOPICS"))
             .filter { $0.subjects.contains(where: filter.overlaps) }
         guard topics.count <= 1 else {
             let names = topics.prefix(5).map(\.name).joined(separator: ", ")
@@ -60,29 +43,18 @@ extension LineClient {
     ///
     /// - Throws: ``ClientError``, also if the server has `auto_create_topics` turned off.
     package func createImplicitTopic(_ name: String) async throws {
-        struct Policy: Decodable {
-            let autoCreateTopics: Bool
-            let nodes: [String]?
-
-            enum CodingKeys: String, CodingKey {
-                case autoCreateTopics = "auto_create_topics"
-                case nodes = "connect_urls"
-            }
-        }
-        let policy = try decodeReply(Policy.self, info)
-        guard policy.autoCreateTopics else {
+        guard info.autoCreateTopics == true else {
             throw ClientError.refused(
                 "ERR NO_TOPIC Topic '\(name)' does not exist, and auto_create_topics is off. "
                     + "Create it with `wiber topic add \(name)`."
             )
         }
-        let body = try JSONSerialization.data(withJSONObject: ["name": name, "subjects": [name]])
         var failure: (any Error)?
         do {
             do {
-                try await post("/api/topics", json: String(decoding: body, as: UTF8.self))
+                try await post("/api/topics", ["name": name, "subjects": [name]])
             } catch let error as ClientError where error.isDenial {
-                try await createTopicWithoutRole(name, announcedNodes: policy.nodes?.count ?? 0)
+                try await createTopicWithoutRole(name, announcedNodes: info.connectUrls?.count ?? 0)
             }
         } catch {
             failure = error

@@ -1,0 +1,49 @@
+import WiberAdminClient
+
+extension TopicReport.Replica {
+    /// Whether it has all committed messages, or `nil` before the leader has reported that.
+    var isInSync: Bool? { matchIndex == nil ? nil : current }
+}
+
+extension TopicReport {
+    /// Whether the topic is available, and on all of its replicas.
+    enum Health {
+        case healthy
+        case underReplicated
+        case leaderless
+        case lost
+    }
+
+    /// Whether the topic's mirror or one of its sources reports an error.
+    var isCopyingStopped: Bool { copyingStopped == true }
+
+    /// Counts the nodes in `down` as neither the leader nor in sync.
+    ///
+    /// The topic's own report can be several seconds old.
+    func discounting(_ down: Set<String>) -> TopicReport {
+        var topic = self
+        if leader.map(down.contains) == true { topic.leader = nil }
+        for index in replicas.indices where down.contains(replicas[index].node) {
+            (topic.replicas[index].matchIndex, topic.replicas[index].current) = (0, false)
+        }
+        return topic
+    }
+
+    var health: Health {
+        guard leader != nil else { return lost == true ? .lost : .leaderless }
+        // A learner is an additional copy that is still being filled.
+        let isBehind = replicas.contains { $0.role != "learner" && $0.isInSync == false }
+        return isBehind || wantedReplicas != nil ? .underReplicated : .healthy
+    }
+
+    /// The state in a word or two, with problems in capitals so that they stand out.
+    var status: String {
+        switch health {
+        case .lost: "LOST"
+        case .leaderless: "NO LEADER"
+        case .underReplicated: "UNDER-REPLICATED" + (isCopyingStopped ? ", COPY STOPPED" : "")
+        case .healthy where isCopyingStopped: "COPY STOPPED"
+        case .healthy: restoring == true ? "restoring" : movingTo == nil ? "ok" : "moving"
+        }
+    }
+}

@@ -1,0 +1,36 @@
+/// The state of a topic: the reply to `STATS`, or one element of `/api/topics`.
+package struct TopicReport: JSONReply {
+    /// One replica of the topic.
+    package struct Replica: JSONReply {
+        package let node, role: String
+        /// The end of its log; `nil` before the leader has reported it.
+        package var matchIndex: Int?
+        /// Whether it has all committed messages.
+        package var current: Bool
+    }
+
+    package let name: String
+    /// The subjects that the topic captures, possibly with wildcards.
+    package let subjects: [String]
+    package var leader: String?
+    package var replicas: [Replica]
+    /// The number of replicas that the topic should have, or `nil` if it has that many.
+    package let wantedReplicas: Int?
+    /// The nodes that the topic is moving to, or `nil` if it is not moving.
+    package let movingTo: [String]?
+    /// Each is `nil` unless it applies.
+    package let restoring, lost, copyingStopped: Bool?
+    /// The ID of the backup from which the topic was restored.
+    package let restoredFrom: String?
+    /// A replica that lags reports older values.
+    package let firstSequence, lastSequence, messages, bytes: UInt64
+    package let publishRate: Double
+
+    /// The end of the longest log among the replicas.
+    package var endIndex: Int { replicas.compactMap(\.matchIndex).max() ?? 0 }
+
+    /// Whether the topic stores a message that a NATS client publishes to `subject`.
+    package func captures(_ subject: String) -> Bool {
+        subjects.contains { SubjectFilter($0)?.matches(subject) == true }
+    }
+}

@@ -1,0 +1,111 @@
+import CWiber
+import Foundation
+
+/// A second copy of the running program, with one channel to its parent.
+///
+/// Every child process that Wiber starts is started here. The parent must call ``wait()`` once.
+package struct ChildProcess: Sendable {
+    /// How a process ended.
+    package enum Exit: Equatable, Sendable {
+        case status(Int32)
+        case signal(Int32)
+    }
+
+    /// The system refused to start the process.
+    package struct Failure: Error, CustomStringConvertible {
+        let code: Int32
+
+        /// An error message with the cause.
+        package var description: String {
+            "Cannot start a process: \(String(cString: strerror(code)))."
+        }
+    }
+
+    /// An environment for a child whose trap is an expected result, and needs no slow backtrace.
+    package static var withoutBacktraces: [String: String] {
+        var environment = ["SWIFT_BACKTRACE": "enable=no"]
+        environment["LD_LIBRARY_PATH"] = ProcessInfo.processInfo.environment["LD_LIBRARY_PATH"]
+        return environment
+    }
+
+    /// The process ID, which cannot belong to another process until ``wait()`` has returned.
+    package let id: Int32
+    /// The parent's end of the channel: a socket if the child reads from it, and otherwise a pipe.
+    package let descriptor: Int32
+
+    /// Starts the process.
+    ///
+    /// The standard `streams`, such as `STDOUT_FILENO`, are connected to the channel, and the
+    /// others to `/dev/null`. A child that `hasOwnGroup` does not receive the terminal's Ctrl-C.
+    package init(
+        _ arguments: [String],
+        streams: [Int32],
+        environment: [String: String],
+        directory: String? = nil,
+        hasOwnGroup: Bool = false
+    ) throws(Failure) {
+        var ends: [Int32] = [-1, -1]
+        let type = Int32(SOCK_STREAM.rawValue)
+        let opened =
+            streams.contains(STDIN_FILENO) ? socketpair(AF_UNIX, type, 0, &ends) : pipe(&ends)
+        guard opened == 0 else { throw Failure(code: errno) }
+        defer { close(ends[1]) }
+
+        var actions = posix_spawn_file_actions_t()
+        posix_spawn_file_actions_init(&actions)
+        defer { posix_spawn_file_actions_destroy(&actions) }
+        for stream in streams { posix_spawn_file_actions_adddup2(&actions, ends[1], stream) }
+        for stream in STDIN_FILENO...STDERR_FILENO where !streams.contains(stream) {
+            posix_spawn_file_actions_addopen(&actions, stream, "/dev/null", O_RDWR, 0)
+        }
+        // An inherited descriptor would keep a node's ports bound and its data directory locked.
+        _ = wiber_spawn_close_from(&actions, STDERR_FILENO + 1)
+        if let directory { _ = wiber_spawn_in_directory(&actions, directory) }
+
+        // The calling thread may block signals, which the child must not inherit.
+        var (attributes, noSignals) = (posix_spawnattr_t(), sigset_t())
+        posix_spawnattr_init(&attributes)
+        defer { posix_spawnattr_destroy(&attributes) }
+        posix_spawnattr_setsigmask(&attributes, &noSignals)
+        let flags = POSIX_SPAWN_SETSIGMASK | (hasOwnGroup ? POSIX_SPAWN_SETPGROUP : 0)
+        posix_spawnattr_setflags(&attributes, Int16(flags))
+
+        // The resolved path gives the child this program's name. If an upgrade has replaced the
+        // file, the link stays unresolved, and still leads to the running version.
+        let program = URL(filePath: "/proc/self/exe").resolvingSymlinksInPath().path
+        // A program that is called `nats-server` would take the arguments for those of that server.
+        let words = (["wiber"] + arguments).map { strdup($0) } + [nil]
+        let variables = environment.map { strdup("\($0.key)=\($0.value)") } + [nil]
+        defer { for text in words + variables { free(text) } }
+        var id: Int32 = 0
+        let code = posix_spawn(&id, program, &actions, &attributes, words, variables)
+        guard code == 0 else {
+            close(ends[0])
+            throw Failure(code: code)
+        }
+        (self.id, descriptor) = (id, ends[0])
+    }
+
+    /// Waits for the next part of the child's output, and returns `nil` at its end or on an error.
+    package func read() -> [UInt8]? {
+        var buffer = [UInt8](repeating: 0, count: 64 << 10)
+        while true {
+            let count = Glibc.read(descriptor, &buffer, buffer.count)
+            if count < 0, errno == EINTR { continue }
+            return count > 0 ? Array(buffer[..<count]) : nil
+        }
+    }
+
+    /// Reads all of the child's output as UTF-8.
+    package func readAll() -> String {
+        String(decoding: Array(AnyIterator(read).joined()), as: UTF8.self)
+    }
+
+    /// Closes the channel, and waits until the process has ended.
+    @discardableResult package func wait() -> Exit {
+        close(descriptor)
+        var status: Int32 = 0
+        while waitpid(id, &status, 0) < 0, errno == EINTR {}
+        return status & 0x7f == 0 ? .status(status >> 8 & 0xff) : .signal(status & 0x7f)
+    }
+}

@@ -444,7 +444,7 @@ targets += folder(
             ["WiberBase", "WiberLog", "WiberSim"],
             exclude: ["World/golden-traces.txt"]
         ),
-        tests("WiberGuidesTests", ["WiberGuides", "WiberSim"]),
+        tests("WiberGuidesTests", ["WiberGuides"]),
         tests("WiberModelCheckTests", ["WiberBase", "WiberModelCheck", "WiberRaft", "WiberSim"]),
         tests(
             "WiberFuzzTests",

@@ -46,7 +46,7 @@ struct PureTargetTests {
         ),
         PureTarget(
             "WiberGuides",
-            foundations.union(["WiberShardContext", "WiberNode", "WiberSim"])
+            foundations.union(["WiberShardContext", "WiberReplica", "WiberNode", "WiberSim"])
         ),
         PureTarget("WiberModelCheck", ["WiberBase", "WiberRaft", "WiberSim"]),
     ]

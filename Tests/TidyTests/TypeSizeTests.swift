@@ -17,7 +17,7 @@ struct TypeSizeTests {
     /// Do not raise a figure or add a type. Put new state into a new type.
     static let recordedSizes: [String: Limit] = [
         "Machine": (165, 51),
-        "World": (2_637, 23),
+        "World": (1_730, 23),
     ]
 
     static func limit(for name: String) -> Limit {

@@ -21,7 +21,7 @@ extension Bench {
             load.clients,
             watch: { progress(tally.count) },
             work: { worker in
-                var run = StoreRun(
+                var run = StoreBenchmark(
                     load,
                     messages: load.share(worker),
                     window: window,
@@ -49,7 +49,7 @@ extension Bench {
 }
 
 /// One client's publishes to a topic.
-struct StoreRun {
+struct StoreBenchmark {
     private let load: BenchLoad
     private let messages: Int
     private let window: Int

@@ -49,7 +49,7 @@ public enum FrameWriter {
     /// Returns a frame with valid checksums around any body, for the fuzzer and for tests.
     ///
     /// The result is empty if `kind` is not the number of a frame type.
-    package static func seal(kind: UInt8, body: [UInt8]) -> [UInt8] {
+    package static func frame(kind: UInt8, body: [UInt8]) -> [UInt8] {
         guard let kind = FrameKind(rawValue: kind) else { return [] }
         var bytes: [UInt8] = []
         let start = begin(kind, 0, WireVersions.supported.highest, &bytes)

@@ -15,8 +15,9 @@ package final class LogScheduler {
     package let groups: GroupLogs
     /// Flushes, trims and removes logs.
     package let segments: SegmentWriter
-    /// The time at which the next seal or durable mark is due, as of the end of the last turn.
-    package private(set) var sealAt = Instant.distantFuture
+    /// The time at which the next closing batch or durable mark is due, as of the end of the last
+    /// turn.
+    package private(set) var closingBatchAt = Instant.distantFuture
     /// Whether the log thread is writing a batch.
     package private(set) var hasLogJob = false
     /// Whether the flush thread is writing segments.
@@ -62,7 +63,8 @@ package final class LogScheduler {
 
     /// Whether the disk is not keeping up with writes, so that background work should yield.
     package var isBusy: Bool {
-        groups.isOverBudget || hasLogJob && shard.now.since(logJobSince) > shard.limits.sealAfter
+        groups.isOverBudget
+            || hasLogJob && shard.now.since(logJobSince) > shard.limits.closingBatchDelay
     }
 
     // MARK: Jobs
@@ -136,25 +138,27 @@ package final class LogScheduler {
         return groups.plan(group, from: index, byteBudget: 0)
     }
 
-    // MARK: Sealing
+    // MARK: Closing batches
 
-    /// Seals the write-ahead log if it has been idle for `sealAfter`.
-    package func sealIfDue() {
-        if sealAt <= shard.now, sealDeadline <= shard.now { store.writer.seal() }
+    /// Writes a closing batch if the log has been idle for `closingBatchDelay`.
+    package func writeClosingBatchIfDue() {
+        if closingBatchAt <= shard.now, closingBatchDeadline <= shard.now {
+            store.writer.writeClosingBatch()
+        }
     }
 
-    /// Recomputes ``sealAt`` at the end of a turn.
-    package func updateSealDeadline() {
-        sealAt = min(sealDeadline, store.writer.durableMark.deadline)
+    /// Recomputes ``closingBatchAt`` at the end of a turn.
+    package func updateClosingBatchDeadline() {
+        closingBatchAt = min(closingBatchDeadline, store.writer.durableMark.deadline)
     }
 
-    /// The time at which an idle log is sealed, once after its last write.
+    /// The time at which an idle log gets a closing batch, once after its last write.
     ///
-    /// The seal records where the log ends, so that earlier damage cannot pass for a torn tail
-    /// (docs/invariants.md, "Torn writes").
-    private var sealDeadline: Instant {
-        !hasLogJob && store.writer.needsSeal
-            ? logJobSince + shard.limits.sealAfter : .distantFuture
+    /// The closing batch records where the log ends, so that earlier damage cannot pass for a torn
+    /// tail (docs/invariants.md, "Torn writes").
+    private var closingBatchDeadline: Instant {
+        !hasLogJob && store.writer.needsClosingBatch
+            ? logJobSince + shard.limits.closingBatchDelay : .distantFuture
     }
 
     // MARK: Metrics

@@ -16,7 +16,7 @@ public enum PeerFrameProbe {
     public static func check(_ bytes: UnsafeRawBufferPointer) {
         check(stream: Array(bytes))
         guard let kind = bytes.first else { return }
-        check(stream: FrameWriter.seal(kind: kind, body: Array(bytes.dropFirst().prefix(1 << 20))))
+        check(stream: FrameWriter.frame(kind: kind, body: Array(bytes.dropFirst().prefix(1 << 20))))
     }
 
     private static func check(stream: [UInt8]) {

@@ -14,14 +14,14 @@ package final class GuideSandbox {
     private static let lengthMax: Int64 = 600_000_000_000
     private static let publishesMax = 200
 
-    private let run: GuideRun
+    private let run: GuideSimulation
     private var publishCount = 0
     /// The payload that each message ID was first sent with.
     private var labels: [String: String] = [:]
 
     /// Starts a cluster, which has a leader when this returns.
     package init(_ guide: Guide, seed: UInt64) throws(GuideError) {
-        run = try GuideRun(guide, seed: seed)
+        run = try GuideSimulation(guide, seed: seed)
     }
 
     /// The start of the timeline, as JSON.
@@ -109,7 +109,9 @@ package final class GuideSandbox {
 
     private func nodeIndex(_ name: String?) throws(GuideError) -> Int {
         guard let nodeIndex = run.nodeIndexes.first(where: { GuideNode.name($0) == name }) else {
-            throw GuideError("Unknown node: use one of \(GuideRun.list(Array(run.nodeIndexes))).")
+            throw GuideError(
+                "Unknown node: use one of \(GuideSimulation.list(Array(run.nodeIndexes)))."
+            )
         }
         return nodeIndex
     }

@@ -7,7 +7,7 @@ package struct GuideScript {
     /// The seed of the stories that readers see.
     package static let defaultSeed: UInt64 = 1
 
-    let run: GuideRun
+    let run: GuideSimulation
 
     /// Runs a story to its end, and returns its timeline as JSON.
     ///
@@ -25,8 +25,8 @@ package struct GuideScript {
         return json.bytes
     }
 
-    static func tell(_ guide: Guide, seed: UInt64) throws(GuideError) -> GuideRun {
-        let script = GuideScript(run: try GuideRun(guide, seed: seed))
+    static func tell(_ guide: Guide, seed: UInt64) throws(GuideError) -> GuideSimulation {
+        let script = GuideScript(run: try GuideSimulation(guide, seed: seed))
         switch guide {
         case .election: try script.tellElection()
         case .replication: try script.tellReplication()

@@ -15,16 +15,16 @@ struct Child {
 
     /// `nil` for the control run, which has no mutant.
     let mutant: Mutant?
-    let testbed: MutantRun.Testbed
+    let testbed: MutantTrial.Testbed
     let process: ChildProcess
     private let start = ContinuousClock.now
     private var output: [UInt8] = []
 
     /// Starts the process, or returns `nil` if that fails.
-    init?(_ mutant: Mutant?, _ testbed: MutantRun.Testbed, seeds: UInt64) {
-        let name = mutant?.rawValue ?? MutantRun.control
+    init?(_ mutant: Mutant?, _ testbed: MutantTrial.Testbed, seeds: UInt64) {
+        let name = mutant?.rawValue ?? MutantTrial.control
         let process = try? ChildProcess(
-            [MutantRun.flag, name, testbed.name, "\(seeds)"],
+            [MutantTrial.flag, name, testbed.name, "\(seeds)"],
             streams: [STDOUT_FILENO, STDERR_FILENO],
             environment: ChildProcess.withoutBacktraces
         )
@@ -51,12 +51,12 @@ struct Child {
     func outcome() -> Outcome {
         let exit = process.wait()
         let lines = String(decoding: output, as: UTF8.self).split(separator: "\n")
-        let seed = lines.last { $0.hasPrefix(MutantRun.seedPrefix) }
+        let seed = lines.last { $0.hasPrefix(MutantTrial.seedPrefix) }
         var outcome = Outcome(
-            seeds: seed.flatMap { UInt64($0.dropFirst(MutantRun.seedPrefix.count)) } ?? 0
+            seeds: seed.flatMap { UInt64($0.dropFirst(MutantTrial.seedPrefix.count)) } ?? 0
         )
-        if let caught = lines.last(where: { $0.hasPrefix(MutantRun.caughtPrefix) }) {
-            let text = caught.dropFirst(MutantRun.caughtPrefix.count)
+        if let caught = lines.last(where: { $0.hasPrefix(MutantTrial.caughtPrefix) }) {
+            let text = caught.dropFirst(MutantTrial.caughtPrefix.count)
             outcome.caughtBy = text.split(separator: ":").first.map(String.init)
             outcome.text = String(text)
         } else if let trap = lines.last(where: { $0.contains("Fatal error:") }) {

@@ -8,7 +8,7 @@ struct MutantRunner {
     private struct Task {
         /// `nil` for the control run, which has no mutant.
         var mutant: Mutant?
-        var testbed: MutantRun.Testbed
+        var testbed: MutantTrial.Testbed
         var seeds: UInt64
     }
 
@@ -18,7 +18,7 @@ struct MutantRunner {
     /// The highest number of seeds that a mutant needed in each testbed.
     ///
     /// The control run must pass as many.
-    private var seedsNeeded: [MutantRun.Testbed: UInt64] = [:]
+    private var seedsNeeded: [MutantTrial.Testbed: UInt64] = [:]
     private(set) var hasFailed = false
 
     init(_ options: Options) {
@@ -35,7 +35,7 @@ struct MutantRunner {
             "| mutant | breaks | where | caught by | seeds | seconds |\n|---|---|---|---|---|---|\n"
         )
         runWaiting()
-        waiting = MutantRun.Testbed.all.compactMap { testbed in
+        waiting = MutantTrial.Testbed.all.compactMap { testbed in
             seedsNeeded[testbed].map { Task(mutant: nil, testbed: testbed, seeds: $0) }
         }
         runWaiting()
@@ -71,7 +71,7 @@ struct MutantRunner {
 
     private mutating func finished(_ child: Child) {
         let outcome = child.outcome()
-        let name = child.mutant?.rawValue ?? MutantRun.control
+        let name = child.mutant?.rawValue ?? MutantTrial.control
         let isCaught = outcome.caughtBy != nil
         if isCaught != (child.mutant != nil) { hasFailed = true }
         if isCaught {

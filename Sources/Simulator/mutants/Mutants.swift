@@ -17,7 +17,9 @@ enum Mutants {
             exit(2)
         }
         let arguments = CommandLine.arguments.dropFirst()
-        if arguments.first == MutantRun.flag { return MutantRun.run(Array(arguments.dropFirst())) }
+        if arguments.first == MutantTrial.flag {
+            return MutantTrial.run(Array(arguments.dropFirst()))
+        }
         guard let options = Options(Array(arguments)) else {
             say("mutants [--jobs N] [--seeds N] [--minutes N] [NAME ...]\n", to: 2)
             exit(2)

@@ -186,7 +186,7 @@ struct FrameTests {
         Array("hello".utf8).withUnsafeBytes { bytes in
             _ = builder.append(MessageBody(payload: bytes), time: Timestamp(5))
         }
-        let chunk = builder.seal(ChunkHeader())
+        let chunk = builder.finish(ChunkHeader())
         var bytes: [UInt8] = []
         FrameWriter.writeRaft(
             group: GroupID(9),

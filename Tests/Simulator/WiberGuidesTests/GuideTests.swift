@@ -1,7 +1,6 @@
 import Testing
-import WiberGuides
 
-@testable import WiberSim
+@testable import WiberGuides
 
 @Suite("Interactive guides")
 struct GuideTests {

@@ -46,7 +46,7 @@ extension StorageRule {
             .holeMarkedUntilSynced, .repairWritesTail:
             .repairs
         case .generationChecked: .failedSyncs
-        case .syncedBeforeAcknowledged, .durableEndSealed, .rotNotCut, .holeVotesByTrueLast,
+        case .syncedBeforeAcknowledged, .durableEndRecorded, .rotNotCut, .holeVotesByTrueLast,
             .holeDoesNotLead:
             .entries
         case .failedSyncIsFatal, .bothSlotsBeforeAnswer, .slotsRewritten, .equalSlotsRewritten:

@@ -31,7 +31,7 @@ struct RandomTests {
     private func check(count: Int, changesMembers: Bool) {
         var (elections, committed, reads, changes) = (0, 0, 0, 0)
         for seed in 1...Settings.seeds {
-            let run = RandomRun(
+            let run = RandomWalk(
                 count: count,
                 changesMembers: changesMembers,
                 seed: seed &* 7 &+ UInt64(count)

@@ -1,4 +1,4 @@
-/// A sealed Raft entry, in the encoding that the WAL, peer frames and segments all use.
+/// A finished Raft entry, in the encoding that the WAL, peer frames and segments all use.
 public struct Chunk: Sendable {
     /// The decoded fixed part.
     public let header: ChunkHeader
@@ -50,11 +50,11 @@ public struct Chunk: Sendable {
     /// - Precondition: `header.kind` is not `messages`, and all fits ``ChunkHeader/lengthMax``.
     public static func control(_ header: ChunkHeader, bytes control: [UInt8] = []) -> Chunk {
         invariant(header.kind != .messages && header.count == 0, "control of \(header.kind)")
-        return seal(header, checked: control, bodies: [])
+        return finish(header, checked: control, bodies: [])
     }
 
     /// Joins the parts of a chunk, and fills in its length and checksum.
-    static func seal(_ header: ChunkHeader, checked: [UInt8], bodies: [UInt8]) -> Chunk {
+    static func finish(_ header: ChunkHeader, checked: [UInt8], bodies: [UInt8]) -> Chunk {
         let length = ChunkHeader.size + checked.count + bodies.count
         invariant(length <= ChunkHeader.lengthMax, "a chunk of \(length) bytes")
         var header = header

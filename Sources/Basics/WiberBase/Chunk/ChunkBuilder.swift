@@ -1,10 +1,10 @@
-/// Collects messages into a chunk, which is sealed at the end of an event-loop iteration.
+/// Collects messages into a chunk, which is finished at the end of an event-loop iteration.
 public struct ChunkBuilder: Sendable {
     private var table: [UInt8] = []
     private var bodies: [UInt8] = []
     private var baseTime = Timestamp.zero
     private var hasEventTimes = false
-    /// The number of messages added since the last seal.
+    /// The number of messages added since the last chunk.
     public private(set) var count = 0
     /// Whether any message has an ID.
     public private(set) var hasIDs = false
@@ -16,7 +16,7 @@ public struct ChunkBuilder: Sendable {
 
     /// The total size of the bodies, in bytes.
     public var byteCount: Int { bodies.count }
-    /// Whether there is nothing to seal.
+    /// Whether there is nothing to finish.
     public var isEmpty: Bool { count == 0 }
 
     /// The number of removals that still fit into the chunk.
@@ -82,7 +82,7 @@ public struct ChunkBuilder: Sendable {
     /// `header` supplies the fields that do not depend on the messages.
     ///
     /// - Precondition: there is at least one message, and at most ``removalsMax`` removals.
-    public mutating func seal(_ header: ChunkHeader, removals: [Removal] = []) -> Chunk {
+    public mutating func finish(_ header: ChunkHeader, removals: [Removal] = []) -> Chunk {
         invariant(count > 0 && count <= ChunkHeader.countMax, "\(count) messages")
         invariant(removals.count <= removalsMax, "\(removals.count) removals")
         var header = header
@@ -95,7 +95,7 @@ public struct ChunkBuilder: Sendable {
         header.hasEventTimes = hasEventTimes
         if hasEventTimes { header.awaitsTimeEntry = true }
         header.baseTime = baseTime
-        let chunk = Chunk.seal(header, checked: table, bodies: bodies)
+        let chunk = Chunk.finish(header, checked: table, bodies: bodies)
         table.removeAll(keepingCapacity: true)
         bodies.removeAll(keepingCapacity: bodies.count < 256 << 10)
         count = 0

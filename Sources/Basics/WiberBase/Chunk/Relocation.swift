@@ -85,7 +85,7 @@ public struct Relocation {
     /// Builds a chunk; `header` supplies the fields that do not depend on the messages.
     ///
     /// - Precondition: The rows are in order and within `range`, and they fit one chunk.
-    public static func seal(_ header: ChunkHeader, range: Range<Sequence>, rows: [Row]) -> Chunk {
+    public static func finish(_ header: ChunkHeader, range: Range<Sequence>, rows: [Row]) -> Chunk {
         invariant(rows.count <= ChunkHeader.countMax, "\(rows.count) relocated messages")
         var header = header
         header.kind = .relocation
@@ -105,7 +105,7 @@ public struct Relocation {
             checked.appendInteger(row.time.rawValue)
             checked.appendInteger(row.lamport)
         }
-        return Chunk.seal(header, checked: checked, bodies: bodies)
+        return Chunk.finish(header, checked: checked, bodies: bodies)
     }
 
     /// Checks that the messages are in order and within the range, which precedes the chunk.
@@ -158,7 +158,7 @@ public struct Relocation {
         (header.relocatedCount, header.erasedCount, header.isErased) = (0, 0, false)
         // The bodies are not decoded here, so readers must expect these fields in any of them.
         (header.hasIDs, header.hasTimesToLive, header.hasEventTimes) = (true, true, true)
-        let run = Chunk.seal(header, checked: table, bodies: bodies)
+        let run = Chunk.finish(header, checked: table, bodies: bodies)
         guard hasErased else { return run }
         return run.erasing { isErased(start + Int($0.rawValue - header.baseSequence.rawValue)) }
             ?? run

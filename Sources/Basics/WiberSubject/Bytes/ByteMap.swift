@@ -9,7 +9,7 @@ struct ByteMap<Value: Sendable>: Sendable {
     }
 
     let hash: KeyedHash
-    private var index = SlotIndex()
+    private var index = HashIndex()
     private var entries: [Entry] = []
 
     init(hash: KeyedHash) { self.hash = hash }

@@ -61,7 +61,7 @@ public struct RangeIndex: Sendable {
         private let hash: KeyedHash
         /// The distinct subjects, in the order of their first messages.
         private var subjects = SubjectList()
-        private var numbers = SlotIndex()
+        private var numbers = HashIndex()
         private var messages: [(offset: UInt16, subject: UInt16)] = []
 
         /// Starts an index at `start`, and hashes subjects with `seed`.

@@ -29,7 +29,7 @@ struct WildcardTrie: Sendable {
     private let hash: KeyedHash
     private var nodes = [Node()]
     private var free: [Int] = []
-    private var index = SlotIndex()
+    private var index = HashIndex()
     /// A result that holds for any one token after `prefix`, as it does for a client's inboxes.
     private var lastWalk: (prefix: [UInt8], match: OnlyMatch?) = ([], nil)
 

@@ -11,7 +11,7 @@ extension Bench {
         messages: Int,
         progress: BenchProgress = { _ in }
     ) throws -> [BenchResult] {
-        let run = try ConsumeRun(servers, stream: stream, messages: messages)
+        let run = try ConsumeBenchmark(servers, stream: stream, messages: messages)
         return try cleaningUp {
             try run.ordered(progress)
         } with: {
@@ -32,7 +32,7 @@ extension Bench {
         batch: Int,
         progress: BenchProgress = { _ in }
     ) throws -> [BenchResult] {
-        let run = try ConsumeRun(servers, stream: stream, messages: messages)
+        let run = try ConsumeBenchmark(servers, stream: stream, messages: messages)
         return try cleaningUp {
             try run.pull(batch: batch, progress)
         } with: {
@@ -44,7 +44,7 @@ extension Bench {
 /// One consumer's pass over a stream.
 ///
 /// The work for each message is a few comparisons, and a copy of its ack subject.
-private final class ConsumeRun {
+private final class ConsumeBenchmark {
     private static let patience = 15
     private static let publishVerb = Array("PUB ".utf8)
     private static let emptyPayload = Array(" 0\r\n\r\n".utf8)

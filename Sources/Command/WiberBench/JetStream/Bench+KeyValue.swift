@@ -56,7 +56,7 @@ extension Bench {
     }
 
     private static func measure(
-        _ operation: KeyValueRun.Operation,
+        _ operation: KeyValueBenchmark.Operation,
         _ load: BenchLoad,
         _ bucket: KeyValueLoad,
         _ progress: BenchProgress
@@ -67,7 +67,7 @@ extension Bench {
             load.clients,
             watch: { progress(tally.count) },
             work: { worker in
-                var run = KeyValueRun(operation, load, bucket, worker: worker)
+                var run = KeyValueBenchmark(operation, load, bucket, worker: worker)
                 try run.run(tally)
                 return (latencies: run.latencies, size: run.valueSize)
             }
@@ -89,7 +89,7 @@ extension Bench {
 }
 
 /// One client's requests to a bucket.
-private struct KeyValueRun {
+private struct KeyValueBenchmark {
     enum Operation { case put, get }
 
     private let operation: Operation

@@ -68,12 +68,12 @@ struct BackupCommand: AsyncParsableCommand {
             )
         }
         let line = try LineClient(servers: client.server)
-        let names = all ? try await BackupRun.allTopics(line) : topics.map(\.text)
+        let names = all ? try await BackupOperation.allTopics(line) : topics.map(\.text)
         guard !names.isEmpty else { throw ClientError.refused("There are no topics to back up.") }
         let target =
             isStream ? BackupTarget(stream: STDOUT_FILENO) : try BackupTarget(folder: destination)
         var report = BackupReport(doing: "Backing up")
-        var run = BackupRun(client: line, target: target) { report.show($0) }
+        var run = BackupOperation(client: line, target: target) { report.show($0) }
         let saved = try await run.run(names, areOptional: all)
         for name in run.deleted {
             Terminal.printError("Skipped topic \(name), which was deleted during the backup.")

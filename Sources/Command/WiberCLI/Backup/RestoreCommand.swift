@@ -56,7 +56,7 @@ struct RestoreCommand: AsyncParsableCommand {
     func run() async throws {
         try await client.guarded {
             let backup = BackupSource(source)
-            var changes = RestoreRun.Changes()
+            var changes = RestoreOperation.Changes()
             changes.topic = topic?.text
             changes.name = name?.text
             changes.subjects = noSubjects ? [] : subject.isEmpty ? nil : subject
@@ -69,7 +69,9 @@ struct RestoreCommand: AsyncParsableCommand {
                 try await backup.forEachBlock(of: changes.topic) { item, _ in report.show(item) }
             }
             var report = BackupReport(doing: "Restoring")
-            var run = RestoreRun(servers: try client.server, changes: changes) { report.show($0) }
+            var run = RestoreOperation(servers: try client.server, changes: changes) {
+                report.show($0)
+            }
             let restored = try await run.run(backup)
             for topic in run.alreadyRestored {
                 Terminal.printError(

@@ -41,7 +41,7 @@ extension BenchCommand {
             try await client.guarded {
                 let line = try LineClient(servers: client.server)
                 let before = await flushes(line)
-                var run = BenchmarkRun(
+                var run = Benchmark(
                     line,
                     request: Array("PUB \(topic) \(String(repeating: "x", count: size))\r\n".utf8),
                     messages: messages,

@@ -75,7 +75,7 @@ struct SimCommand: ParsableCommand {
                     TraceRecorder { line in file.write(Data((line + "\n").utf8)) }
                 } ?? TraceRecorder()
             )
-            let outcome = SeedRun.outcome(report)
+            let outcome = SeedSimulation.outcome(report)
             switch output {
             // If the trace goes to standard output, the report goes to standard error.
             case .text: SimText.show(report, trace == "-" ? Terminal.printError : Terminal.say)
@@ -156,7 +156,7 @@ struct SimCommand: ParsableCommand {
 
         func run() throws {
             let (end, overflow) = from.addingReportingOverflow(count)
-            try SeedRun.work(from..<(overflow ? .max : end), scenario)
+            try SeedSimulation.work(from..<(overflow ? .max : end), scenario)
         }
     }
 }
@@ -181,7 +181,7 @@ enum SimText {
             "seed \(report.seed): \(report.nodes) nodes, \(report.simulated / 1_000_000_000) s,"
                 + " \(numbers.operations) requests answered, \(numbers.acknowledged) publishes"
                 + " acknowledged, \(numbers.faults) faults, \(numbers.leaderChanges) leader"
-                + " changes, trace \(SeedRun.outcome(report).traceHash)"
+                + " changes, trace \(SeedSimulation.outcome(report).traceHash)"
         )
         guard let violation = report.violation else { return say("No invariant was violated.") }
         for fault in report.faults where fault.at <= violation.at { show(fault, say) }

@@ -37,7 +37,7 @@ extension DataCommand {
                 guard !salvage.topics.isEmpty else { return salvage }
                 let target =
                     to == "-" ? BackupTarget(stream: STDOUT_FILENO) : try BackupTarget(folder: to)
-                try ExportRun.run(salvage, to: target)
+                try ExportOperation.run(salvage, to: target)
                 return salvage
             }
             let report = SalvageReport(salvage: salvage)

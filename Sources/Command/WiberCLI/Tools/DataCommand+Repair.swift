@@ -7,7 +7,7 @@ extension DataCommand {
         static let configuration = CommandConfiguration(
             abstract: "Repair a stopped node's data directory, without other replicas.",
             discussion: """
-                Rewrites the damaged headers, footers and slot copies that can be derived from \
+                Rewrites the damaged headers, footers and record copies that can be derived from \
                 intact data, as the next start would. The overwritten bytes are kept in the \
                 directory's quarantine.
 

@@ -2,7 +2,7 @@ import WiberBase
 import WiberShardContext
 import Yams
 
-/// Tags, placement, quotas and memory limits.
+/// Tags, the disk quota and memory limits.
 extension ConfigurationParser {
     mutating func parseDiskQuota(_ node: Node?) -> UInt64? {
         guard let quota = reader.bytes(node, "disk_quota") else { return nil }
@@ -54,17 +54,7 @@ extension ConfigurationParser {
         return tags.sorted()
     }
 
-    mutating func parsePlacement(_ node: Node?) -> TopicConfiguration.Placement? {
-        guard let node,
-            let fields = reader.fields(node, "placement", known: ["tags", "spread"])
-        else { return nil }
-        return TopicConfiguration.Placement(
-            tags: parseTags(fields["tags"]) ?? [],
-            spread: parseSpread(fields["spread"])
-        )
-    }
-
-    private mutating func parseSpread(_ node: Node?) -> String? {
+    mutating func parseSpread(_ node: Node?) -> String? {
         guard let key = reader.text(node, "placement.spread") else { return nil }
         guard NodeTag.isValidKey(key) else {
             reader.error(
@@ -75,42 +65,6 @@ extension ConfigurationParser {
             return nil
         }
         return key
-    }
-
-    mutating func parseQuota(_ node: Node?) -> TopicConfiguration.Quota? {
-        guard let node, let fields = reader.fields(node, "quota", known: ["bytes", "messages"])
-        else { return nil }
-        return TopicConfiguration.Quota(
-            bytes: reader.bytes(fields["bytes"], "quota.bytes"),
-            messages: reader.integer(fields["messages"], "quota.messages", in: 1...Int.max / 2)
-                .map { UInt64($0) }
-        )
-    }
-
-    /// Parses changes to a topic's placement and quota; `null` removes a setting.
-    mutating func parseLimitChanges(_ fields: [String: Node], _ changes: inout TopicChanges) {
-        if let node = fields["placement"] {
-            let parts = reader.fields(node, "placement", known: ["tags", "spread"]) ?? [:]
-            if let tags = parts["tags"] { changes.placementTags = parseTags(tags) ?? [] }
-            changes.spread = change(parts["spread"]) { $0.parseSpread($1) }
-        }
-        if let node = fields["quota"] {
-            let parts = reader.fields(node, "quota", known: ["bytes", "messages"]) ?? [:]
-            changes.quotaBytes = change(parts["bytes"]) { $0.reader.bytes($1, "quota.bytes") }
-            changes.quotaMessages = change(parts["messages"]) { parser, node in
-                parser.reader.integer(node, "quota.messages", in: 1...Int.max / 2)
-                    .map { UInt64($0) }
-            }
-        }
-    }
-
-    /// Returns `nil` if the key is absent, and `.some(nil)` for `null`.
-    private mutating func change<Value>(
-        _ node: Node?,
-        _ read: (inout ConfigurationParser, Node) -> Value?
-    ) -> Value?? {
-        guard let node else { return nil }
-        return node.isNull ? .some(nil) : .some(read(&self, node))
     }
 }
 

@@ -3,10 +3,6 @@ import WiberShardContext
 import Yams
 
 extension ConfigurationParser {
-    private static let limits = [
-        "policy", "max_age", "max_bytes", "max_messages", "max_per_subject",
-    ]
-
     mutating func parseTopics(_ node: Node?, nodes: Int) -> [TopicConfiguration] {
         guard let list = reader.list(node, "topics") else { return [] }
         var topics: [TopicConfiguration] = []
@@ -36,37 +32,26 @@ extension ConfigurationParser {
 
     /// Checks every field of a topic, whose name is empty if it is missing or invalid.
     mutating func parseTopic(_ node: Node, nodes: Int) -> TopicConfiguration? {
-        let known =
-            [
-                "name", "description", "subjects", "replicas", "retention", "dedup",
-                "delete_after_idle", "rollup", "message_ttl", "default_ttl", "keep_from",
-                "placement", "quota", "compression", "archive",
-            ] + Self.originKeys
-        guard let fields = reader.fields(node, "a topic", known: known) else { return nil }
+        guard let values = settingValues(node, "a topic", isNew: true) else { return nil }
+        let fields = values.nodes
         let name = parseName(fields["name"], of: node)
         var topic = TopicConfiguration(name: name ?? "", replicas: nodes >= 3 ? 3 : 1)
         if name == nil { topic.subjects = [] }
-        let description = reader.text(fields["description"], "description", limit: 1_024)
-        topic.description = ByteString(description ?? "")
         topic.replicas = parseReplicas(fields["replicas"], nodes: nodes) ?? topic.replicas
         if fields["replicas"] == nil { topic.replicaGoal = .clusterDefault }
         parseOrigins(fields, &topic)
-        parseSubjects(fields["subjects"], &topic)
+        // The subjects are set first, so that the default ones do not count as earlier subjects.
+        if let subjects = values.changes.subjects { topic.subjects = subjects }
+        topic = values.changes.applied(to: topic)
         // Listed subjects were just checked. The default ones are derived from the name.
         if let refusal = ReservedSubjects.refusal(ofAny: topic.subjects) {
             reader.error(fields["name"], refusal)
         }
-        parseRetention(fields["retention"], &topic)
-        parseDedup(fields["dedup"], &topic)
-        topic.deleteAfterIdle = reader.duration(fields["delete_after_idle"], "delete_after_idle")
-        topic.allowsRollup = reader.flag(fields["rollup"], "rollup") ?? false
-        topic.allowsTimeToLive = reader.flag(fields["message_ttl"], "message_ttl") ?? false
-        topic.timeToLiveDefault = fields["default_ttl"].flatMap { Self.timeToLive(&reader, $0) }
-        topic.keepFrom = fields["keep_from"].flatMap { Self.keepFromSequence(&reader, $0) }
-        topic.placement = parsePlacement(fields["placement"]) ?? topic.placement
-        topic.quota = parseQuota(fields["quota"]) ?? topic.quota
-        topic.compression = parseCompression(fields["compression"]) ?? topic.compression
-        topic.isArchived = reader.flag(fields["archive"], "archive") ?? false
+        switch reader.choice(fields["dedup.by"], "dedup.by", among: ["id", "content", "none"]) {
+        case "content": topic.dedupKey = .content
+        case "none": topic.dedupKey = .none
+        case _: break
+        }
         if let refusal = topic.retentionRefusal { reader.error(fields["retention"], refusal) }
         return topic
     }
@@ -102,105 +87,45 @@ extension ConfigurationParser {
         return count
     }
 
-    /// Parses a topic update; `null` removes a limit.
+    /// Parses a topic update; `null` removes a setting.
     mutating func parseChanges(_ node: Node) -> TopicChanges? {
-        let known = [
-            "description", "subjects", "retention", "dedup", "delete_after_idle", "rollup",
-            "message_ttl", "default_ttl", "keep_from", "placement", "quota", "compression",
-            "archive",
-        ]
-        guard let fields = reader.fields(node, "a topic update", known: known) else {
-            return nil
+        settingValues(node, "a topic update", isNew: false)?.changes
+    }
+
+    /// Reads the settings of ``TopicSetting/all``, and returns the nodes of all keys by their paths.
+    private mutating func settingValues(
+        _ node: Node,
+        _ what: String,
+        isNew: Bool
+    ) -> (changes: TopicChanges, nodes: [String: Node])? {
+        let fixed = isNew ? ["name", "replicas", "dedup.by"] + Self.originKeys : []
+        let paths = (TopicSetting.all.map(\.path) + fixed).map { $0.split(separator: ".") }
+        var keys: [String] = []
+        for path in paths where !keys.contains(String(path[0])) { keys.append(String(path[0])) }
+        guard var nodes = reader.fields(node, what, known: keys) else { return nil }
+        for key in keys {
+            let known = paths.filter { $0.count == 2 && $0[0] == key }.map { String($0[1]) }
+            guard !known.isEmpty, let block = nodes[key] else { continue }
+            for (name, value) in reader.fields(block, key, known: known) ?? [:] {
+                nodes["\(key).\(name)"] = value
+            }
         }
         var changes = TopicChanges()
-        if let description = fields["description"], description.isNull {
-            reader.error(description, "`description` cannot be null. Omit it or provide text.")
+        for setting in TopicSetting.all {
+            if let value = nodes[setting.path] { setting.read(&self, value, &changes) }
         }
-        changes.description = reader.text(fields["description"], "description", limit: 1_024)
-            .map { ByteString($0) }
-        if let subjects = fields["subjects"] {
-            var topic = TopicConfiguration(name: "", replicas: 1)
-            parseSubjects(subjects, &topic)
-            changes.subjects = topic.subjects
-        }
-        if let retention = fields["retention"] {
-            let limits = reader.fields(retention, "retention", known: Self.limits) ?? [:]
-            changes.retentionPolicy = parsePolicy(limits["policy"])
-            changes.maxAge = limit(limits["max_age"]) { $0.duration($1, "max_age") }
-            changes.maxBytes = limit(limits["max_bytes"]) { $0.bytes($1, "max_bytes") }
-            changes.maxMessages = limit(limits["max_messages"]) { reader, node in
-                reader.integer(node, "max_messages", in: 1...Int.max / 2).map { UInt64($0) }
-            }
-            changes.maxPerSubject = limit(limits["max_per_subject"]) { reader, node in
-                reader.integer(node, "max_per_subject", in: 1...Int.max / 2).map { UInt64($0) }
-            }
-        }
-        changes.deleteAfterIdle = limit(fields["delete_after_idle"]) {
-            $0.duration($1, "delete_after_idle")
-        }
-        changes.allowsRollup = reader.flag(fields["rollup"], "rollup")
-        changes.allowsTimeToLive = reader.flag(fields["message_ttl"], "message_ttl")
-        changes.timeToLiveDefault = limit(fields["default_ttl"], Self.timeToLive)
-        changes.keepFrom = limit(fields["keep_from"], Self.keepFromSequence)
-        changes.compression = parseCompression(fields["compression"])
-        changes.isArchived = reader.flag(fields["archive"], "archive")
-        parseLimitChanges(fields, &changes)
-        if let dedup = fields["dedup"] {
-            let limits = reader.fields(dedup, "dedup", known: ["window"]) ?? [:]
-            changes.dedupWindow = reader.duration(limits["window"], "dedup.window")
-        }
-        return changes
+        return (changes, nodes)
     }
 
-    /// Parses the TTL of messages that do not set their own, in nanoseconds.
-    private static func timeToLive(_ reader: inout ConfigurationReader, _ node: Node) -> UInt64? {
-        guard let duration = reader.duration(node, "default_ttl") else { return nil }
-        guard duration >= 1_000_000_000 else {
-            reader.error(node, "`default_ttl` must be at least 1s.")
-            return nil
-        }
-        return duration
-    }
-
-    private mutating func parsePolicy(_ node: Node?) -> TopicConfiguration.RetentionPolicy? {
-        let policies = TopicConfiguration.RetentionPolicy.allCases
-        let name = reader.choice(node, "retention.policy", among: policies.map(\.name))
-        return policies.first { $0.name == name }
-    }
-
-    private mutating func parseCompression(_ node: Node?) -> TopicConfiguration.Compression? {
-        switch reader.choice(node, "compression", among: ["none", "zstd"]) {
-        case "none": TopicConfiguration.Compression.none
-        case "zstd": .zstd
-        case _: nil
-        }
-    }
-
-    /// Parses `keep_from`, the first sequence that retention must not delete.
-    private static func keepFromSequence(
-        _ reader: inout ConfigurationReader,
-        _ node: Node
-    ) -> UInt64? {
-        reader.integer(node, "keep_from", in: 1...Int.max / 2).map { UInt64($0) }
-    }
-
-    /// Returns `nil` if the key is absent, and `.some(nil)` for `null`.
-    private mutating func limit(
-        _ node: Node?,
-        _ read: (inout ConfigurationReader, Node) -> UInt64?
-    ) -> UInt64?? {
-        guard let node else { return nil }
-        return node.isNull ? .some(nil) : .some(read(&reader, node))
-    }
-
-    private mutating func parseSubjects(_ node: Node?, _ topic: inout TopicConfiguration) {
-        guard let node else { return }
-        // The default subjects do not apply, so an invalid list must not leave them to overlap.
-        topic.subjects = []
-        guard let list = reader.list(node, "subjects") else { return }
+    /// Returns no subjects for an invalid list, so that the default ones cannot overlap instead.
+    mutating func parseSubjects(_ node: Node) -> [ByteString] {
+        guard let list = reader.list(node, "subjects") else { return [] }
         guard node.sequence != nil else {
-            let text = "`subjects` has no value. Omit it, or use [] to capture no subjects."
-            return reader.error(node, text)
+            reader.error(
+                node,
+                "`subjects` has no value. Omit it, or use [] to capture no subjects."
+            )
+            return []
         }
         if list.count > 64 {
             reader.error(node, "`subjects` has \(list.count) entries. The limit is 64.")
@@ -223,33 +148,6 @@ extension ConfigurationParser {
             }
             subjects.append(ByteString(subject))
         }
-        topic.subjects = subjects
-    }
-
-    private mutating func parseRetention(_ node: Node?, _ topic: inout TopicConfiguration) {
-        guard let node else { return }
-        guard let fields = reader.fields(node, "retention", known: Self.limits) else { return }
-        topic.stream.retentionPolicy = parsePolicy(fields["policy"]) ?? .limits
-        topic.retention.maxAge = reader.duration(fields["max_age"], "max_age")
-        topic.retention.maxBytes = reader.bytes(fields["max_bytes"], "max_bytes")
-        topic.retention.maxMessages =
-            reader.integer(fields["max_messages"], "max_messages", in: 1...Int.max / 2)
-            .map { UInt64($0) }
-        topic.retention.maxPerSubject =
-            reader.integer(fields["max_per_subject"], "max_per_subject", in: 1...Int.max / 2)
-            .map { UInt64($0) }
-    }
-
-    private mutating func parseDedup(_ node: Node?, _ topic: inout TopicConfiguration) {
-        guard let node else { return }
-        guard let fields = reader.fields(node, "dedup", known: ["window", "by"]) else { return }
-        if let window = reader.duration(fields["window"], "dedup.window") {
-            topic.dedupWindow = window
-        }
-        switch reader.choice(fields["by"], "dedup.by", among: ["id", "content", "none"]) {
-        case "content": topic.dedupKey = .content
-        case "none": topic.dedupKey = .none
-        case _: topic.dedupKey = .id
-        }
+        return subjects
     }
 }

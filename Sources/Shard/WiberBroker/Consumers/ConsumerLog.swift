@@ -258,7 +258,7 @@ package final class ConsumerLog: TopicComponent {
 
     /// Appends the position of a mirror or a source, which counts together with the open chunk.
     ///
-    /// - Precondition: ``mayAppend(_:)``, and the caller seals the open chunk next.
+    /// - Precondition: ``mayAppend(_:)``, and the caller finishes the open chunk next.
     func append(_ position: CopyPosition, for key: UInt64, _ slot: GroupSlot) {
         var positions = appendedPositions(slot)
         var records: [UInt8] = []

@@ -17,7 +17,7 @@ package final class CopyWriter {
     package enum Outcome {
         /// The message is in the open chunk, or duplicates an earlier one.
         case done
-        /// The open chunk must be sealed first.
+        /// The open chunk must be finished first.
         case chunkFull
         /// The log or the subject index is not ready. A later attempt will succeed.
         case later
@@ -66,7 +66,7 @@ package final class CopyWriter {
         return .later
     }
 
-    /// Adds a message of a source to the open chunk, and never seals that chunk.
+    /// Adds a message of a source to the open chunk, and never finishes that chunk.
     ///
     /// `size` is the size of the original, which is what `max_msg_size` limits.
     package func append(_ body: MessageBody, size: Int, _ slot: GroupSlot) -> Outcome {
@@ -81,7 +81,7 @@ package final class CopyWriter {
             next != message.sequence
         {
             guard next < message.sequence else { return .done }
-            commits.seal(slot)
+            commits.finishChunk(slot)
             if let outcome = obstacle(slot) { return outcome }
             let (id, last) = (groups[slot].id, groups[slot].lastEntry)
             let entry = EntryID(index: last.index.next, term: last.term)
@@ -101,7 +101,7 @@ package final class CopyWriter {
     /// - Precondition: There was no ``obstacle(_:)`` when the last entry was appended.
     package func log(_ position: CopyPosition, for key: UInt64, _ slot: GroupSlot) {
         consumerLog.append(position, for: key, slot)
-        commits.seal(slot)
+        commits.finishChunk(slot)
     }
 
     private func admit(

@@ -10,7 +10,7 @@ import WiberStorage
 import WiberTopic
 import WiberTransport
 
-/// Seals open chunks, and answers the requests that wait for their commit.
+/// Finishes open chunks, and answers the requests that wait for their commit.
 ///
 /// Each request waits for a log index, its fence. Requests are answered in order once their fences
 /// are applied (docs/invariants.md, "Acknowledged messages"). If this node loses leadership first,
@@ -119,11 +119,11 @@ package final class CommitQueue: TopicComponent {
     /// Closes the open chunk, appends it to the log and starts its replication.
     ///
     /// Does nothing if the chunk is empty. Discards the chunk if this node is no longer the leader.
-    package func seal(_ slot: GroupSlot) {
+    package func finishChunk(_ slot: GroupSlot) {
         guard !groups[slot].topic.isBuilderEmpty, let raft = groups[slot].raft else { return }
         guard raft.role == .leader else { return topics[slot].discardBuilder() }
         let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)
-        let chunk = topics[slot].seal(
+        let chunk = topics[slot].finish(
             group: groups[slot].id,
             entry: entry,
             expiry: clocks.expiryTime(slot),

@@ -20,7 +20,7 @@ struct CommitWaiter {
     /// The placeholder fence for publishes in the open chunk.
     static let open = LogIndex(.max)
 
-    /// The index that must be committed, or ``open`` until the chunk is sealed.
+    /// The index that must be committed, or ``open`` until the chunk is finished.
     var fence: LogIndex
     var answer: Answer
 }

@@ -51,7 +51,7 @@ package final class InternalPublisher {
         completions[publishCount] = completion
         publishCount += 1
         publisher.counters.publishes += 1
-        // The direct path could seal a chunk, and thereby re-enter the caller.
+        // The direct path could finish a chunk, and thereby re-enter the caller.
         publisher.queue(slot, body, from: Self.connection)
     }
 

@@ -288,7 +288,9 @@ final class PublishAdmission: TopicComponent {
         }
         let now = clocks.messageTime(slot)
         let lengthMax = length + MessageBody.growthMax
-        if !groups.withTopic(slot, { $0.fits(length: lengthMax, wall: now) }) { commits.seal(slot) }
+        if !groups.withTopic(slot, { $0.fits(length: lengthMax, wall: now) }) {
+            commits.finishChunk(slot)
+        }
         if conditions.lastID != nil, !group.topic.knowsLastID { findLastID(slot) }
         switch append(body, conditions, at: now, slot) {
         case .accepted(let sequence, _): return .accepted(sequence)
@@ -370,7 +372,7 @@ final class PublishAdmission: TopicComponent {
     /// Loads the ID of the last message for `Nats-Expected-Last-Msg-Id`, unless it is known or
     /// loading.
     private func findLastID(_ slot: GroupSlot) {
-        commits.seal(slot)
+        commits.finishChunk(slot)
         guard !groups[slot].topic.knowsLastID, !states[slot].isReadingLastID else { return }
         let id = groups[slot].id
         let last = groups[slot].topic.tail.nextSequence.previous

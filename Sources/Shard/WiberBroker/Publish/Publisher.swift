@@ -43,7 +43,7 @@ package final class Publisher: TopicComponent {
     private(set) var states = TypedArray<GroupSlot, State>()
     /// The forwarded batches that have no reply yet, by request token.
     var forwards: [UInt64: OutstandingForward] = [:]
-    /// The groups whose open chunk is sealed once the log thread is free.
+    /// The groups whose open chunk is finished once the log thread is free.
     private var postponedSlots: [GroupSlot] = []
     var counters = Counters()
 
@@ -192,7 +192,7 @@ package final class Publisher: TopicComponent {
 
     // MARK: - Draining the outbox
 
-    /// Admits or forwards the queued publishes of a group, and seals its open chunk.
+    /// Admits or forwards the queued publishes of a group, and finishes its open chunk.
     ///
     /// A small chunk stays open while the log thread is busy (decision 3).
     func flush(_ slot: GroupSlot) {
@@ -202,7 +202,7 @@ package final class Publisher: TopicComponent {
         {
             postponedSlots.append(slot)
         } else {
-            commits.seal(slot)
+            commits.finishChunk(slot)
         }
     }
 
@@ -221,7 +221,7 @@ package final class Publisher: TopicComponent {
         }
     }
 
-    /// Schedules the sealing of postponed chunks, once the log thread is free or the disk has
+    /// Schedules the finishing of postponed chunks, once the log thread is free or the disk has
     /// stalled.
     ///
     /// After a stall, the followers can commit the chunks without this node's disk.

@@ -34,7 +34,7 @@ package final class TimeEntryWriter: TopicComponent {
             )
         }
         guard isTimeEntryDue(slot) else { return }
-        commits.seal(slot)  // The open chunk may have a newer event time.
+        commits.finishChunk(slot)  // The open chunk may have a newer event time.
         guard isTimeEntryDue(slot), let raft = groups[slot].raft else { return }
         let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)
         let (id, now) = (groups[slot].id, clocks.logTime(slot))

@@ -123,7 +123,7 @@ final class MarkerWriter {
             conditions.isDeleteMarker = true
             let now = clocks.messageTime(slot)
             if !groups.withTopic(slot, { $0.fits(length: body.encodedLength, wall: now) }) {
-                commits.seal(slot)
+                commits.finishChunk(slot)
             }
             guard case .accepted = admission.append(body, conditions, at: now, slot) else { return }
             groups.markDirty(slot)

@@ -60,7 +60,7 @@ package final class Purger: TopicComponent {
             topicSync.areTopicsKnown,  // Otherwise this node may have missed a retention hold.
             states[slot].purges.count < Self.purgesMax
         else { return commands.answer(origin, .notNow) }
-        commits.seal(slot)
+        commits.finishChunk(slot)
         if let text = refusal(of: command, slot) { return refuseAsLeader(origin, text, slot) }
         purgeCount += 1
         enqueue(work(for: command, slot), slot, origin)

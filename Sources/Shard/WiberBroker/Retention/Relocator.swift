@@ -125,7 +125,7 @@ package final class Relocator: TopicComponent {
             entryBytes: min(Self.stepBytes, options.segmentSize / 8)
         )
         guard let pass else { return nil }
-        commits.seal(slot)  // This logs the removals that wait for a chunk.
+        commits.finishChunk(slot)  // This logs the removals that wait for a chunk.
         return RelocationPass.hasFinishedRollups(group.topic) ? pass : nil
     }
 

@@ -125,7 +125,7 @@ package final class Retention: TopicComponent {
     /// - Precondition: ``ConsumerLog/mayAppend(_:)``.
     package func logRemovals(_ slot: GroupSlot) {
         guard groups.withTopic(slot, { $0.removalQueueCount }) > 0 else { return }
-        commits.seal(slot)
+        commits.finishChunk(slot)
         // Each attempt shortens the queue, even if it needs no entry.
         while groups.withTopic(slot, { $0.removalQueueCount }) > 0, groups[slot].acceptsProposals {
             proposeTrim(slot)
@@ -183,8 +183,8 @@ package final class Retention: TopicComponent {
     /// later receives a snapshot. The index never passes the start of the consumer state.
     private func announceReplicated(_ slot: GroupSlot) {
         states[slot].lastAnnouncement = shard.now
-        // Seal first, because a busy topic always has an open chunk.
-        commits.seal(slot)
+        // Finish first, because a busy topic always has an open chunk.
+        commits.finishChunk(slot)
         guard let raft = groups[slot].raft, let stateFrom = consumerLog.lastEntry(slot)?.stateFrom
         else { return }
         var lowest = groups[slot].applied

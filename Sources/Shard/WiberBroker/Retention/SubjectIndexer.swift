@@ -118,7 +118,7 @@ package final class SubjectIndexer: TopicComponent {
             topics[slot].feedIndex(chunk)
             index = index.next
         }
-        commits.seal(slot)
+        commits.finishChunk(slot)
     }
 
     private func handle(_ event: ReadEvent, of group: GroupID) {

@@ -286,7 +286,7 @@ final class Copier: Job {
         if isLogDue(after: logged, hasCopied: count > 0) {
             writer.log(position, for: status.key, slot)
         }
-        if case .chunkFull = outcome { context.lower.broker.commits.seal(slot) }
+        if case .chunkFull = outcome { context.lower.broker.commits.finishChunk(slot) }
         if count > 0 { groups.markDirty(slot) }
         return outcome
     }

@@ -52,7 +52,7 @@ public struct ClusterRebuild {
         try drain()
         store.segments.flushAll()
         try drain()
-        store.writer.seal()
+        store.writer.writeClosingBatch()
         try drain()
         try disk.syncAll()
     }

@@ -11,7 +11,7 @@ extension ShardCore: StorageDelegate {
         transport.detector.requestRound()  // Peers must not hand leadership to this node.
         // Admitted messages must not wait for the log thread, because followers can commit them.
         for slot in replicas.groups.indices {
-            broker.commits.seal(slot)
+            broker.commits.finishChunk(slot)
             replicas.groups.markDirty(slot)
         }
         cluster.leadership.handOverNow()

@@ -17,7 +17,8 @@ import WiberTransport
 ///
 /// It runs on one thread without I/O, so that the simulator can run it too. The host only moves
 /// bytes and runs jobs (docs/invariants.md, "Pure core"). A turn is a burst of events followed by
-/// one call of ``endTurn(at:effects:isPartial:)``, which seals chunks, builds frames and submits jobs.
+/// one call of ``endTurn(at:effects:isPartial:)``, which finishes chunks, builds frames and submits
+/// jobs.
 ///
 /// This class has no logic of its own. It builds the components, dispatches events to them, and is
 /// the delegate of each. The order of its calls is behaviour.
@@ -223,7 +224,7 @@ public final class ShardCore {
         transport.tunnels.flush()
         if !shutdown.isOver { storage.log.submitJobs() }
         transport.links.flush()
-        storage.log.updateSealDeadline()
+        storage.log.updateClosingBatchDeadline()
         turnCount += 1
         if !isPartial { shard.work.renew() }
         shard.takeEffects(into: &effects)
@@ -237,7 +238,7 @@ public final class ShardCore {
         let network = min(transport.detector.nextHeartbeat, transport.links.nextDial)
         return min(
             min(network, shard.nextSweep, consumers.nextDeadline),
-            min(replicas.consensus.nextDeadline, storage.log.sealAt)
+            min(replicas.consensus.nextDeadline, storage.log.closingBatchAt)
         )
     }
 

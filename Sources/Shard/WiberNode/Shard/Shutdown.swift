@@ -13,7 +13,7 @@ import WiberTransport
 
 /// Stops the node, at once or after lame duck mode.
 ///
-/// A shutdown transfers leadership, says goodbye to the peers, and then seals the log.
+/// A shutdown transfers leadership, says goodbye to the peers, and then writes a closing batch.
 ///
 /// In lame duck mode, the node first stops accepting clients, transfers leadership and asks its
 /// clients to move. After a grace period, it disconnects the remaining clients gradually.
@@ -41,7 +41,7 @@ final class Shutdown {
         /// The time at which the node stops waiting for transfers and replies.
         let deadline: Instant
         var hasSaidGoodbye = false
-        var isSealed = false
+        var hasClosedLog = false
         /// The batch that the durable mark must cover before the process ends.
         var lastBatch: UInt64?
         var isOver = false
@@ -141,7 +141,7 @@ final class Shutdown {
         guard progress == nil else { return }
         shard.trace(.info, "shutting down")
         for slot in replicas.groups.indices {
-            broker.commits.seal(slot)
+            broker.commits.finishChunk(slot)
             consumers.willHandOver(slot)
         }
         jetStream.pulls.shutDown()
@@ -170,14 +170,14 @@ final class Shutdown {
         shard.requestSweep()
     }
 
-    /// Waits for the last flush, seals the log, and ends once the durable mark covers the seal.
+    /// Waits for the last flush, writes a closing batch, and ends once the durable mark covers it.
     private func closeLog(_ state: Progress) {
         // A job that a full or hung disk blocks may never finish.
         if storage.disk.fullDisk?.isOnlyLow == false { return end() }
         if storage.log.hasFlushJob { return }
-        if !state.isSealed {
-            progress?.isSealed = true
-            return writer.seal()
+        if !state.hasClosedLog {
+            progress?.hasClosedLog = true
+            return writer.writeClosingBatch()
         }
         guard !storage.log.hasLogJob else { return }
         // Leaders may keep sending entries, so the node does not wait for later batches.

@@ -59,7 +59,7 @@ final class Sweeper {
         } else if transport.links.nextDial <= now {
             transport.links.dialPeers()
         }
-        storage.log.sealIfDue()
+        storage.log.writeClosingBatchIfDue()
         if replicas.consensus.nextDeadline <= now { replicas.consensus.runDeadlines() }
     }
 

@@ -3,7 +3,7 @@ public import WiberTopic
 
 /// The right to change the state of topics, which only the broker has.
 ///
-/// The leader admits, seals and deletes messages through it. Every replica uses it to feed the
+/// The leader admits, finishes and deletes messages through it. Every replica uses it to feed the
 /// subject index.
 @usableFromInline
 package struct TopicWriter {

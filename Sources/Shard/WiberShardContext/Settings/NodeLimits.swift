@@ -46,9 +46,9 @@ public struct NodeLimits: Sendable {
     /// The time after which an unfinished flush counts as a disk stall (docs/invariants.md,
     /// "Heartbeats").
     public var diskStall = Instant.Span.milliseconds(500)
-    /// The time without writes after which the write-ahead log is sealed (docs/invariants.md, "Torn
+    /// The time without writes after which the log gets a closing batch (docs/invariants.md, "Torn
     /// writes").
-    public var sealAfter = Instant.Span.milliseconds(20)
+    public var closingBatchDelay = Instant.Span.milliseconds(20)
 
     // MARK: Repair and compaction
 

@@ -19,8 +19,8 @@ extension GuideScript {
             at: cut,
             "The network splits",
             """
-            Message A is committed everywhere. Now \(GuideRun.list(minority)) can no longer reach \
-            \(GuideRun.list(majority)). All five are running, and \(began.node) still believes \
+            Message A is committed everywhere. Now \(GuideSimulation.list(minority)) can no longer reach \
+            \(GuideSimulation.list(majority)). All five are running, and \(began.node) still believes \
             that it leads.
             """
         )

@@ -41,8 +41,8 @@ struct ModelBatch: Equatable, Sendable {
     ///
     /// A record that was written as a hole marker is unreadable too, but does not count as damage.
     var isRotten = false
-    /// Whether a seal records the batch as durable.
-    var isSealed = false
+    /// Whether a closing batch records the batch as durable.
+    var isProven = false
 
     var isInCache: Bool { location == .cache || location == .cleanCache }
     var isDamaged: Bool { damage != nil || isRotten }
@@ -60,7 +60,7 @@ struct ModelVote: Equatable, Sendable {
 }
 
 /// One of the two copies of the hard state.
-struct ModelSlot: Equatable, Sendable {
+struct ModelVoteCopy: Equatable, Sendable {
     /// `nil` if the copy on the disk is unreadable.
     var disk: ModelVote? = ModelVote()
     /// A newer value that is only in the page cache.
@@ -87,7 +87,7 @@ struct ModelDisk: Equatable, Sendable {
     var wal: [ModelBatch] = []
     /// Stale batches in a recycled WAL file, located after the newly written ones.
     var recycled: [ModelBatch] = []
-    var slots = [ModelSlot(), ModelSlot()]
+    var slots = [ModelVoteCopy(), ModelVoteCopy()]
     var isSuspect = false
     /// Whether the power has failed since the last start.
     var isBootNew = false
@@ -102,10 +102,10 @@ struct ModelDisk: Equatable, Sendable {
     /// Syncs all dirty batches.
     ///
     /// Batches that a failed fsync marked clean are not written.
-    mutating func syncLog(isSealing: Bool) {
+    mutating func syncLog(isProving: Bool) {
         for index in wal.indices where wal[index].location == .cache {
             wal[index].location = .synced
-            wal[index].isSealed = isSealing
+            wal[index].isProven = isProving
         }
     }
 

@@ -42,7 +42,7 @@ struct ModelEncoder {
             }
         encoder.count(location * 4 + damage)
         encoder.flag(batch.isFullTail)
-        encoder.flag(batch.isSealed)
+        encoder.flag(batch.isProven)
         encoder.flag(batch.isRotten)
         encoder.count(batch.records.count)
         for record in batch.records {

@@ -31,7 +31,7 @@ struct ModelRecovery {
         }
     }
 
-    private static func vote(_ slots: [ModelSlot], breaking broken: StorageRule?) -> ModelVote? {
+    private static func vote(_ slots: [ModelVoteCopy], breaking broken: StorageRule?) -> ModelVote? {
         guard let first = slots[0].content, let second = slots[1].content else {
             return slots[0].content ?? slots[1].content
         }
@@ -39,19 +39,19 @@ struct ModelRecovery {
         return isFirst ? first : second
     }
 
-    /// Drops the batches before the last intact or sealed copy of the entire log.
+    /// Drops the batches before the last intact or proven copy of the entire log.
     private static func needed(_ wal: [ModelBatch]) -> [ModelBatch] {
-        let start = wal.lastIndex { $0.isFullTail && (!$0.isDamaged || $0.isSealed) }
+        let start = wal.lastIndex { $0.isFullTail && (!$0.isDamaged || $0.isProven) }
         return Array(wal[(start ?? 0)...])
     }
 
-    /// Discards torn writes: damaged batches at the end of the log that are not sealed.
+    /// Discards torn writes: damaged batches at the end of the log that are not proven.
     private static func cutTail(_ batches: inout [ModelBatch], breaking broken: StorageRule?) {
         if broken == .rotNotCut {
             guard let bad = batches.firstIndex(where: \.isDamaged) else { return }
             return batches.removeSubrange(bad...)
         }
-        while let last = batches.last, last.isDamaged, !last.isSealed { batches.removeLast() }
+        while let last = batches.last, last.isDamaged, !last.isProven { batches.removeLast() }
     }
 
     /// Replays a batch.

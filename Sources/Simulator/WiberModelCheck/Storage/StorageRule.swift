@@ -18,8 +18,8 @@ package enum StorageRule: String, CaseIterable, Sendable {
     ///
     /// If broken, the fsync is retried.
     case failedSyncIsFatal
-    /// A seal records the durable end of the log.
-    case durableEndSealed
+    /// A closing batch records the durable end of the log.
+    case durableEndRecorded
     /// Recovery truncates only damage that a torn write can explain.
     case rotNotCut
 

@@ -128,7 +128,7 @@ extension StorageWorld {
     /// Lists bit rot in synced batches and slots that leaves one intact copy of each acknowledged
     /// entry.
     ///
-    /// In an unsealed batch, bit rot would be indistinguishable from a torn write. A process
+    /// In an unproven batch, bit rot would be indistinguishable from a torn write. A process
     /// notices bit rot only at startup, so it is enough to inject it while the process is down.
     private func listRot(_ replicaIndex: Int, _ actions: inout [StorageAction]) {
         let replica = replicas[replicaIndex]

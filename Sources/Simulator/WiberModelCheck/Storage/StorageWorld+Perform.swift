@@ -162,7 +162,7 @@ extension StorageWorld {
 
     private mutating func syncLog(_ replicaIndex: Int) {
         let written = replicas[replicaIndex].disk.wal.filter { $0.location == .cache }
-        replicas[replicaIndex].disk.syncLog(isSealing: keeps(.durableEndSealed))
+        replicas[replicaIndex].disk.syncLog(isProving: keeps(.durableEndRecorded))
         replicas[replicaIndex].synced(written)
         acknowledgeToLeader(replicaIndex)
     }

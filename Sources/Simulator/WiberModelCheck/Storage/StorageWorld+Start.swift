@@ -75,7 +75,7 @@ extension StorageWorld {
             let old = replica.disk.wal.filter { $0.location != .cache }
             replica.disk.wal.removeAll { $0.location != .cache }
             if !keeps(.generationChecked) { replica.disk.recycled = old }
-            replica.disk.syncLog(isSealing: keeps(.durableEndSealed))
+            replica.disk.syncLog(isProving: keeps(.durableEndRecorded))
         } else {
             while replica.disk.wal.last?.isDamaged ?? false { replica.disk.wal.removeLast() }
         }

@@ -14,7 +14,7 @@ extension SafetyChecker {
     private func removed(_ group: GroupID, _ machine: Machine) {
         machine.durable[group]?.through = .zero
         machine.durable[group]?.logTerm = .zero
-        machine.sealed[group] = machine.durable[group]
+        machine.proven[group] = machine.durable[group]
         // A later replica of the group starts from scratch.
         for slot in machine.seen.indices where machine.seen[slot].id == group {
             machine.seen[slot] = Machine.Seen()
@@ -34,7 +34,7 @@ extension SafetyChecker {
             // Acknowledgements from this disk, or from an earlier one, may still be in flight.
             machine.lost.merge(machine.durable.mapValues(\.through)) { _, new in new }
             machine.durable = [:]
-            machine.sealed = [:]
+            machine.proven = [:]
         }
         // A temporary read error also leads to a repair from other replicas.
         require(
@@ -70,15 +70,15 @@ extension SafetyChecker {
             )
             if healed.contains(group.id) {
                 checkHealed(group.id, group.last, machine, world)
-                machine.sealed[group.id] = nil
+                machine.proven[group.id] = nil
             }
-            let sealed = machine.sealed[group.id] ?? DurableState()
+            let proven = machine.proven[group.id] ?? DurableState()
             require(
-                group.last.index >= min(sealed.through, unseen) || group.last.term > sealed.logTerm
+                group.last.index >= min(proven.through, unseen) || group.last.term > proven.logTerm
                     || machine.damageCount > 1,
-                "sealed log",
+                "proven log",
                 "\(machine.name) starts group \(group.id) with \(group.last), but a later batch"
-                    + " had followed \(sealed)"
+                    + " had followed \(proven)"
             )
             machine.durable[group.id] = DurableState(
                 term: max(group.term, before.term),
@@ -87,7 +87,7 @@ extension SafetyChecker {
                 logTerm: group.last.term
             )
         }
-        machine.sealed = machine.durable
+        machine.proven = machine.durable
         machine.unseen = [:]
         machine.damageCount = 0
     }
@@ -127,13 +127,13 @@ extension SafetyChecker {
             through: view.durable,
             logTerm: view.last.term
         )
-        // Lost entries that were never committed are no longer part of the sealed log.
-        machine.sealed[view.id] = machine.durable[view.id]
+        // Lost entries that were never committed are no longer part of the proven log.
+        machine.proven[view.id] = machine.durable[view.id]
     }
 
     /// Records the state that a completed job of the log thread has made durable.
     func completed(_ job: LogJob, on machine: Machine) {
-        if job.hasBatch { machine.sealed = machine.durable }
+        if job.hasBatch { machine.proven = machine.durable }
         for completion in job.completions {
             switch completion {
             case .log(let group, let through, let tag):
@@ -159,7 +159,7 @@ extension SafetyChecker {
                     machine.durable[group]?.term = entry.term
                     machine.durable[group]?.votedFor = .zero
                 }
-                machine.sealed[group] = machine.durable[group]
+                machine.proven[group] = machine.durable[group]
             case .superblock, .intact: break
             }
         }

@@ -4,7 +4,7 @@ import WiberBase
 struct DamageFaults {
     unowned let world: World
 
-    /// Whether the damage would hit the last WAL batch before it is sealed.
+    /// Whether the damage would hit the last WAL batch before it is proven.
     ///
     /// Such damage cannot be told from a torn write, so it is not injected (docs/invariants.md,
     /// "Torn writes").
@@ -20,7 +20,7 @@ struct DamageFaults {
         default: return false
         }
         let sector = offset / SimFile.sector * SimFile.sector
-        return path.hasPrefix("wal/") && !machine.isSealed
+        return path.hasPrefix("wal/") && !machine.isProven
             && file.lastWritten.overlaps(sector..<sector + SimFile.sector)
     }
 

@@ -17,7 +17,7 @@ struct EntryFaults {
         }
         let ends = replicas.map { machine -> LogIndex in
             guard let view = machine.core?.inspector.view(of: topic) else { return .zero }
-            return min(view.commit, machine.sealed[id]?.through ?? .zero)
+            return min(view.commit, machine.proven[id]?.through ?? .zero)
         }
         guard let end = ends.min() else { return }
         var left = Array(end.rawValue - min(end.rawValue, 12)..<end.rawValue + 1)
@@ -65,7 +65,7 @@ struct EntryFaults {
             guard !world.areFaultsOver, let view = machine.core?.inspector.view(of: topic),
                 machine.damageCount == 0, world.mayDamage(machine)
             else { return }
-            let last = min(view.last.index, machine.sealed[id]?.through ?? .zero)
+            let last = min(view.last.index, machine.proven[id]?.through ?? .zero)
             guard view.commit.next < last else { return }
             let hole = LogIndex(details.draw(view.commit.rawValue + 1...last.rawValue - 1))
             let locations = EntryFaults(world: world).locations(id, hole, machine)

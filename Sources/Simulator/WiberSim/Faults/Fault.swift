@@ -44,8 +44,8 @@ package struct Fault: Sendable {
         /// The leader's disk hangs, and the other nodes are cut off until the follower restarts
         /// without its newest WAL file. Not in the `swarm` scenario.
         case lostPromise
-        /// The end of a follower's write-ahead log reads as zeros, seals included, while only the
-        /// leader has the same entries. The leader is killed too.
+        /// The end of a follower's write-ahead log reads as zeros, closing batches included, while
+        /// only the leader has the same entries. The leader is killed too.
         case lostTail
         /// See ``FounderFaults/loseFounder(until:)``.
         ///

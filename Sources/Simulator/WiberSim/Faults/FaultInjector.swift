@@ -34,22 +34,13 @@ struct FaultInjector {
             [("kind", fault.kind.rawValue), ("number", "\(fault.number)")],
             world.now
         )
+        inject(fault, machineIndex, &random)
+    }
+
+    private func inject(_ fault: Fault, _ machineIndex: Int, _ random: inout RandomSource) {
         switch fault.kind {
         case .kill: processes.endProcess(machineIndex, fault) { $0.kill(machineIndex) }
-        case .powerCut:
-            switch random.draw(0...9) {
-            case 0...2: processes.cutPowerAfterStart(machineIndex, fault, &random)
-            case 3...6:
-                processes.whenWriting(
-                    machineIndex,
-                    aHardState: true,
-                    until: world.now + 2_000_000_000
-                ) { world in
-                    guard !world.areFaultsOver else { return }
-                    processes.endProcess(machineIndex, fault) { $0.cutPower(machineIndex) }
-                }
-            default: processes.endProcess(machineIndex, fault) { $0.cutPower(machineIndex) }
-            }
+        case .powerCut: processes.cutPower(machineIndex, fault, &random)
         case .powerCutAll:
             for machineIndex in world.machines.indices {
                 processes.endProcess(machineIndex, fault) { $0.cutPower(machineIndex) }

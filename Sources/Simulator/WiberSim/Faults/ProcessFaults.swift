@@ -19,6 +19,23 @@ struct ProcessFaults {
         }
     }
 
+    /// Cuts the power at once, during a write, or just after a restart.
+    func cutPower(_ machineIndex: Int, _ fault: Fault, _ random: inout RandomSource) {
+        switch random.draw(0...9) {
+        case 0...2: cutPowerAfterStart(machineIndex, fault, &random)
+        case 3...6:
+            whenWriting(
+                machineIndex,
+                aHardState: true,
+                until: world.now + 2_000_000_000
+            ) { world in
+                guard !world.areFaultsOver else { return }
+                endProcess(machineIndex, fault) { $0.cutPower(machineIndex) }
+            }
+        default: endProcess(machineIndex, fault) { $0.cutPower(machineIndex) }
+        }
+    }
+
     /// Restarts a node several times while the other nodes' disks hang.
     ///
     /// Each process forwards publishes, and the last one receives the replies to all of them
@@ -68,7 +85,7 @@ struct ProcessFaults {
 
     /// Kills the process, and cuts the power just after the next process has recovered from the
     /// page cache.
-    func cutPowerAfterStart(
+    private func cutPowerAfterStart(
         _ machineIndex: Int,
         _ fault: Fault,
         _ random: inout RandomSource
@@ -89,7 +106,7 @@ struct ProcessFaults {
     }
 
     /// Runs `action` as soon as the machine is writing to its log, or at `end`.
-    func whenWriting(
+    private func whenWriting(
         _ machineIndex: Int,
         aHardState isHard: Bool,
         until end: UInt64,

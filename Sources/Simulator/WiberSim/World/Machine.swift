@@ -105,10 +105,10 @@ package final class Machine {
     var seenInTotal: UInt64?
     /// The durable state of each group, according to the completed jobs.
     var durable: [GroupID: DurableState] = [:]
-    /// The state that a later batch or a seal records as durable.
+    /// The state that a later batch or a closing batch records as durable.
     ///
     /// Damage to it cannot be mistaken for a torn write (docs/invariants.md, "Torn writes").
-    package var sealed: [GroupID: DurableState] = [:]
+    package var proven: [GroupID: DurableState] = [:]
     /// The end of each group's log if the job that a crash interrupted has reached the disk.
     ///
     /// That job may have replaced acknowledged entries with a newer leader's shorter log.
@@ -137,22 +137,22 @@ package final class Machine {
         return ConnectionID(rawValue: nextConnection)
     }
 
-    /// An idle log is sealed within this time, in nanoseconds.
-    private static let sealedAfter: UInt64 = 60_000_000
+    /// An idle log is proven within this time, in nanoseconds.
+    private static let provenAfter: UInt64 = 60_000_000
 
-    /// Treats the entire log as sealed if it has been idle for long enough (docs/invariants.md,
+    /// Treats the entire log as proven if it has been idle for long enough (docs/invariants.md,
     /// "Torn writes").
     ///
     /// Call it before the process stops.
     package func noteIdleLog(_ now: UInt64) {
         let since = max(logJobEnded, runningSince)
-        guard core != nil, !isPaused, logJob == nil, now - since > Self.sealedAfter else { return }
-        sealed = durable
+        guard core != nil, !isPaused, logJob == nil, now - since > Self.provenAfter else { return }
+        proven = durable
     }
 
-    /// Whether all durable entries are sealed.
-    var isSealed: Bool {
-        durable.allSatisfy { group, state in sealed[group]?.through == state.through }
+    /// Whether all durable entries are proven.
+    var isProven: Bool {
+        durable.allSatisfy { group, state in proven[group]?.through == state.through }
     }
 
     /// Discards the process and its in-memory state.

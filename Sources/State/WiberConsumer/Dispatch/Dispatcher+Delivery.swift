@@ -18,8 +18,8 @@ extension Dispatcher {
         case stop(Stop)
     }
 
-    /// The values that stay known during a run, because the topic does not change meanwhile.
-    struct Run {
+    /// The values that stay known during one pass of ``run(_:)``, because the topic does not change meanwhile.
+    struct Pass {
         let now: Instant
         let time: Timestamp
         let end: Sequence
@@ -116,7 +116,7 @@ extension Dispatcher {
     private mutating func deliver(_ host: any DispatchHost) -> Stop {
         guard push?.isBound ?? !pulls.isEmpty else { return .noClient }
         runCount += 1
-        var run = Run(
+        var pass = Pass(
             now: host.now,
             time: host.time,
             end: host.nextSequence,
@@ -124,31 +124,31 @@ extension Dispatcher {
             readsAhead: backlog?.candidates.isDense(64, within: 256) ?? true,
             unread: unreadCount(host)
         )
-        if logsFirst { run.demand = min(Reservations.countMax, push == nil ? pulls.demand : .max) }
-        while run.stop == nil {
-            guard run.budget > 0 else { return .yielded }
+        if logsFirst { pass.demand = min(Reservations.countMax, push == nil ? pulls.demand : .max) }
+        while pass.stop == nil {
+            guard pass.budget > 0 else { return .yielded }
             let steps = pulls.steps
-            if let stop = obstacle(run, host) { return stop }
-            run.budget -= 16 * (pulls.steps - steps)
-            if !perform(nextStep(run, host), &run, host) { return .reading }
+            if let stop = obstacle(pass, host) { return stop }
+            pass.budget -= 16 * (pulls.steps - steps)
+            if !perform(nextStep(pass, host), &pass, host) { return .reading }
         }
-        return run.stop ?? .yielded
+        return pass.stop ?? .yielded
     }
 
     /// Returns why no client can take a message now, or `nil` if one can.
-    private mutating func obstacle(_ run: Run, _ host: any DispatchHost) -> Stop? {
+    private mutating func obstacle(_ pass: Pass, _ host: any DispatchHost) -> Stop? {
         if push?.isStalled == true { return .stalled }
-        switch push?.reach ?? findPull(run, host) {
+        switch push?.reach ?? findPull(pass, host) {
         case .none: return pulls.isEmpty ? .noClient : .standingBy
         case .congested: return .congested
         case .open: return nil
         }
     }
 
-    private mutating func findPull(_ run: Run, _ host: any DispatchHost) -> Reach {
+    private mutating func findPull(_ pass: Pass, _ host: any DispatchHost) -> Reach {
         let policy = definition.configuration.priority.policy
         guard policy != .none else { return pulls.findReachable(host, run: runCount) }
-        let pending = run.unread + UInt64(tracker.progress.open.heldCount)
+        let pending = pass.unread + UInt64(tracker.progress.open.heldCount)
         let ackPending = UInt64(tracker.progress.open.deliveredCount)
         return pulls.findReachable(host, run: runCount) { [priority] in
             priority.rank(of: $0, policy, pending: pending, ackPending: ackPending)
@@ -156,24 +156,24 @@ extension Dispatcher {
     }
 
     /// Redeliveries go first, oldest first, and are exempt from `max_ack_pending`.
-    private mutating func nextStep(_ run: Run, _ host: any DispatchHost) -> Step {
+    private mutating func nextStep(_ pass: Pass, _ host: any DispatchHost) -> Step {
         if !reservations.isEmpty {
             if let position = nextGranted() { return .deliverOpen(position) }
-            if reservations.count >= max(1, run.demand) { return .stop(.committing) }
+            if reservations.count >= max(1, pass.demand) { return .stop(.committing) }
         }
         if !due.isEmpty, let position = nextDue() { return .deliverOpen(position) }
         let ackPending = UInt64(tracker.progress.open.deliveredCount) + reservations.count
-        if ackPending > 0, run.unread > 0 || tracker.progress.open.heldCount > 0 {
+        if ackPending > 0, pass.unread > 0 || tracker.progress.open.heldCount > 0 {
             let most = definition.configuration.ackPendingMax
             if most > 0, ackPending >= most { return .stop(.ackPendingFull) }
-            if !run.hasMemory { return .stop(.memoryFull) }
+            if !pass.hasMemory { return .stop(.memoryFull) }
         }
-        if order != nil { return nextOrderedStep(run, host) }
-        if keys != nil { return nextKeyedStep(run, host) }
-        return nextUnread(run, host).map { .deliver($0) } ?? .stop(catchUp(run))
+        if order != nil { return nextOrderedStep(pass, host) }
+        if keys != nil { return nextKeyedStep(pass, host) }
+        return nextUnread(pass, host).map { .deliver($0) } ?? .stop(catchUp(pass))
     }
 
-    private mutating func nextOrderedStep(_ run: Run, _ host: any DispatchHost) -> Step {
+    private mutating func nextOrderedStep(_ pass: Pass, _ host: any DispatchHost) -> Step {
         if let start = order?.resumeFrom {
             var position = tracker.progress.open.position(from: start)
             while let found = position {
@@ -184,10 +184,10 @@ extension Dispatcher {
             order?.finishResuming()
         }
         if let position = nextReleased() { return .deliverOpen(position) }
-        if let sequence = nextUnread(run, host) { return .hold(sequence) }
+        if let sequence = nextUnread(pass, host) { return .hold(sequence) }
         guard backlog?.scanPosition == nil else { return .stop(.scanning) }
-        order?.advance(to: host.logTime, unread: max(run.end, tracker.progress.marks.cursor))
-        guard let position = nextReleased() else { return .stop(catchUp(run)) }
+        order?.advance(to: host.logTime, unread: max(pass.end, tracker.progress.marks.cursor))
+        guard let position = nextReleased() else { return .stop(catchUp(pass)) }
         noteWatermark()
         return .deliverOpen(position)
     }
@@ -214,19 +214,19 @@ extension Dispatcher {
         tracker.updateMarks(.soon) { $0.watermark = watermark }
     }
 
-    func nextUnread(_ run: Run, _ host: any DispatchHost) -> Sequence? {
-        guard run.unread > 0 else { return nil }
+    func nextUnread(_ pass: Pass, _ host: any DispatchHost) -> Sequence? {
+        guard pass.unread > 0 else { return nil }
         guard backlog == nil else { return backlog?.next }
         let cursor = tracker.progress.marks.cursor
-        let hasGaps = run.end.rawValue - cursor.rawValue > run.unread
+        let hasGaps = pass.end.rawValue - cursor.rawValue > pass.unread
         return hasGaps ? host.firstKept(from: cursor) : cursor
     }
 
     /// Moves the cursor past the messages of other subjects, which a later filter must not revive.
-    mutating func catchUp(_ run: Run) -> Stop {
+    mutating func catchUp(_ pass: Pass) -> Stop {
         guard backlog?.scanPosition == nil else { return .scanning }
-        if backlog != nil, tracker.progress.marks.cursor < run.end {
-            tracker.updateMarks(.whenever) { $0.cursor = run.end }
+        if backlog != nil, tracker.progress.marks.cursor < pass.end {
+            tracker.updateMarks(.whenever) { $0.cursor = pass.end }
         }
         return .caughtUp
     }
@@ -234,36 +234,39 @@ extension Dispatcher {
     // MARK: Sending
 
     /// Performs a step, or returns `false` if its message must first be read from disk.
-    private mutating func perform(_ step: Step, _ run: inout Run, _ host: any DispatchHost) -> Bool
-    {
+    private mutating func perform(
+        _ step: Step,
+        _ pass: inout Pass,
+        _ host: any DispatchHost
+    ) -> Bool {
         switch step {
         case .stop(let stop):
-            run.stop = stop
+            pass.stop = stop
             return true
         case .deliver(let sequence):
-            return host.withMessage(at: sequence, readsAhead: run.readsAhead) {
-                send($0, at: nil, &run, host)
+            return host.withMessage(at: sequence, readsAhead: pass.readsAhead) {
+                send($0, at: nil, &pass, host)
             }
         case .deliverOpen(let position):
             let open = tracker.progress.open[position]
             let readsAhead = open.deliveries == 0 || due.count > 8
             return host.withMessage(at: open.sequence, readsAhead: readsAhead) {
-                send($0, at: position, &run, host)
+                send($0, at: position, &pass, host)
             }
         case .hold(let sequence):
-            return host.withMessage(at: sequence, readsAhead: run.readsAhead) { message in
+            return host.withMessage(at: sequence, readsAhead: pass.readsAhead) { message in
                 var open = OpenMessage(sequence: sequence)
                 open.isLate = order?.hold(message) ?? false
                 keys?.add(sequence, key: host.key(of: message))
-                take(sequence, keeping: open, &run)
+                take(sequence, keeping: open, &pass)
                 noteWatermark()
-                run.budget -= Self.cost(ofHolding: message)
+                pass.budget -= Self.cost(ofHolding: message)
             }
         case .resume(let open):
             return host.withMessage(at: open.sequence, readsAhead: true) { message in
                 order?.resume(message, isLate: open.isLate)
                 keys?.add(open.sequence, key: host.key(of: message))
-                run.budget -= Self.cost(ofHolding: message)
+                pass.budget -= Self.cost(ofHolding: message)
             }
         }
     }
@@ -273,49 +276,52 @@ extension Dispatcher {
         64 + (message.body.subject?.count ?? 0) + (message.body.headers?.count ?? 0)
     }
 
-    mutating func take(_ sequence: Sequence, keeping open: OpenMessage?, _ run: inout Run) {
+    mutating func take(_ sequence: Sequence, keeping open: OpenMessage?, _ pass: inout Pass) {
         tracker.take(sequence, keeping: open)
         backlog?.remove(from: .zero, to: sequence.next)
-        run.unread -= 1
+        pass.unread -= 1
     }
 
     /// Sends a message, which is open at `position` or else is the next unread one.
     private mutating func send(
         _ message: Message,
         at position: Int?,
-        _ run: inout Run,
+        _ pass: inout Pass,
         _ host: any DispatchHost
     ) {
         if message.body.internalID != nil, host.isForAnotherConsumer(message) {
-            return skip(message, at: position, &run)
+            return skip(message, at: position, &pass)
         }
         let open = position.map { tracker.progress.open[$0] }
         let count = UInt64(open?.deliveries ?? 0) + 1
         var notes = DeliveryNotes(isLate: open?.isLate ?? false)
         if definition.configuration.priority.policy == .pinnedClient {
-            notes.pin = priority.pinID(at: run.time)
+            notes.pin = priority.pinID(at: pass.time)
         }
-        if let until = pacer?.earliest(for: message, isFirstDelivery: count == 1), until > run.now {
-            run.stop = .throttled(until: until)
+        if let until = pacer?.earliest(for: message, isFirstDelivery: count == 1), until > pass.now
+        {
+            pass.stop = .throttled(until: until)
             return
         }
-        if run.demand > 0, open?.stage != .reserved { return reserve(message, at: position, &run) }
+        if pass.demand > 0, open?.stage != .reserved {
+            return reserve(message, at: position, &pass)
+        }
         let delivery = Delivery(
             count: count,
             sequence: message.sequence,
             consumerSequence: tracker.progress.marks.delivered.consumer &+ 1,
             time: message.time,
-            pending: run.unread + UInt64(tracker.progress.open.heldCount) - (count == 1 ? 1 : 0)
+            pending: pass.unread + UInt64(tracker.progress.open.heldCount) - (count == 1 ? 1 : 0)
         )
         if delivery.pending == 0, open?.deliveries == 0, backlog?.scanPosition != nil {
             // Clients take 0 to mean that they have caught up.
-            run.stop = .scanning
+            pass.stop = .scanning
             return
         }
         if push == nil, pulls.bytesLeft > 0,
             case let size = host.size(of: message, delivery, notes: notes), size > pulls.bytesLeft
         {
-            run.budget -= 256 + (message.body.headers?.count ?? 0)
+            pass.budget -= 256 + (message.body.headers?.count ?? 0)
             return pulls.refuseForSize(host)
         }
         if let id = notes.pin {
@@ -323,31 +329,31 @@ extension Dispatcher {
             priority.pinCurrent(of: &pulls, id: id, timeout: timeout, host)
         }
         let size = host.send(message, delivery, notes: notes, to: push?.subject ?? pulls.inbox)
-        run.budget -= size + 32
-        lastDelivery = run.now
+        pass.budget -= size + 32
+        lastDelivery = pass.now
         if open?.stage == .reserved {
             reservations.popFirst()
-            reservations.lastUse = run.now
+            reservations.lastUse = pass.now
             // The demand stays above 0, so that no message goes out without a reservation.
-            if push == nil, run.demand > 1 { run.demand -= 1 }
+            if push == nil, pass.demand > 1 { pass.demand -= 1 }
         }
-        record(delivery, length: UInt32(clamping: message.length), at: position, &run)
-        pacer?.didDeliver(message, size: size, isFirstDelivery: count == 1, at: run.now)
+        record(delivery, length: UInt32(clamping: message.length), at: position, &pass)
+        pacer?.didDeliver(message, size: size, isFirstDelivery: count == 1, at: pass.now)
         if push == nil {
-            pulls.didDeliver(size: size, at: run.now, host)
+            pulls.didDeliver(size: size, at: pass.now, host)
         } else {
-            push?.didDeliver(size: size, number: delivery.consumerSequence, at: run.now, host)
+            push?.didDeliver(size: size, number: delivery.consumerSequence, at: pass.now, host)
         }
     }
 
     /// Makes a message done without a delivery.
-    private mutating func skip(_ message: Message, at position: Int?, _ run: inout Run) {
-        run.budget -= 64
+    private mutating func skip(_ message: Message, at position: Int?, _ pass: inout Pass) {
+        pass.budget -= 64
         if let position {
             tracker.finish(at: position)
             if keys != nil { noteClosedKeys() }
         } else {
-            take(message.sequence, keeping: nil, &run)
+            take(message.sequence, keeping: nil, &pass)
             let length = UInt32(clamping: message.length)
             tracker.finished?.append(FinishedMessage(sequence: message.sequence, length: length))
         }
@@ -357,7 +363,7 @@ extension Dispatcher {
         _ delivery: Delivery,
         length: UInt32,
         at position: Int?,
-        _ run: inout Run
+        _ pass: inout Pass
     ) {
         var urgency = LogUrgency.soon
         if let position { urgency = self.urgency(ofDeliveryAfter: tracker.progress.open[position]) }
@@ -369,13 +375,13 @@ extension Dispatcher {
         }
         guard definition.configuration.ackPolicy != .none else {
             if let position { return tracker.finish(at: position) }
-            take(delivery.sequence, keeping: nil, &run)
+            take(delivery.sequence, keeping: nil, &pass)
             tracker.finished?.append(FinishedMessage(sequence: delivery.sequence, length: length))
             return tracker.raiseFloor()
         }
-        let deadline = run.now.adding(limit: ackWait(afterDelivery: delivery.count))
+        let deadline = pass.now.adding(limit: ackWait(afterDelivery: delivery.count))
         ackDeadline = min(ackDeadline, deadline)
-        let dueAt = Timestamp(deadline: deadline, now: run.now, time: run.time)
+        let dueAt = Timestamp(deadline: deadline, now: pass.now, time: pass.time)
         func mark(_ open: inout OpenMessage) {
             if delivery.count == 1 { open.firstDelivery = delivery.consumerSequence }
             (open.deliveries, open.length) = (UInt32(clamping: delivery.count), length)
@@ -384,7 +390,7 @@ extension Dispatcher {
         if let position { return tracker.update(at: position, urgency, mark) }
         var open = OpenMessage(sequence: delivery.sequence)
         mark(&open)
-        take(delivery.sequence, keeping: open, &run)
+        take(delivery.sequence, keeping: open, &pass)
     }
 
     /// Returns how soon the next delivery of an open message must be in the log.

@@ -6,7 +6,7 @@ extension Dispatcher {
         for sequence in tracker.takeClosed() { keys?.close(sequence) }
     }
 
-    mutating func nextKeyedStep(_ run: Run, _ host: any DispatchHost) -> Step {
+    mutating func nextKeyedStep(_ pass: Pass, _ host: any DispatchHost) -> Step {
         if let start = keys?.resumeFrom {
             var position = tracker.progress.open.position(from: start)
             if Mutant.keysForgottenOnFailover.isOn, tracker.progress.open.heldCount == 0 {
@@ -17,10 +17,10 @@ extension Dispatcher {
         }
         if let position = nextUnblocked() { return .deliverOpen(position) }
         let heldCount = tracker.progress.open.heldCount
-        if heldCount < KeyOrder.heldMax, let sequence = nextUnread(run, host) {
+        if heldCount < KeyOrder.heldMax, let sequence = nextUnread(pass, host) {
             return .hold(sequence)
         }
-        return .stop(heldCount < KeyOrder.heldMax ? catchUp(run) : .caughtUp)
+        return .stop(heldCount < KeyOrder.heldMax ? catchUp(pass) : .caughtUp)
     }
 
     /// Whether a client would get nothing, because all known messages wait for their keys.

@@ -21,7 +21,7 @@ extension Dispatcher {
     public mutating func grantReservations(before end: UInt64) { reservations.grant(before: end) }
 
     /// Reserves a message, which is open at `position` or else is the next unread one.
-    mutating func reserve(_ message: Message, at position: Int?, _ run: inout Run) {
+    mutating func reserve(_ message: Message, at position: Int?, _ pass: inout Pass) {
         func mark(_ open: inout OpenMessage) {
             (open.stage, open.wait, open.dueAt) = (.reserved, .send, .zero)
         }
@@ -32,11 +32,11 @@ extension Dispatcher {
         } else {
             var open = OpenMessage(sequence: message.sequence)
             mark(&open)
-            take(message.sequence, keeping: open, &run)
+            take(message.sequence, keeping: open, &pass)
         }
         reservations.append(message.sequence)
-        reservations.lastUse = run.now
-        run.budget -= 64
+        reservations.lastUse = pass.now
+        pass.budget -= 64
         if Mutant.sentBeforeReserved.isOn { reservations.grant(before: reservations.end) }
     }
 

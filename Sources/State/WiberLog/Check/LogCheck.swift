@@ -57,7 +57,7 @@ public struct LogCheck {
     }
 
     private mutating func run(_ levels: LevelRange) throws(LogError) {
-        var slots = SlotRecovery(disk)
+        var slots = RecordRecovery(disk)
         guard let superblock = try slots.superblock() else {
             let missing = Damage(
                 path: Superblock.path,
@@ -85,7 +85,7 @@ public struct LogCheck {
 
     private mutating func checkLog(
         _ superblock: Superblock,
-        _ groups: [(slot: GroupRecord, hard: HardSlot)]
+        _ groups: [(slot: GroupRecord, hard: HardStateRecord)]
     ) throws(LogError) -> WALReplay {
         var scan = WALScan(disk, salt: superblock.salt, fileCount: superblock.walFileCount)
         var replay = WALReplay(groups)
@@ -109,7 +109,7 @@ public struct LogCheck {
 
     private mutating func checkGroup(
         _ slot: GroupRecord,
-        _ hard: HardSlot,
+        _ hard: HardStateRecord,
         _ replay: WALReplay
     ) throws(LogError) {
         let tail = replay.tail(of: slot.group, hard)
@@ -159,7 +159,7 @@ public struct LogCheck {
     /// Lists all damage in the files of a group, because recovery stops at the first.
     private mutating func surveyAll(
         _ slot: GroupRecord,
-        _ hard: HardSlot,
+        _ hard: HardStateRecord,
         below limit: LogIndex?
     ) throws(LogError) {
         let directory = slot.directory(hard.epoch)

@@ -1,6 +1,6 @@
 import WiberBase
 
-/// Repairs, offline, the slot copies, headers and footers that can be derived from intact data.
+/// Repairs, offline, the record copies, headers and footers that can be derived from intact data.
 ///
 /// The next start would make the same repairs. The write-ahead log is read but never changed.
 /// Overwritten bytes are kept in quarantine.
@@ -28,7 +28,7 @@ public struct LogRepair {
     }
 
     private static func repair(_ disk: any Disk, _ report: inout Report) throws(LogError) {
-        var slots = SlotRecovery(disk)
+        var slots = RecordRecovery(disk)
         guard let superblock = try slots.superblock(), LevelRefusal(superblock) == nil else {
             return  // The final check reports the reason.
         }
@@ -54,7 +54,7 @@ public struct LogRepair {
     /// Replays the write-ahead log, which determines how much of each segment is valid.
     private static func replay(
         _ superblock: Superblock,
-        _ groups: [(slot: GroupRecord, hard: HardSlot)],
+        _ groups: [(slot: GroupRecord, hard: HardStateRecord)],
         _ disk: any Disk
     ) throws(LogError) -> WALReplay {
         var scan = WALScan(disk, salt: superblock.salt, fileCount: superblock.walFileCount)
@@ -70,7 +70,7 @@ public struct LogRepair {
 
     private static func repair(
         _ slot: GroupRecord,
-        _ hard: HardSlot,
+        _ hard: HardStateRecord,
         _ limit: LogIndex?,
         _ disk: any Disk,
         _ report: inout Report

@@ -89,7 +89,7 @@ extension GroupLog {
     }
 
     /// The same log, with the recovery of its damaged segments restarted at the new first entry.
-    private func withStart(_ hard: HardSlot, _ install: Install) -> GroupLog {
+    private func withStart(_ hard: HardStateRecord, _ install: Install) -> GroupLog {
         var log = self
         log.hard = hard
         log.install = install

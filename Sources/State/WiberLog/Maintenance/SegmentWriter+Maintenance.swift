@@ -115,7 +115,7 @@ extension SegmentWriter {
         )
     }
 
-    /// Switches to the durable snapshots in memory, and schedules their hard slots.
+    /// Switches to the durable snapshots in memory, and schedules their hard state records.
     ///
     /// Queued entries of an old log are skipped later, like truncated ones.
     func takeWritten() -> [LogSlot] {
@@ -152,7 +152,7 @@ extension SegmentWriter {
         }
     }
 
-    /// Finishes the installations whose hard slots are durable, and deletes the old files.
+    /// Finishes the installations whose hard state records are durable, and deletes the old files.
     func installed(_ slots: [LogSlot]) {
         for slot in slots {
             removals += logs.groups[slot].install?.removals ?? []

@@ -3,7 +3,7 @@ import WiberBase
 /// The record in `groups` of a group that this node has opened.
 ///
 ///     byte  size  field
-///     0     16    see ``SlotRecord``; magic "WGR1"
+///     0     16    see ``TwoCopyRecord``; magic "WGR1"
 ///     16    8     group
 ///     24    8     number   the record's own index, which reveals a misdirected write
 ///     32    4+n   name     of the topic: length u32, bytes; empty for meta
@@ -15,9 +15,9 @@ import WiberBase
 /// copy but no hard state is therefore damaged, and never new
 /// (docs/invariants.md, "Replica identity"). Both copies are written again when the replica is
 /// removed or added back, and when another group takes over the slot (decision 39).
-struct GroupRecord: SlotRecord {
+struct GroupRecord: TwoCopyRecord {
     static let magic: UInt32 = 0x3152_4757
-    static let slotSize = 512
+    static let recordSize = 512
     static let path = "groups"
 
     var generation: UInt64 = 1

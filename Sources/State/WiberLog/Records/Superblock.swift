@@ -3,7 +3,7 @@ public import WiberBase
 /// The identity of a data directory, stored in the file `super`.
 ///
 ///     byte  size  field
-///     0     16    see ``SlotRecord``; magic "WSB1"
+///     0     16    see ``TwoCopyRecord``; magic "WSB1"
 ///     16    8     format         the version of the whole directory
 ///     24    16    clusterID      zero until the node is part of a cluster
 ///     40    16    storeID        chosen at random when the directory was created
@@ -45,9 +45,9 @@ public struct Superblock: Equatable, Sendable {
     public internal(set) var software = ""
 }
 
-extension Superblock: SlotRecord {
+extension Superblock: TwoCopyRecord {
     static let magic: UInt32 = 0x3142_5357
-    static let slotSize = 4_096
+    static let recordSize = 4_096
 
     func encodeFields(into bytes: inout [UInt8]) {
         bytes.appendInteger(Self.formatVersion)

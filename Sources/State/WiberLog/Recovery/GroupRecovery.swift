@@ -6,7 +6,7 @@ public import WiberBase
 /// entries stay in the write-ahead log, until this job finds its segments intact.
 public struct GroupRecovery: Sendable {
     let slot: GroupRecord
-    let hard: HardSlot
+    let hard: HardStateRecord
     let limit: LogIndex?
     let sparseInterval: Int
 
@@ -89,7 +89,7 @@ public struct GroupRecovery: Sendable {
 
 extension GroupLog {
     /// The last entry that an impaired group had in segments.
-    static func lastInSegments(_ hard: HardSlot, _ limit: LogIndex?) -> LogIndex {
+    static func lastInSegments(_ hard: HardStateRecord, _ limit: LogIndex?) -> LogIndex {
         limit?.previous ?? hard.segmentEnd
     }
 

@@ -33,7 +33,7 @@ extension LogOpening {
         let temporary = Superblock.path + ".new"
         var steps: [DiskStep] = ["wal", "topics", "meta"].map(DiskStep.makeDirectory)
         steps += file.creationSteps(salt: superblock.salt)
-        steps += [GroupRecord.path, HardSlot.path].map {
+        steps += [GroupRecord.path, HardStateRecord.path].map {
             .createZeroed(path: $0, size: 2 * GroupRecord.pageSize)
         }
         steps += [
@@ -69,7 +69,7 @@ extension LogOpening {
     /// Reports any data in the directory as damage, because the superblock is missing.
     private func leftovers() throws(DiskError) -> [Damage] {
         var leftovers: [Damage] = []
-        for path in [GroupRecord.path, HardSlot.path] {
+        for path in [GroupRecord.path, HardStateRecord.path] {
             guard let size = try disk.size(path),
                 try disk.read(path, at: 0, count: size).contains(where: { $0 != 0 })
             else { continue }

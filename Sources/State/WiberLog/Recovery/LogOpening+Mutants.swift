@@ -9,7 +9,7 @@ extension LogOpening {
             GroupLog(
                 slot: LogSlot(offset: groups.count),
                 record: slot,
-                hard: HardSlot(group: slot.group)
+                hard: HardStateRecord(group: slot.group)
             )
         )
     }

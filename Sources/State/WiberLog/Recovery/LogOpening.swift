@@ -22,7 +22,7 @@ struct LogOpening {
     }
 
     mutating func run() throws(LogError) -> (LogStore, Recovery) {
-        var slots = SlotRecovery(disk)
+        var slots = RecordRecovery(disk)
         guard var superblock = try slots.superblock() else {
             guard slots.damages.isEmpty else { throw .damaged(slots.damages) }
             return try create()
@@ -77,7 +77,7 @@ struct LogOpening {
 
     private mutating func replay(
         _ superblock: Superblock,
-        _ slots: [(slot: GroupRecord, hard: HardSlot)]
+        _ slots: [(slot: GroupRecord, hard: HardStateRecord)]
     ) throws(LogError) -> FoundLog {
         var scan = WALScan(disk, salt: superblock.salt, fileCount: superblock.walFileCount)
         var replay = WALReplay(slots)
@@ -132,7 +132,7 @@ struct LogOpening {
 
     private mutating func restore(
         _ slot: GroupRecord,
-        _ hard: HardSlot,
+        _ hard: HardStateRecord,
         _ tail: WALReplay.Tail
     ) throws(LogError) {
         guard !hard.isRemoved else {
@@ -186,7 +186,7 @@ struct LogOpening {
 
     private mutating func add(
         _ slot: GroupRecord,
-        _ hard: HardSlot,
+        _ hard: HardStateRecord,
         _ tail: inout WALReplay.Tail,
         _ segments: RecoveredSegments
     ) throws(LogError) {

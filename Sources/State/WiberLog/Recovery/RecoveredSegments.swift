@@ -67,7 +67,7 @@ struct RecoveredSegments: Sendable {
 struct SegmentRecovery {
     let disk: any Disk
     let group: GroupRecord
-    let hard: HardSlot
+    let hard: HardStateRecord
     /// The group's first index in the write-ahead log, or `nil` if it has no entries there.
     let limit: LogIndex?
     let sparseInterval: Int
@@ -80,7 +80,7 @@ struct SegmentRecovery {
     init(
         _ disk: any Disk,
         group: GroupRecord,
-        hard: HardSlot,
+        hard: HardStateRecord,
         limit: LogIndex?,
         sparseInterval: Int
     ) {

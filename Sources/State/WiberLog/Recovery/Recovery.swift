@@ -57,7 +57,7 @@ public struct Recovery: Sendable {
             let what =
                 "the disk has lost synced writes: group \(id) has term \(term), but its log has"
                 + " entries of term \(last.term)"
-            return .damaged([Damage(path: HardSlot.path, what: what)])
+            return .damaged([Damage(path: HardStateRecord.path, what: what)])
         }
     }
 

@@ -14,7 +14,7 @@ struct WALReplay {
         fileprivate var isBroken = false
 
         /// The first entry that the segments need not have, or `nil` if they must have all.
-        func limit(_ hard: HardSlot) -> LogIndex? {
+        func limit(_ hard: HardStateRecord) -> LogIndex? {
             isSuspect ? hard.segmentEnd.next : rows.first?.index
         }
         var hasHoles: Bool { rows.contains { $0.hole != nil } }
@@ -50,7 +50,7 @@ struct WALReplay {
     /// Whether a missing batch has made every group suspect.
     private var isAllSuspect = false
 
-    init(_ groups: [(slot: GroupRecord, hard: HardSlot)]) {
+    init(_ groups: [(slot: GroupRecord, hard: HardStateRecord)]) {
         let voided = groups.lazy.filter { $0.hard.voided > 0 }.map {
             ($0.slot.group, $0.hard.voided)
         }
@@ -144,7 +144,7 @@ struct WALReplay {
     }
 
     /// A group's tail, as recovery uses it.
-    func tail(of group: GroupID, _ hard: HardSlot) -> Tail {
+    func tail(of group: GroupID, _ hard: HardStateRecord) -> Tail {
         var tail = tails[group] ?? newTail
         if Mutant.holesCut.isOn, let hole = tail.rows.firstIndex(where: { $0.hole != nil }) {
             tail.rows.removeSubrange(hole...)

@@ -4,7 +4,7 @@ import WiberBase
 enum Removal: Sendable {
     /// The flush thread finishes its work for the group.
     case ending
-    /// The next log job records the removal in the group's hard slot.
+    /// The next log job records the removal in the group's hard state record.
     case marking
     /// The removal is durable, but the files still exist.
     case marked
@@ -47,7 +47,7 @@ extension GroupLog {
     static func removed(
         _ number: Int,
         _ slot: GroupRecord,
-        _ hard: HardSlot,
+        _ hard: HardStateRecord,
         isGone: Bool
     ) -> GroupLog {
         var log = GroupLog(slot: LogSlot(offset: number), record: slot, hard: hard)

@@ -92,7 +92,9 @@ struct RemovedSlots: Sendable {
         }
         let slot = groups.endIndex
         record.number = UInt64(slot.offset)
-        groups.append(GroupLog(slot: slot, record: record, hard: HardSlot(group: record.group)))
+        groups.append(
+            GroupLog(slot: slot, record: record, hard: HardStateRecord(group: record.group))
+        )
         return (slot, nil)
     }
 }

@@ -2,8 +2,8 @@ public import WiberBase
 
 /// Removes replicas whose topic was deleted or moved to other nodes.
 ///
-/// One write of the group's hard slot removes the log atomically. After that write, startup no
-/// longer expects the group's files. They are deleted later, when the caller discards them.
+/// One write of the group's hard state record removes the log atomically. After that write, startup
+/// no longer expects the group's files. They are deleted later, when the caller discards them.
 extension SegmentWriter {
     /// Starts to remove a replica, which the caller must stop using.
     ///
@@ -49,7 +49,7 @@ extension SegmentWriter {
         logs.removed.release(in: logs.groups, where: isForgotten)
     }
 
-    /// Drops the logs whose last flush is done, and schedules their hard slots.
+    /// Drops the logs whose last flush is done, and schedules their hard state records.
     func takeEnded() -> [LogCompletion] {
         defer { logs.removed.ended = [] }
         for slot in logs.removed.ended {

@@ -24,7 +24,7 @@ public struct GroupSalvage {
     /// `partial` has the intact parts of the write-ahead log's damaged entries.
     init(
         _ disk: any Disk,
-        _ hard: HardSlot,
+        _ hard: HardStateRecord,
         name: String?,
         directory: String?,
         replay: WALReplay,

@@ -18,7 +18,7 @@ public struct LogSalvage {
     /// - Throws: ``LogError`` if a file cannot be opened, or a newer release wrote the directory.
     public init(_ base: any Disk) throws {
         let disk = SalvageDisk(base)
-        var slots = SlotRecovery(disk)
+        var slots = RecordRecovery(disk)
         self.disk = disk
         superblock = try slots.superblock()
         if let superblock, let refusal = LevelRefusal(superblock) { throw LogError.level(refusal) }
@@ -30,8 +30,10 @@ public struct LogSalvage {
 
     /// Any one of the `groups` file, the directories and the write-ahead log reveals a group.
     private mutating func readGroups() throws {
-        var states: [GroupID: HardSlot] = [:]
-        for hard in try records(HardSlot.self, in: HardSlot.path) { states[hard.group] = hard }
+        var states: [GroupID: HardStateRecord] = [:]
+        for hard in try records(HardStateRecord.self, in: HardStateRecord.path) {
+            states[hard.group] = hard
+        }
         var names: [GroupID: String] = [:]
         var directories: [GroupID: String] = [.meta: "meta"]
         for entry in try disk.list("topics").sorted() {
@@ -51,7 +53,7 @@ public struct LogSalvage {
         where states[id]?.isRemoved != true {
             let group = try GroupSalvage(
                 disk,
-                states[id] ?? HardSlot(group: id),
+                states[id] ?? HardStateRecord(group: id),
                 name: names[id],
                 directory: try directories[id].map { try segmentDirectory(in: $0, states[id]) },
                 replay: replay,
@@ -62,11 +64,12 @@ public struct LogSalvage {
     }
 
     /// Every record of a file that has an intact copy.
-    private func records<Record: SlotRecord>(_: Record.Type, in path: String) throws -> [Record] {
+    private func records<Record: TwoCopyRecord>(_: Record.Type, in path: String) throws -> [Record]
+    {
         guard let size = try disk.size(path) else { return [] }
         let file = try disk.read(path, at: 0, count: size)
         return (0..<Record.capacity(ofFile: file.count)).compactMap { number -> Record? in
-            switch SlotPair<Record>(file, number: number) {
+            switch RecordPair<Record>(file, number: number) {
             case .good(let record, _), .firstOnly(let record): return record
             case .absent, .torn, .damaged: return nil
             }
@@ -74,7 +77,7 @@ public struct LogSalvage {
     }
 
     /// A snapshot moves a log to a subdirectory; without a hard state, the newest log counts.
-    private func segmentDirectory(in directory: String, _ hard: HardSlot?) throws -> String {
+    private func segmentDirectory(in directory: String, _ hard: HardStateRecord?) throws -> String {
         if let hard { return hard.epoch == 0 ? directory : directory + "/\(hard.epoch)" }
         var best = (path: directory, base: LogIndex.zero)
         for path in [directory, directory + "/1", directory + "/2"] {
@@ -84,7 +87,7 @@ public struct LogSalvage {
         return best.path
     }
 
-    private mutating func replayLog(_ states: [GroupID: HardSlot]) throws -> WALReplay {
+    private mutating func replayLog(_ states: [GroupID: HardStateRecord]) throws -> WALReplay {
         let known = states.keys.sorted().compactMap { states[$0] }.map { hard in
             (slot: GroupRecord(group: hard.group, number: 0, name: ""), hard: hard)
         }

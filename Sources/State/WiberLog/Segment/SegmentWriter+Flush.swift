@@ -211,7 +211,8 @@ extension SegmentWriter {
         return file
     }
 
-    /// Records that all flushed entries are synced, and schedules the hard slots that say so.
+    /// Records that all flushed entries are synced, and schedules the hard state records that say
+    /// so.
     private func noteSynced() {
         for slot in dirtySlots.sorted() {
             logs.groups[slot].synced = logs.groups[slot].flushed

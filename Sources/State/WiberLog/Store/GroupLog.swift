@@ -10,8 +10,8 @@ struct GroupLog: Sendable {
 
     let slot: LogSlot
     var record: GroupRecord
-    /// The current hard slot, which may not be on disk yet.
-    var hard: HardSlot
+    /// The current hard state record, which may not be on disk yet.
+    var hard: HardStateRecord
     /// Entries `firstInMemory ... last.index`.
     private(set) var entries = RingBuffer<Entry>()
     private(set) var firstInMemory = LogIndex(1)
@@ -60,7 +60,7 @@ struct GroupLog: Sendable {
     var isCommitUnrecorded = false
     var divergence: Divergence?
 
-    init(slot: LogSlot, record: GroupRecord, hard: HardSlot) {
+    init(slot: LogSlot, record: GroupRecord, hard: HardStateRecord) {
         self.slot = slot
         self.record = record
         self.hard = hard

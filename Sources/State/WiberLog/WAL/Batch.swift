@@ -20,7 +20,7 @@ struct Batch: Sendable {
         header.length = UInt32(Self.length(records: rows.count, payload: payload))
         var head: [UInt8] = []
         head.reserveCapacity(BatchHeader.size + table.count)
-        header.seal(into: &head, salt: salt)
+        header.finish(into: &head, salt: salt)
         head += table
         self.header = header
         self.head = head

@@ -40,7 +40,7 @@ struct BatchHeader: Equatable, Sendable {
     var paddedLength: Int { WALFile.padded(Int(length)) }
 
     /// Fills in the checksum and appends the 64 bytes.
-    mutating func seal(into bytes: inout [UInt8], salt: UInt32) {
+    mutating func finish(into bytes: inout [UInt8], salt: UInt32) {
         let start = bytes.count
         bytes.appendInteger(Self.magic)
         bytes.appendInteger(UInt32(0))

@@ -4,7 +4,7 @@ public import WiberBase
 /// (docs/invariants.md, "Durable mark").
 ///
 /// Without it, a log whose last writes were lost by the disk would look like a shorter, intact
-/// log. The file `durable` has three pages, each with one copy of a ``SlotRecord``:
+/// log. The file `durable` has three pages, each with one copy of a ``TwoCopyRecord``:
 ///
 ///     byte  size  field
 ///     0     4     magic       "WDM1"
@@ -15,9 +15,9 @@ public import WiberBase
 /// A ``MarkJob`` writes and syncs pages 0 and 1 in turn, so a power cut can tear only one of them.
 /// The log thread writes page 2 after each batch, without a sync. The highest intact copy counts.
 public struct DurableMark: Sendable {
-    private struct Record: SlotRecord {
+    private struct Record: TwoCopyRecord {
         static let magic: UInt32 = 0x314d_4457
-        static let slotSize = 64
+        static let recordSize = 64
         var generation: UInt64
 
         func encodeFields(into bytes: inout [UInt8]) {}

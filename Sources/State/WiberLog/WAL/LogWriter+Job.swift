@@ -40,7 +40,7 @@ extension LogWriter {
         if hasRoom {
             takeQueue(taken.count, &parts)
         } else {
-            // Hard slots and the superblock do not wait for the next WAL file. On a full disk,
+            // Hard state records and the superblock do not wait for the next WAL file. On a full disk,
             // files can be deleted only after these records are written.
             (marks, healing) = waiting
             parts = Parts()
@@ -51,8 +51,9 @@ extension LogWriter {
         // A feature level must be durable before any data that needs it.
         takeSuperblock(&parts)
         takeHard(&parts)
-        // A seal needs one block. So does a release of WAL files, which other writes may await.
-        let isBlockDue = isSealRequested || !wal.releasing.isEmpty
+        // A closing batch needs one block. So does a release of WAL files, which other writes may
+        // await.
+        let isBlockDue = isClosingBatchDue || !wal.releasing.isEmpty
         let isBatchDue = hasRoom || isBlockDue && wal.hasRoom(for: BatchHeader.size)
         if isBatchDue { makeBatch(&parts) }
         guard hasRoom || !parts.steps.isEmpty else {
@@ -109,7 +110,7 @@ extension LogWriter {
 
     var hasWork: Bool {
         !queue.isEmpty || !changedHard.isEmpty || !changedEnds.isEmpty || !registrations.isEmpty
-            || isSuperblockChanged || isSealRequested || !wal.releasing.isEmpty
+            || isSuperblockChanged || isClosingBatchDue || !wal.releasing.isEmpty
             || !healing.isEmpty || !marks.isEmpty
             || !wal.full.isEmpty && !pinnedByUncommitted.isEmpty
             || wal.mustRoll(for: BatchHeader.size)
@@ -237,11 +238,11 @@ extension LogWriter {
 
     /// Switches files if the batch does not fit, and returns `false` if no file is ready.
     ///
-    /// Records leave one block for their seal, because a full disk may not allow a next file
-    /// (docs/invariants.md, "Torn writes").
+    /// Records leave one block for their closing batch, because a full disk may not allow a next
+    /// file (docs/invariants.md, "Torn writes").
     private func makeRoom(records: Int, payload: Int, _ parts: inout Parts) -> Bool {
-        let seal = records > 0 ? WALFile.blockSize : 0
-        let length = Batch.length(records: records, payload: payload) + seal
+        let closing = records > 0 ? WALFile.blockSize : 0
+        let length = Batch.length(records: records, payload: payload) + closing
         let hasRoom = wal.hasRoom(for: length)
         guard !hasRoom || wal.mustRoll(for: length) else { return true }
         var file = wal.takeFree(for: length)
@@ -275,7 +276,7 @@ extension LogWriter {
             )
         }
         changedEnds = []
-        var records: [(number: Int, record: HardSlot)] = []
+        var records: [(number: Int, record: HardStateRecord)] = []
         for slot in numbers.sorted() {
             logs.groups[slot].hard.generation += 1
             records.append((slot.offset, logs.groups[slot].hard))
@@ -283,9 +284,9 @@ extension LogWriter {
         let opened = registrations.map { (number: $0.offset, record: logs.groups[$0].record) }
         registrations = []
         parts.steps += GroupRecord.steps(opened, .first, path: GroupRecord.path)
-        var writes = HardSlot.steps(records, path: HardSlot.path)
+        var writes = HardStateRecord.steps(records, path: HardStateRecord.path)
         if Mutant.hardStateOnce.isOn {
-            writes = HardSlot.steps(records, .first, path: HardSlot.path)
+            writes = HardStateRecord.steps(records, .first, path: HardStateRecord.path)
         }
         parts.steps += writes
         parts.steps += GroupRecord.steps(opened, .second, path: GroupRecord.path)
@@ -301,9 +302,9 @@ extension LogWriter {
 
     private func makeBatch(_ parts: inout Parts) {
         guard
-            !parts.rows.isEmpty || isSealRequested || !wal.releasing.isEmpty || parts.hasLeft
+            !parts.rows.isEmpty || isClosingBatchDue || !wal.releasing.isEmpty || parts.hasLeft
         else { return }
-        isSealRequested = false
+        isClosingBatchDue = false
         parts.steps += wal.makeBatch(parts.rows, &logs.groups)
         let generation = wal.generation
         let slots = parts.records.map(\.slot) + parts.marked

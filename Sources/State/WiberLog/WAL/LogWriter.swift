@@ -28,14 +28,14 @@ public final class LogWriter {
     var takenTotal: UInt64 = 0
     /// For each slot with an unwritten hard state, ``queuedTotal`` at the time of the change.
     var changedHard: [LogSlot: UInt64] = [:]
-    /// Slots whose log start or end has changed, so that their hard slot must be written.
+    /// Slots whose log start or end has changed, so that their hard state record must be written.
     var changedEnds: Set<LogSlot> = []
     var registrations: [LogSlot] = []
     /// Slots whose repaired tail must be written again, and markers that wait to be written.
     var healing: [LogSlot] = []
     var marks: [(slot: LogSlot, kind: RecordHeader.Kind)] = []
     var isSuperblockChanged = false
-    var isSealRequested = false
+    var isClosingBatchDue = false
     var removalsAfterJob: [String] = []
     var jobInFlight: UInt64?
     var nextJobNumber: UInt64 = 1
@@ -131,11 +131,11 @@ public final class LogWriter {
         logs.noteFlushable(slot)
     }
 
-    /// Whether the last batch still needs a ``seal()`` (docs/invariants.md, "Torn writes").
+    /// Whether the last batch still needs a ``writeClosingBatch()`` (docs/invariants.md, "Torn writes").
     ///
-    /// Seal at a clean shutdown and after 20 ms without jobs, even if entries wait for disk space.
-    public var needsSeal: Bool {
-        !wal.isSealed && !isSealRequested && jobInFlight == nil
+    /// Write it at a clean shutdown and after 20 ms without jobs, even if entries wait for disk space.
+    public var needsClosingBatch: Bool {
+        !wal.isProven && !isClosingBatchDue && jobInFlight == nil
     }
 
     /// Schedules the jobs that record how far the log is durable.
@@ -145,8 +145,8 @@ public final class LogWriter {
     }
 
     /// Makes the next job record that all earlier batches are durable.
-    public func seal() {
-        if !wal.isSealed { isSealRequested = true }
+    public func writeClosingBatch() {
+        if !wal.isProven { isClosingBatchDue = true }
     }
 
     /// Whether the last flush found the disk full and the WAL needs another file.
@@ -175,7 +175,8 @@ public final class LogWriter {
         return true
     }
 
-    /// Schedules a group's record, whose two copies are written before and after its hard slot.
+    /// Schedules a group's record, whose two copies are written before and after its hard state
+    /// record.
     func scheduleRecord(_ slot: LogSlot) {
         logs.groups[slot].record.generation += 1
         if !registrations.contains(slot) { registrations.append(slot) }

@@ -35,8 +35,8 @@ struct WriteAheadLog: Sendable {
     private(set) var generation: UInt64
     /// The highest number of a file that exists or is being created.
     private(set) var lastNumber: UInt64
-    /// Whether the last batch is a seal.
-    private(set) var isSealed = false
+    /// Whether the last batch is a closing batch.
+    private(set) var isProven = false
     var mark: DurableMark
     var space = SpaceLevel.ample
     /// The size of the file that waiting entries need, or 0 if none wait for a file.
@@ -74,8 +74,8 @@ struct WriteAheadLog: Sendable {
         self.full = full
         sequence = sequenceMax
         generation = generationMax
-        // Only a seal may take the last block of a file.
-        isSealed = !hasRoom(for: BatchHeader.size)
+        // Only a closing batch may take the last block of a file.
+        isProven = !hasRoom(for: BatchHeader.size)
     }
 
     var fileCount: Int { 1 + full.count + releasing.count + free.count + overwriting.count }
@@ -229,9 +229,9 @@ struct WriteAheadLog: Sendable {
         sequence += 1
         lastChecksum = batch.header.checksum
         offset += batch.paddedLength
-        isSealed = rows.isEmpty
-        // Losing a seal loses nothing, so it need not be marked.
-        if !isSealed { steps.append(DurableMark.step(after: sequence)) }
+        isProven = rows.isEmpty
+        // Losing a closing batch loses nothing, so it need not be marked.
+        if !isProven { steps.append(DurableMark.step(after: sequence)) }
         return steps
     }
 
@@ -241,7 +241,7 @@ struct WriteAheadLog: Sendable {
     /// Records that the last batch is durable.
     mutating func completeBatch() {
         durable = sequence
-        if !isSealed { mark.advance(to: sequence) }
+        if !isProven { mark.advance(to: sequence) }
     }
 
     /// Releases the oldest `count` full files, which the next batch will record.

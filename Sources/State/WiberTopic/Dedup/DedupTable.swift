@@ -116,8 +116,8 @@ struct DedupTable {
         }
     }
 
-    /// Replaces the placeholder index `open` with the index of the sealed chunk.
-    mutating func seal(_ index: LogIndex, open: LogIndex) {
+    /// Replaces the placeholder index `open` with the index of the finished chunk.
+    mutating func finish(_ index: LogIndex, open: LogIndex) {
         var position = entries.count - 1
         while position >= 0, entries[position].index == open {
             entries[position].index = index

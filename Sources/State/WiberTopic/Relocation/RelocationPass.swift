@@ -149,6 +149,6 @@ public struct RelocationPass {
             return nil
         }
         start = range.upperBound
-        return Relocation.seal(header, range: range, rows: taken)
+        return Relocation.finish(header, range: range, rows: taken)
     }
 }

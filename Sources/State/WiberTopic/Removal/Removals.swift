@@ -20,7 +20,7 @@ struct Removals {
     /// The removals in the committed log.
     private(set) var committed = SequenceSet()
     /// The removals in the uncommitted part of the log.
-    private(set) var sealed = SequenceSet()
+    private(set) var finished = SequenceSet()
     /// The removals that are not in the log yet.
     private(set) var queued = SequenceSet()
     /// The queued removals whose bodies must also be erased.
@@ -38,14 +38,14 @@ struct Removals {
     private var inLog = RingBuffer<(index: LogIndex, removals: [Removal])>()
 
     var queueCount: Int { rollupQueue.count + queue.count }
-    var byteCount: Int { committed.byteCount + sealed.byteCount + queued.byteCount }
+    var byteCount: Int { committed.byteCount + finished.byteCount + queued.byteCount }
 
     /// Whether a message's removal is queued or in the log.
     func isGone(_ sequence: Sequence) -> Bool { isTaken(sequence) || queued.contains(sequence) }
 
     /// Whether a message's removal is in the log, so that chunk headers no longer count it.
     func isTaken(_ sequence: Sequence) -> Bool {
-        committed.contains(sequence) || sealed.contains(sequence)
+        committed.contains(sequence) || finished.contains(sequence)
     }
 
     /// The approximate memory, in bytes, that `count` consecutive removals need.
@@ -55,7 +55,7 @@ struct Removals {
     func firstKept(from start: Sequence) -> Sequence {
         var first = start
         while true {
-            let next = sealed.firstAbsent(from: committed.firstAbsent(from: first))
+            let next = finished.firstAbsent(from: committed.firstAbsent(from: first))
             if next == first { return first }
             first = next
         }
@@ -63,7 +63,7 @@ struct Removals {
 
     /// The number of removals in `start..<end` that are in the log.
     func takenCount(from start: Sequence, to end: Sequence) -> UInt64 {
-        committed.count(from: start, to: end) + sealed.count(from: start, to: end)
+        committed.count(from: start, to: end) + finished.count(from: start, to: end)
     }
 
     /// The number of removals in `start..<end` that are queued or in the log.
@@ -156,7 +156,7 @@ struct Removals {
             if isRetained {
                 messages += 1
                 bytes += UInt64(row.length)
-                sealed.insert(row.sequence)
+                finished.insert(row.sequence)
             }
             if rollupQueue.popFirst() == nil { queue.popFirst() }
             queued.remove(row.sequence)
@@ -169,26 +169,26 @@ struct Removals {
     ///
     /// - Returns: Whether there were any uncommitted removals.
     mutating func discard() -> Bool {
-        let hadSome = !queued.isEmpty || !sealed.isEmpty
+        let hadSome = !queued.isEmpty || !finished.isEmpty
         if Mutant.removalsNotUndone.isOn { return hadSome }
         counted = Counted()
         queued = SequenceSet()
         queue = RingBuffer()
         rollupQueue = RingBuffer()
         queuedErasures = []
-        sealed = SequenceSet()
+        finished = SequenceSet()
         for position in 0..<inLog.count {
-            for removal in inLog[position].removals { seal(removal) }
+            for removal in inLog[position].removals { finish(removal) }
         }
         return hadSome
     }
 
-    /// Adds a removal to `sealed`, except for erased messages that were already deleted.
-    private mutating func seal(_ removal: Removal) {
-        guard removal.isErasing else { return sealed.insert(removal) }
+    /// Adds a removal to `finished`, except for erased messages that were already deleted.
+    private mutating func finish(_ removal: Removal) {
+        guard removal.isErasing else { return finished.insert(removal) }
         for value in removal.first.rawValue..<removal.end.rawValue
         where !committed.contains(Sequence(value)) {
-            sealed.insert(Sequence(value))
+            finished.insert(Sequence(value))
         }
     }
 
@@ -203,7 +203,7 @@ struct Removals {
         counted = Counted()
         let removals = chunk.removals
         inLog.append((chunk.header.index, removals))
-        for removal in removals { seal(removal) }
+        for removal in removals { finish(removal) }
     }
 
     /// Replays a chunk that is known to be committed.
@@ -230,7 +230,7 @@ struct Removals {
             committed.insert(max(gap.lowerBound, header.firstSequence)..<gap.upperBound)
         }
         let range = relocation.range
-        for run in sealed.runs(from: range.lowerBound, to: range.upperBound, most: .max) {
+        for run in finished.runs(from: range.lowerBound, to: range.upperBound, most: .max) {
             committed.remove(run)
         }
     }
@@ -250,7 +250,7 @@ struct Removals {
             hasGone = true
             for removal in entry.removals {
                 committed.insert(removal)
-                sealed.remove(removal)
+                finished.remove(removal)
                 erasures.add(removal, entry.index)
             }
         }

@@ -49,7 +49,7 @@ extension TopicState {
         header.liveMessages &+= UInt64(open.count)
         header.liveBytes &+= bytes
         let count = open.count
-        return (open.seal(header, removals: gone), count)
+        return (open.finish(header, removals: gone), count)
     }
 
     /// Builds the next chunk that skips the sequences before `next`, in a restore or a mirror.

@@ -1,6 +1,6 @@
 import WiberBase
 
-/// The messages that the leader has admitted and not yet sealed, and the topic's end after them.
+/// The messages that the leader has admitted and not yet finished, and the topic's end after them.
 struct OpenChunk {
     private var builder = ChunkBuilder()
     /// The sequence of the next message.
@@ -51,8 +51,8 @@ struct OpenChunk {
     }
 
     /// Takes the messages out as a chunk.
-    mutating func seal(_ header: ChunkHeader, removals: [Removal]) -> Chunk {
-        builder.seal(header, removals: removals)
+    mutating func finish(_ header: ChunkHeader, removals: [Removal]) -> Chunk {
+        builder.finish(header, removals: removals)
     }
 
     /// Discards the messages; ``follow(_:at:lastID:)`` must be called next.

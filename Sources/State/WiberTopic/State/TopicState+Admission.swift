@@ -145,7 +145,7 @@ extension TopicState {
     /// value is at least `lamport`.
     ///
     /// - Precondition: The open chunk has a message, and `entry` directly follows the log.
-    public mutating func seal(
+    public mutating func finish(
         group: GroupID,
         entry: EntryID,
         expiry: Timestamp,
@@ -156,8 +156,8 @@ extension TopicState {
         openChunk.account(in: &header)
         let removals = takeRemovals(&header, most: openChunk.removalsMax)
         trim(&header, next: openChunk.next, expiry: expiry)
-        dedup.seal(entry.index, open: Self.open)
-        return openChunk.seal(header, removals: removals)
+        dedup.finish(entry.index, open: Self.open)
+        return openChunk.finish(header, removals: removals)
     }
 
     /// Builds a chunk without messages for the end of the log.

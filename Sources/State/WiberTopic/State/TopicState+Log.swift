@@ -141,7 +141,7 @@ extension TopicState {
         case .id: guard header.hasIDs else { return }
         case .content: break
         }
-        // A chunk that this leader sealed had its IDs recorded at admission.
+        // A chunk that this leader finished had its IDs recorded at admission.
         guard header.kind == .messages, dedup.lastIndex ?? .zero < header.index else { return }
         let key = configuration.dedupKey
         chunk.forEachMessage { message in

@@ -4,7 +4,7 @@ import WiberSubject
 /// A topic's state, which is derived from its log and is the same on all replicas with that log.
 ///
 /// The log is the only durable copy. The leader computes the statistics in
-/// ``seal(group:entry:expiry:lamport:)`` and writes them into the chunk's header, and followers
+/// ``finish(group:entry:expiry:lamport:)`` and writes them into the chunk's header, and followers
 /// adopt them (decision 1).
 ///
 /// 1. A message gets its sequence and timestamp at admission, before it is in the log.

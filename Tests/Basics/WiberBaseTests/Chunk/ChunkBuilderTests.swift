@@ -9,14 +9,14 @@ struct ChunkBuilderTests {
         }
     }
 
-    @Test func `sealing resets the builder`() {
+    @Test func `finishing resets the builder`() {
         var builder = ChunkBuilder()
         #expect(append(3, to: &builder) == 4)
         #expect(builder.byteCount == 4 && builder.count == 1)
-        let first = builder.seal(ChunkHeader())
+        let first = builder.finish(ChunkHeader())
         #expect(builder.isEmpty && builder.byteCount == 0 && !builder.hasIDs)
         _ = append(5, to: &builder, time: 9)
-        let second = builder.seal(ChunkHeader())
+        let second = builder.finish(ChunkHeader())
         #expect(first.header.baseTime == Timestamp(1))
         #expect(second.header.baseTime == Timestamp(9))
         #expect(second.header.count == 1)
@@ -34,7 +34,7 @@ struct ChunkBuilderTests {
                 two.append(encoded: $0, hasID: true, hasTimeToLive: false, time: Timestamp(3))
             }
         }
-        #expect(one.seal(ChunkHeader()).bytes == two.seal(ChunkHeader()).bytes)
+        #expect(one.finish(ChunkHeader()).bytes == two.finish(ChunkHeader()).bytes)
     }
 
     @Test func `a chunk is limited by count, size and time span`() {
@@ -61,7 +61,7 @@ struct ChunkBuilderTests {
             _ = append(length - 1, to: &builder)
         }
         #expect(builder.count == ChunkHeader.countMax)
-        let chunk = builder.seal(ChunkHeader())
+        let chunk = builder.finish(ChunkHeader())
         #expect(chunk.bytes.count <= ChunkHeader.lengthMax)
         chunk.bytes.withUnsafeBytes { raw in
             #expect(throws: Never.self) { _ = try Chunk.verify(raw) }

@@ -62,11 +62,11 @@ struct ChunkTests {
         header.firstSequence = Sequence(2)
         header.liveBytes = 1_234
         header.liveMessages = 11
-        return builder.seal(header, removals: removals)
+        return builder.finish(header, removals: removals)
     }
 
     @Test(arguments: [messages, control, empty, removing, trim, erasing])
-    func `a sealed chunk round-trips`(chunk: Chunk) throws {
+    func `a finished chunk round-trips`(chunk: Chunk) throws {
         try chunk.bytes.withUnsafeBytes { raw in
             let read = try Chunk.decode(raw)
             #expect(read.header == chunk.header)

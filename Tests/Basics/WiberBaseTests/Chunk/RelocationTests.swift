@@ -14,7 +14,7 @@ struct RelocationTests {
         }
         var header = ChunkHeader()
         header.baseLamport = 50
-        return builder.seal(header)
+        return builder.finish(header)
     }()
 
     private func relocate(_ kept: [UInt64], range: Range<UInt64> = 1..<9) -> Chunk {
@@ -28,7 +28,7 @@ struct RelocationTests {
         var header = ChunkHeader()
         header.baseSequence = Sequence(9)
         let range = Sequence(range.lowerBound)..<Sequence(range.upperBound)
-        return Relocation.seal(header, range: range, rows: rows)
+        return Relocation.finish(header, range: range, rows: rows)
     }
 
     private func describe(_ chunks: [Chunk], only kept: [UInt64]? = nil) -> [String] {

@@ -31,7 +31,7 @@ struct ByteMapTests {
     @Test(arguments: UInt64(1)...5)
     func `the slot index works when most hashes collide`(seed: UInt64) {
         var random = RandomSource(seed: seed)
-        var index = SlotIndex()
+        var index = HashIndex()
         var numbers: Set<Int> = []
         for _ in 0..<3_000 {
             let number = Int.random(in: 0..<200, using: &random)

@@ -35,7 +35,7 @@ func withMessage(
     }
     var header = ChunkHeader()
     header.baseSequence = Sequence(sequence)
-    builder.seal(header).forEachMessage { message in
+    builder.finish(header).forEachMessage { message in
         visit(message)
         return true
     }

@@ -113,7 +113,7 @@ struct BulkPublisherTests {
         let server = try FakeServer { _, number in .lines(["OK \(number)"]) }
         let client = try LineClient(servers: server.address)
         let request = Array("PUB t x\r\n".utf8)
-        var run = BenchmarkRun(client, request: request, messages: 5_000, window: 100)
+        var run = Benchmark(client, request: request, messages: 5_000, window: 100)
         #expect(try run.run { _ in } > 0)
         #expect(run.pipeline.stored == 5_000)
         #expect(run.latencies.count == 5_000)

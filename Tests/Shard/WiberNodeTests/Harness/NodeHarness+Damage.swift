@@ -67,7 +67,7 @@ extension NodeHarness {
     /// The batches that a node needs at its next start, in order.
     func batches(_ nodeIndex: Int) throws -> [LoggedBatch] {
         let disk = machines[nodeIndex].disk
-        var slots = SlotRecovery(disk)
+        var slots = RecordRecovery(disk)
         guard let superblock = try slots.superblock() else { return [] }
         var scan = WALScan(disk, salt: superblock.salt, fileCount: superblock.walFileCount)
         try scan.run()

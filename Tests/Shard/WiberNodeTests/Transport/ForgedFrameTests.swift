@@ -118,7 +118,7 @@ private final class Forger {
             guard counts[kind, default: 0] < 150, Bool.random(using: &random) else { continue }
             counts[kind, default: 0] += 1
             let body = forge(Array(original[FrameHeader.size...]))
-            let forged = [Frame](decoding: FrameWriter.seal(kind: kind, body: body))
+            let forged = [Frame](decoding: FrameWriter.frame(kind: kind, body: body))
             harness.onMachine(receiver, after: .seconds(0)) { harness, machine in
                 harness.handle(receiver, .tick)
                 for frame in forged {

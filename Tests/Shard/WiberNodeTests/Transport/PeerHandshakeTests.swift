@@ -51,7 +51,7 @@ struct PeerHandshakeTests {
             for length in 16...128 {
                 var body = [UInt8](repeating: 0, count: length)
                 if kind == .forwardReply || kind == .commandReply { body[8] = 1 }  // The status.
-                let bytes = FrameWriter.seal(kind: kind.rawValue, body: body)
+                let bytes = FrameWriter.frame(kind: kind.rawValue, body: body)
                 if let frame = [Frame](decoding: bytes).first { return frame }
             }
             Issue.record("There is no sample of \(kind).")
@@ -161,7 +161,7 @@ struct PeerHandshakeTests {
 
     @Test func `a first frame above 4 KiB is refused at its header`() {
         let harness = cluster()
-        let frame = FrameWriter.seal(kind: 1, body: [UInt8](repeating: 0, count: 4_097))
+        let frame = FrameWriter.frame(kind: 1, body: [UInt8](repeating: 0, count: 4_097))
         #expect(send(Array(frame.prefix(FrameHeader.size)), harness).isClosed)
     }
 

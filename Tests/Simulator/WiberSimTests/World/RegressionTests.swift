@@ -416,7 +416,7 @@ struct RegressionTests {
         ),
         Regression(seed: 719_064_962, name: "a slow write outlasted the probes of a quorum"),
         Regression(seed: 719_074_211, name: "a slow write began just before the faults ended"),
-        Regression(seed: 719_064_371, name: "a full disk left no block for the seal"),
+        Regression(seed: 719_064_371, name: "a full disk left no block for the closing batch"),
         Regression(
             seed: 719_088_225,
             name: "bit rot in the last block of a full log was treated as a torn write"

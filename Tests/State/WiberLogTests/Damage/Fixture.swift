@@ -7,13 +7,13 @@ import WiberBase
 /// it.
 ///
 /// It has three groups, several terms and hard states that were written many times. Its WAL has
-/// reused files, batches of several groups, seals, and tails that a later term replaced. It has an
-/// active segment, and closed ones with sparse indexes and a configuration.
+/// reused files, batches of several groups, closing batches, and tails that a later term replaced.
+/// It has an active segment, and closed ones with sparse indexes and a configuration.
 struct Fixture {
     /// How the write-ahead log ends.
     enum End: CaseIterable {
-        /// With a seal, so that nothing may be lost.
-        case sealed
+        /// With a closing batch, so that nothing may be lost.
+        case proven
         /// With a batch that is not recorded as durable, which is the only one that may be
         /// discarded.
         case open
@@ -89,7 +89,7 @@ struct Fixture {
         )
         try writer.fillSegments()
         for round in 0..<size.rounds { try writer.write(round) }
-        try writer.seal()
+        try writer.writeClosingBatch()
         let last = writer.driver.disk.afterProcessCrash()
         if end == .open { try writer.writeLast() }
         // The last job writes hard states first, so they survive even if its batch does not.

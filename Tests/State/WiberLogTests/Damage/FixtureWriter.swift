@@ -28,7 +28,8 @@ struct FixtureWriter {
         try driver.settle()
     }
 
-    /// Writes a batch of all groups and a hard state, and sometimes replaces a tail or adds a seal.
+    /// Writes a batch of all groups and a hard state, and sometimes replaces a tail or adds a
+    /// closing batch.
     mutating func write(_ round: Int) throws {
         let keeping = round % 2 == 1 ? count(GroupID(9)) - 1 : nil
         driver.append(GroupID(9), count: size.chunks + 1, keeping: keeping)
@@ -37,11 +38,11 @@ struct FixtureWriter {
         driver.persist(round % 2 == 0 ? .meta : GroupID(9))
         try driver.runJob()
         try driver.runFlush()
-        if round % 4 == 3 { try seal() }
+        if round % 4 == 3 { try writeClosingBatch() }
     }
 
-    mutating func seal() throws {
-        driver.store.writer.seal()
+    mutating func writeClosingBatch() throws {
+        driver.store.writer.writeClosingBatch()
         try driver.runJob()
     }
 

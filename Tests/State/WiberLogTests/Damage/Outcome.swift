@@ -22,7 +22,8 @@ enum Outcome: Hashable {
     case cutWithoutTrace
     /// Nothing is lost, but startup reports a torn write.
     ///
-    /// Either a seal was damaged, or the bytes after the last batch look like a torn batch.
+    /// Either a closing batch was damaged, or the bytes after the last batch look like a torn
+    /// batch.
     case notedTail
     /// A result that is never allowed.
     case wrong(String)

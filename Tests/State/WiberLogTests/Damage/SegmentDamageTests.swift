@@ -12,7 +12,7 @@ struct SegmentDamageTests {
     private static let allowed: Set<Outcome> = [.waiting, .unreadable, .repaired, .unchanged]
 
     @Test func `a flipped bit is detected, and never read as valid data`() throws {
-        let fixture = try Fixture(.sealed, .short)
+        let fixture = try Fixture(.proven, .short)
         var sweep = Sweep(fixture)
         for path in Self.segments(fixture) {
             let kept = fixture.intact.files[path]?.count ?? 0
@@ -28,7 +28,7 @@ struct SegmentDamageTests {
     }
 
     @Test func `a truncated segment is detected at every length`() throws {
-        let fixture = try Fixture(.sealed, .short)
+        let fixture = try Fixture(.proven, .short)
         var sweep = Sweep(fixture)
         for path in Self.segments(fixture) {
             let kept = fixture.intact.files[path]?.count ?? 0

@@ -23,7 +23,7 @@ struct SlotDamageTests {
         let fixture = try Fixture(.open, .short)
         var sweep = Sweep(fixture)
         sweep.truncate(path) { count in
-            count < HardSlot.pageSize ? [.refused, .repaired] : [.repaired, .unchanged]
+            count < HardStateRecord.pageSize ? [.refused, .repaired] : [.repaired, .unchanged]
         }
         #expect(sweep.failures == [])
         #expect(sweep.counts[.refused] ?? 0 > 0 && sweep.counts[.repaired] ?? 0 > 0)

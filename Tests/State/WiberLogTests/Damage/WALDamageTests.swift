@@ -61,7 +61,7 @@ struct WALDamageTests {
             #expect(Set(fixture.batches.map(\.path)).count > 1)
             let used = fixture.batches.reduce(0) { $0 + $1.range.count }
             #expect(!Sweep.isFull || used >= 64 << 10, "\(used)")
-            #expect((fixture.intact.contents == fixture.before.contents) == (end == .sealed))
+            #expect((fixture.intact.contents == fixture.before.contents) == (end == .proven))
             #expect(fixture.intact.contents.groups.count == 3)
             #expect(fixture.intact.contents.groups[GroupID(9)]?.termRuns.count ?? 0 > 1)
             #expect(fixture.intact.files.keys.filter { $0.hasSuffix(".seg") }.count > 1)
@@ -69,7 +69,7 @@ struct WALDamageTests {
     }
 
     @Test(arguments: [false, true])
-    func `a flipped bit is refused or awaits repair, but discards an unsealed last batch`(
+    func `a flipped bit is refused or awaits repair, but discards an unproven last batch`(
         hasReplicas: Bool
     ) throws {
         let fixture = try Fixture(.open, Self.size(hasReplicas: hasReplicas))
@@ -92,17 +92,17 @@ struct WALDamageTests {
         sweep.show("WAL, flips" + (hasReplicas ? ", with replicas" : ""))
     }
 
-    @Test func `a flipped bit loses nothing in a seal, and is refused before the seal`() throws {
-        let fixture = try Fixture(.sealed, Self.size)
+    @Test func `a flipped bit loses nothing in a closing batch, and is refused before it`() throws {
+        let fixture = try Fixture(.proven, Self.size)
         var sweep = Sweep(fixture)
-        let seal = try #require(fixture.batches.last)
-        sweep.flip(seal.path, in: seal.range) { _ in [.notedTail] }
+        let closing = try #require(fixture.batches.last)
+        sweep.flip(closing.path, in: closing.range) { _ in [.notedTail] }
         #expect(sweep.failures == [])
         let before = try #require(fixture.batches.dropLast().last)
         let header = before.range.lowerBound..<before.range.lowerBound + BatchHeader.size
         sweep.flip(before.path, in: header) { _ in [.refused] }
         #expect(sweep.failures == [])
-        sweep.show("WAL, sealed, flips")
+        sweep.show("WAL, proven, flips")
     }
 
     @Test(arguments: Fixture.End.allCases, [false, true])
@@ -117,7 +117,7 @@ struct WALDamageTests {
                 let region = Region(path, byte, fixture)
                 var allowed = region.allowed(hasReplicas: hasReplicas).union([.unchanged])
                 if region == .last {
-                    allowed = end == .sealed ? [.unchanged, .notedTail] : [.cut, .cutWithoutTrace]
+                    allowed = end == .proven ? [.unchanged, .notedTail] : [.cut, .cutWithoutTrace]
                 }
                 return allowed
             }

@@ -42,7 +42,7 @@ struct EraseTests {
                         _ = builder.append(MessageBody(payload: $0), time: header.baseTime)
                     }
                 }
-                chunk = builder.seal(header, removals: removing)
+                chunk = builder.finish(header, removals: removing)
             }
             last = chunk.header
             driver.store.writer.append(EraseTests.group, [chunk], tag: Term(1))

@@ -58,7 +58,7 @@ struct LevelTests {
     @Test func `a directory of an unreleased format is refused`() throws {
         let disk = MemoryDisk()
         _ = try LogStore.open(disk, identity: new)
-        var bytes = Array(disk.bytes(Superblock.path).prefix(Superblock.slotSize))
+        var bytes = Array(disk.bytes(Superblock.path).prefix(Superblock.recordSize))
         bytes.setInteger(UInt64(3), at: 16)
         bytes.setInteger(CRC32C.checksum(bytes, in: 8..<bytes.count), at: 4)
         disk.set(Superblock.path, bytes + bytes)
@@ -95,10 +95,10 @@ struct LevelTests {
         let disk = MemoryDisk()
         _ = try LogStore.open(disk, identity: Self.identity(.supported, "7.0"))
         var bytes = disk.bytes(Superblock.path)
-        for copy in SlotCopy.allCases {
+        for copy in RecordCopy.allCases {
             let start = Superblock.offset(of: 0, copy)
             bytes[start + 16] = 9
-            let end = start + Superblock.slotSize
+            let end = start + Superblock.recordSize
             bytes.setInteger(CRC32C.checksum(bytes, in: start + 8..<end), at: start + 4)
         }
         disk.set(Superblock.path, bytes)

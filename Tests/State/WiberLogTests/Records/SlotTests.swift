@@ -6,8 +6,8 @@ import WiberBase
 /// See docs/invariants.md, "Hard state".
 @Suite("Records with two copies")
 struct SlotTests {
-    static let hard: HardSlot = {
-        var slot = HardSlot(group: GroupID(7))
+    static let hard: HardStateRecord = {
+        var slot = HardStateRecord(group: GroupID(7))
         slot.generation = 3
         slot.term = Term(5)
         slot.votedFor = NodeID(2)
@@ -40,13 +40,13 @@ struct SlotTests {
         expectRefusals(Self.superblock)
     }
 
-    private func expectRoundTrip<Record: SlotRecord>(_ record: Record) throws {
+    private func expectRoundTrip<Record: TwoCopyRecord>(_ record: Record) throws {
         let bytes = record.encode()
-        #expect(bytes.count == Record.slotSize)
+        #expect(bytes.count == Record.recordSize)
         #expect(try bytes.withUnsafeBytes { try Record.decode($0) } == record)
     }
 
-    private func expectRefusals<Record: SlotRecord>(_ record: Record) {
+    private func expectRefusals<Record: TwoCopyRecord>(_ record: Record) {
         let bytes = record.encode()
         for count in 0..<bytes.count {
             let prefix = Array(bytes[..<count])
@@ -59,10 +59,10 @@ struct SlotTests {
 
     @Test func `the two copies of a record are never in one page`() {
         for number in 0..<300 {
-            let first = HardSlot.offset(of: number, .first)
-            let second = HardSlot.offset(of: number, .second)
+            let first = HardStateRecord.offset(of: number, .first)
+            let second = HardStateRecord.offset(of: number, .second)
             #expect(first / 4_096 + 1 == second / 4_096)
-            #expect(HardSlot.capacity(ofFile: second + HardSlot.slotSize) > number)
+            #expect(HardStateRecord.capacity(ofFile: second + HardStateRecord.recordSize) > number)
         }
     }
 
@@ -74,7 +74,7 @@ struct SlotTests {
         twin.term = Term(9)
         let old = Self.hard.encode()
         let bad = Array(old.flippedBits.prefix(1))[0]
-        let zero = [UInt8](repeating: 0, count: HardSlot.slotSize)
+        let zero = [UInt8](repeating: 0, count: HardStateRecord.recordSize)
         #expect(pair(old, old) == .good(Self.hard, repair: nil))
         #expect(pair(newer.encode(), old) == .good(newer, repair: .older))
         #expect(pair(old, newer.encode()) == .good(newer, repair: .older))
@@ -93,12 +93,12 @@ struct SlotTests {
         var other = Self.hard
         other.group = GroupID(99)
         let file = file(other.encode(), Self.hard.encode())
-        let pair = SlotPair<HardSlot>(file, number: 0) { $0.group == Self.hard.group }
+        let pair = RecordPair<HardStateRecord>(file, number: 0) { $0.group == Self.hard.group }
         #expect(pair == .good(Self.hard, repair: .damaged))
     }
 
-    private func pair(_ first: [UInt8], _ second: [UInt8]) -> SlotPair<HardSlot> {
-        SlotPair(file(first, second), number: 0)
+    private func pair(_ first: [UInt8], _ second: [UInt8]) -> RecordPair<HardStateRecord> {
+        RecordPair(file(first, second), number: 0)
     }
 
     private func file(_ first: [UInt8], _ second: [UInt8]) -> [UInt8] {

@@ -15,7 +15,7 @@ struct LostFileTests {
         var driver = try LogDriver(MemoryDisk(), seed: 51, options: options)
         try RecyclingTests.work(&driver, rounds: 60)
         driver.store.segments.flushAll()
-        driver.store.writer.seal()
+        driver.store.writer.writeClosingBatch()
         try driver.settle()
         return driver
     }

@@ -7,7 +7,7 @@ import WiberBase
 /// See docs/invariants.md, "Torn writes".
 @Suite("Corrupt data is never taken for valid data")
 struct RotTests {
-    /// A directory with closed and active segments and a sealed write-ahead log.
+    /// A directory with closed and active segments and a proven write-ahead log.
     static func make() throws -> LogDriver {
         var options = LogDriver.options
         options.walFileSize = 20 << 10
@@ -23,7 +23,7 @@ struct RotTests {
             driver.commit(GroupID(7), through: try #require(driver.models[GroupID(7)]?.durable))
             try driver.settle()
         }
-        driver.store.writer.seal()
+        driver.store.writer.writeClosingBatch()
         try driver.settle()
         return driver
     }
@@ -189,7 +189,7 @@ struct RotTests {
         #expect(try LogCheck.run(disk).damages == [])
     }
 
-    @Test func `a damaged last batch is discarded only if it is neither sealed nor marked`() throws
+    @Test func `a damaged last batch is discarded only if it is neither proven nor marked`() throws
     {
         var driver = try Self.make()
         let oldMark = driver.disk.bytes(DurableMark.path)

@@ -139,17 +139,19 @@ struct FullDiskTests {
     }
 
     @Test(arguments: [1, 16])
-    func `a log whose entries wait for space is still sealed`(entriesInBatch: Int) throws {
+    func `a log whose entries wait for space is still proven`(entriesInBatch: Int) throws {
         var host = try Host()
         for _ in 0..<200 where !host.driver.store.writer.hasUnwritten {
             host.driver.append(GroupID(9), count: entriesInBatch)
             try host.run()
         }
         #expect(host.driver.store.writer.hasUnwritten)
-        if host.driver.store.writer.needsSeal { host.driver.store.writer.seal() }
+        if host.driver.store.writer.needsClosingBatch {
+            host.driver.store.writer.writeClosingBatch()
+        }
         try host.run()
-        let isSealed = host.driver.store.writer.wal.isSealed
-        #expect(isSealed)
+        let isProven = host.driver.store.writer.wal.isProven
+        #expect(isProven)
         _ = try host.driver.reopen(host.driver.disk.afterPowerCut(seed: 2))
     }
 

@@ -95,7 +95,7 @@ struct LogDriver {
                 _ = builder.append(MessageBody(payload: bytes), time: time)
             }
         }
-        return builder.seal(header)
+        return builder.finish(header)
     }
 
     /// Appends `count` chunks, after truncating the log to `keeping` entries if that is given.
@@ -200,7 +200,7 @@ struct LogDriver {
                 below: Sequence(UInt64.max / 4),
                 index: LogIndex(model.commit.rawValue - 10)
             )
-        default: store.writer.seal()
+        default: store.writer.writeClosingBatch()
         }
     }
 }

@@ -28,7 +28,7 @@ struct ExpiryTests {
         for timeToLive in [nil, 5, 9, nil] as [UInt64?] {
             _ = topic.publish("x", timeToLive: timeToLive, wall: 10)
         }
-        topic.applied(topic.sealed(at: 1))
+        topic.applied(topic.finished(at: 1))
         // The timestamps are 10, 11, 12 and 13.
         #expect(trim(&topic, at: 2, 16) == nil)
         let chunk = trim(&topic, at: 2, 17)
@@ -45,7 +45,7 @@ struct ExpiryTests {
         for timeToLive in [1, 1, nil] as [UInt64?] {
             _ = topic.publish("x", timeToLive: timeToLive, wall: 10)
         }
-        topic.applied(topic.sealed(at: 1))
+        topic.applied(topic.finished(at: 1))
         let chunk = trim(&topic, at: 2, 90)
         #expect(chunk?.removals == [Removal(first: Sequence(1), count: 2)])
         #expect(chunk?.header.firstSequence == Sequence(3))
@@ -59,7 +59,7 @@ struct ExpiryTests {
             for timeToLive in [nil, 5 + index] as [UInt64?] {
                 _ = leader.publish("x", timeToLive: timeToLive, wall: 10)
             }
-            chunks.append(leader.sealed(at: index))
+            chunks.append(leader.finished(at: index))
             leader.applied(chunks[chunks.count - 1])
             follower.follow(chunks[chunks.count - 1])
         }
@@ -82,7 +82,7 @@ struct ExpiryTests {
         var chunks: [Chunk] = []
         for index in 1...6 as ClosedRange<UInt64> {
             _ = leader.publish("x", subject: "t.\(index % 2)", timeToLive: 3, wall: 10)
-            chunks.append(leader.sealed(at: index))
+            chunks.append(leader.finished(at: index))
             leader.applied(chunks[chunks.count - 1])
         }
         var topic = TopicState(configuration: configuration)
@@ -100,7 +100,7 @@ struct ExpiryTests {
     @Test func `an uncommitted expiry is repeated after a leader change`() {
         var topic = TopicState(configuration: configuration)
         _ = topic.publish("x", timeToLive: 1, wall: 10)
-        let first = topic.sealed(at: 1)
+        let first = topic.finished(at: 1)
         topic.applied(first)
         #expect(trim(&topic, at: 2, 90) != nil)
         topic.truncated(from: LogIndex(2), last: first)
@@ -121,7 +121,7 @@ struct ExpiryTests {
         topic.discardBuilder()
         #expect(topic.deadlineCount == 0)
         _ = topic.publish("y", wall: 10)
-        topic.applied(topic.sealed(at: 1))
+        topic.applied(topic.finished(at: 1))
         #expect(trim(&topic, at: 2, 90) == nil)
     }
 
@@ -134,7 +134,7 @@ struct ExpiryTests {
             Issue.record("a message without an end was refused")
             return
         }
-        topic.applied(topic.sealed(at: 1))
+        topic.applied(topic.finished(at: 1))
         if let chunk = trim(&topic, at: 2, 90) { topic.applied(chunk) }
         #expect(budget.used == 0 && topic.liveMessages == 1)
         guard case .accepted = topic.publish("x", timeToLive: 1, wall: 95) else {
@@ -150,7 +150,7 @@ struct ExpiryTests {
         limited.keepFrom = 2
         var topic = TopicState(configuration: limited)
         for _ in 0..<3 { _ = topic.publish("x", timeToLive: 1, wall: 10) }
-        topic.applied(topic.sealed(at: 1))
+        topic.applied(topic.finished(at: 1))
         let chunk = trim(&topic, at: 2, 90)
         #expect(chunk?.removals == [Removal(first: Sequence(1), count: 1)])
         if let chunk { topic.applied(chunk) }

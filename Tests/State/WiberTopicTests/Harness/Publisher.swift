@@ -30,10 +30,10 @@ extension TopicState {
         }
     }
 
-    /// Seals the open chunk, appends it to the log and returns it.
-    mutating func sealed(at index: UInt64, term: UInt64 = 1, expiry: UInt64 = 0) -> Chunk {
+    /// Finishes the open chunk, appends it to the log and returns it.
+    mutating func finished(at index: UInt64, term: UInt64 = 1, expiry: UInt64 = 0) -> Chunk {
         let entry = EntryID(index: LogIndex(index), term: Term(term))
-        let chunk = seal(group: GroupID(7), entry: entry, expiry: Timestamp(expiry))
+        let chunk = finish(group: GroupID(7), entry: entry, expiry: Timestamp(expiry))
         appended(chunk, digester: digester)
         return chunk
     }

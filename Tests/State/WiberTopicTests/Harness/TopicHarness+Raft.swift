@@ -131,7 +131,7 @@ extension TopicHarness {
             elect(rounds % 3)
             rounds += 1
         }
-        seal()
+        finish()
         repeat {
             for _ in 0..<200 {
                 for node in 0..<3 { replicate(node) }

@@ -9,7 +9,7 @@ struct TopicHarness {
     var leader: Int?
     var term: UInt64 = 0
     var random: RandomSource
-    /// Whether the oldest messages are always loaded, so that every seal must meet the limits.
+    /// Whether the oldest messages are always loaded, so that every chunk must meet the limits.
     let isExact: Bool
     let seed: UInt64
     let group = GroupID(7)
@@ -49,7 +49,7 @@ struct TopicHarness {
         for node in 0..<3 { replicas[node].wall += UInt64.random(in: 0...2, using: &random) }
         switch Int.random(in: 0..<100, using: &random) {
         case 0..<50: publish()
-        case 50..<62: seal()
+        case 50..<62: finish()
         case 62..<80: replicate(Int.random(in: 0..<3, using: &random))
         case 80..<86: commit()
         case 86..<89: sweep()
@@ -71,7 +71,9 @@ struct TopicHarness {
         let text = String(repeating: "x", count: Int.random(in: 1...12, using: &random))
         let hasID = Int.random(in: 0..<3, using: &random) > 0
         let id = hasID ? "id\(Int.random(in: 0..<12, using: &random))" : nil
-        guard replicas[leader].topic.fits(length: 64, wall: Timestamp(wall)) else { return seal() }
+        guard replicas[leader].topic.fits(length: 64, wall: Timestamp(wall)) else {
+            return finish()
+        }
         let subject = ["t", "t.a", "t.b", "t.a.c"].randomElement(using: &random) ?? "t"
         let inBody = subject == "t" ? nil : subject
         let conditions = conditions(leader, subject)
@@ -181,12 +183,12 @@ struct TopicHarness {
         }
     }
 
-    mutating func seal() {
+    mutating func finish() {
         guard let leader, !replicas[leader].topic.isBuilderEmpty else { return }
         loadHead(leader)
         let expiry = replicas[leader].wall
         let first = max(replicas[leader].topic.tail.firstSequence, replicas[leader].rollup)
-        let chunk = replicas[leader].topic.seal(
+        let chunk = replicas[leader].topic.finish(
             group: group,
             entry: nextEntry(leader),
             expiry: Timestamp(expiry)

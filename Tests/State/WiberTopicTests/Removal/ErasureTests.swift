@@ -9,7 +9,7 @@ struct ErasureTests {
     private func topic() -> TopicState {
         var topic = TopicState(configuration: configuration(.init()))
         for _ in 0..<10 { _ = topic.publish("text", subject: "t", wall: 1) }
-        topic.applied(topic.sealed(at: 1))
+        topic.applied(topic.finished(at: 1))
         return topic
     }
 

@@ -12,7 +12,7 @@ struct SubjectLimitTests {
     @Test func `a publish over the limit deletes its subject's oldest message`() {
         var topic = topic(1)
         for subject in ["t.a", "t.b", "t.a"] { _ = topic.publish("x", subject: subject, wall: 1) }
-        let chunk = topic.sealed(at: 1)
+        let chunk = topic.finished(at: 1)
         #expect(chunk.removals == [Removal(first: Sequence(1), count: 1)])
         #expect(chunk.header.liveMessages == 2 && chunk.header.firstSequence == Sequence(2))
         topic.applied(chunk)
@@ -22,10 +22,10 @@ struct SubjectLimitTests {
     @Test func `a message with a pending removal does not count`() {
         var topic = topic(2)
         for _ in 0..<2 { _ = topic.publish("x", subject: "t.a", wall: 1) }
-        topic.applied(topic.sealed(at: 1))
+        topic.applied(topic.finished(at: 1))
         topic.remove(Sequence(2), length: 6)
         _ = topic.publish("x", subject: "t.a", wall: 2)
-        let chunk = topic.sealed(at: 2)
+        let chunk = topic.finished(at: 2)
         #expect(chunk.removals == [Removal(first: Sequence(2), count: 1)])
         #expect(chunk.header.liveMessages == 2)
     }
@@ -33,7 +33,7 @@ struct SubjectLimitTests {
     @Test func `a message removed before the index was built does not count`() {
         var topic = topic(2)
         for _ in 0..<2 { _ = topic.publish("x", subject: "t.a", wall: 1) }
-        var chunks = [topic.sealed(at: 1)]
+        var chunks = [topic.finished(at: 1)]
         topic.applied(chunks[0])
         topic.remove(Sequence(2), length: 6)
         let entry = EntryID(index: LogIndex(2), term: Term(1))
@@ -48,24 +48,24 @@ struct SubjectLimitTests {
         for chunk in chunks { other.follow(chunk) }
         while other.indexNeeds() != nil { other.feedIndex(chunks[0]) }
         _ = other.publish("x", subject: "t.a", wall: 3)
-        #expect(other.sealed(at: 3).removals == [])
+        #expect(other.finished(at: 3).removals == [])
         #expect(other.tail.liveMessages == 2)
     }
 
     @Test func `a truncation undoes the removals of a deposed leader`() {
         var topic = topic(1)
         _ = topic.publish("x", subject: "t.a", wall: 1)
-        let first = topic.sealed(at: 1)
+        let first = topic.finished(at: 1)
         topic.applied(first)
         _ = topic.publish("x", subject: "t.a", wall: 2)
-        _ = topic.sealed(at: 2)
+        _ = topic.finished(at: 2)
         #expect(!topic.isLive(Sequence(1)))
         topic.truncated(from: LogIndex(2), last: first)
         #expect(topic.isLive(Sequence(1)) && topic.tail.liveMessages == 1)
         _ = topic.publish("y", subject: "t.b", wall: 3)
-        #expect(topic.sealed(at: 2, term: 2).removals == [])
+        #expect(topic.finished(at: 2, term: 2).removals == [])
         _ = topic.publish("z", subject: "t.a", wall: 4)
-        #expect(topic.sealed(at: 3, term: 2).removals == [Removal(first: Sequence(1), count: 1)])
+        #expect(topic.finished(at: 3, term: 2).removals == [Removal(first: Sequence(1), count: 1)])
     }
 
     @Test func `a new subject is refused once the memory budget is used up`() {
@@ -94,7 +94,7 @@ struct SubjectLimitTests {
         let subjects = SubjectBudget(limit: 1_000)
         var topic = TopicState(configuration: configuration(), subjects: subjects)
         for number in 0..<20 { _ = topic.publish("x", subject: "t.\(number)", wall: 1) }
-        let chunk = topic.sealed(at: 1)
+        let chunk = topic.finished(at: 1)
         topic.applied(chunk)
         var conditions = PublishConditions()
         conditions.lastSubjectSequence = 0
@@ -112,12 +112,12 @@ struct SubjectLimitTests {
         var chunks: [Chunk] = []
         for number in 0..<10_000 {
             if !topic.fits(length: 64, wall: Timestamp(1)) {
-                chunks.append(topic.sealed(at: UInt64(chunks.count + 1)))
+                chunks.append(topic.finished(at: UInt64(chunks.count + 1)))
                 topic.applied(chunks[chunks.count - 1])
             }
             _ = topic.publish("x", subject: "t.\(number % 9_000)", wall: 1)
         }
-        chunks.append(topic.sealed(at: UInt64(chunks.count + 1)))
+        chunks.append(topic.finished(at: UInt64(chunks.count + 1)))
         topic.applied(chunks[chunks.count - 1])
         let end = topic.tail.nextSequence
         let purge = SubjectPurge(pattern: Array("t.*".utf8), before: end, keep: 1)
@@ -138,9 +138,9 @@ struct SubjectLimitTests {
     @Test func `a purge ends only after earlier pending removals are committed`() {
         var topic = topic(1)
         _ = topic.publish("x", subject: "t.a", wall: 1)
-        topic.applied(topic.sealed(at: 1))
+        topic.applied(topic.finished(at: 1))
         _ = topic.publish("y", subject: "t.a", wall: 2)
-        let chunk = topic.sealed(at: 2)
+        let chunk = topic.finished(at: 2)
         var progress = SubjectPurge.Progress()
         let end = Sequence(2)
         topic.purge(SubjectPurge(pattern: Array("t.a".utf8), before: end, keep: 0), &progress)

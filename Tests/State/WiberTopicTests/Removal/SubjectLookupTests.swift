@@ -17,11 +17,11 @@ struct SubjectLookupTests {
         var topic = TopicState(configuration: configuration(.init(maxPerSubject: 1)))
         _ = topic.publish("x", subject: "t.a", wall: 1)
         #expect(newest("t.a", topic) == nil)
-        topic.applied(topic.sealed(at: 1))
+        topic.applied(topic.finished(at: 1))
         #expect(newest("t.a", topic) == 1 && first("t.a", from: 0, topic) == 1)
         _ = topic.publish("x", subject: "t.a", wall: 2)
         #expect(newest("t.a", topic) == 1 && first("t.a", from: 0, topic) == 1)
-        let chunk = topic.sealed(at: 2)
+        let chunk = topic.finished(at: 2)
         #expect(newest("t.a", topic) == 1)
         topic.applied(chunk)
         #expect(newest("t.a", topic) == 2 && first("t.a", from: 0, topic) == 2)
@@ -42,7 +42,7 @@ struct SubjectLookupTests {
             }
             let some = UInt64.random(in: 1...topic.openChunk.next.rawValue, using: &random)
             if round.isMultiple(of: 3) { topic.remove(Sequence(some), length: 6) }
-            topic.applied(topic.sealed(at: round))
+            topic.applied(topic.finished(at: round))
             if round.isMultiple(of: 5) { _ = topic.sweepSubjects(most: 8, isLeader: true) }
             for subject in ["t.0", "t.1", "t.2", "t.3"] {
                 let there = subjects.keys.sorted().filter {

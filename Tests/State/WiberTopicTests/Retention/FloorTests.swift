@@ -15,7 +15,7 @@ struct FloorTests {
         var topic = TopicState(configuration: configuration)
         for number in 1...10 as ClosedRange<UInt64> {
             _ = topic.publish("x", subject: "t.\(number % 2)", wall: number)
-            topic.applied(topic.sealed(at: number))
+            topic.applied(topic.finished(at: number))
         }
         configuration.retention = limits
         topic.configure(configuration)
@@ -26,7 +26,7 @@ struct FloorTests {
         var topic = TopicState(configuration: configuration())
         return (1...count).map { number in
             _ = topic.publish("x", subject: "t.\(number % 2)", wall: number)
-            return topic.sealed(at: number)
+            return topic.finished(at: number)
         }
     }
 

@@ -18,7 +18,7 @@ struct RetentionTests {
     @Test func `limits also delete messages of the open chunk`() {
         var topic = TopicState(configuration: configuration(.init(maxMessages: 3)))
         for wall in UInt64(1)...10 { _ = topic.publish("a", wall: wall) }
-        let header = topic.sealed(at: 1).header
+        let header = topic.finished(at: 1).header
         #expect(header.firstSequence == Sequence(8))
         #expect(header.liveMessages == 3)
         #expect(header.liveBytes == 6)
@@ -28,9 +28,9 @@ struct RetentionTests {
         var topic = TopicState(configuration: configuration(.init(maxBytes: 10)))
         _ = topic.publish("1234", wall: 1)
         _ = topic.publish("1234", wall: 2)
-        #expect(topic.sealed(at: 1).header.firstSequence == Sequence(1))
+        #expect(topic.finished(at: 1).header.firstSequence == Sequence(1))
         _ = topic.publish("", wall: 3)
-        let header = topic.sealed(at: 2).header
+        let header = topic.finished(at: 2).header
         #expect(header.firstSequence == Sequence(2))
         #expect(header.liveBytes == 6)
     }
@@ -38,7 +38,7 @@ struct RetentionTests {
     @Test func `a message stays until it is older than the limit`() {
         var topic = TopicState(configuration: configuration(.init(maxAge: 100)))
         _ = topic.publish("a", wall: 50)
-        topic.applied(topic.sealed(at: 1))
+        topic.applied(topic.finished(at: 1))
         #expect(trim(&topic, at: 150) == nil)
         let chunk = trim(&topic, at: 151)
         #expect(chunk?.header.kind == .trim)
@@ -50,7 +50,7 @@ struct RetentionTests {
     @Test func `a limit of zero messages keeps none`() {
         var topic = TopicState(configuration: configuration(.init(maxMessages: 0)))
         _ = topic.publish("a", wall: 50)
-        let header = topic.sealed(at: 1).header
+        let header = topic.finished(at: 1).header
         #expect(header.firstSequence == Sequence(2))
         #expect(header.liveMessages == 0)
     }
@@ -61,7 +61,7 @@ struct RetentionTests {
         var follower = TopicState(configuration: configuration(limits))
         for wall in UInt64(1)...5 {
             _ = leader.publish("a", wall: wall)
-            let chunk = leader.sealed(at: wall)
+            let chunk = leader.finished(at: wall)
             leader.applied(chunk)
             follower.follow(chunk)
             #expect(follower.committed == leader.committed)
@@ -74,11 +74,11 @@ struct RetentionTests {
         var leader = TopicState(configuration: configuration(limits))
         var follower = TopicState(configuration: configuration(limits))
         for wall in UInt64(1)...2 { _ = leader.publish("a", wall: wall) }
-        let old = leader.sealed(at: 1)
+        let old = leader.finished(at: 1)
         follower.follow(old)
 
         _ = follower.publish("a", wall: 3)
-        let unaware = follower.sealed(at: 2, term: 2)
+        let unaware = follower.finished(at: 2, term: 2)
         #expect(unaware.header.firstSequence == Sequence(1))
         follower.applied(unaware)
         #expect(follower.headNeeds == Sequence(1))
@@ -87,7 +87,7 @@ struct RetentionTests {
         follower.feedHead(unaware)
         #expect(follower.headNeeds == nil)
         _ = follower.publish("a", wall: 4)
-        #expect(follower.sealed(at: 3, term: 2).header.firstSequence == Sequence(3))
+        #expect(follower.finished(at: 3, term: 2).header.firstSequence == Sequence(3))
     }
 
     @Test func `messages admitted while the head is loading are trimmed too`() {
@@ -97,11 +97,11 @@ struct RetentionTests {
         for wall in UInt64(1)...3 { _ = other.publish("a", wall: wall) }
         // Simulate a leader that had not loaded the oldest messages.
         other.head.reset()
-        let old = other.sealed(at: 1)
+        let old = other.finished(at: 1)
         topic.follow(old)
         _ = topic.publish("b", wall: 4)
         topic.feedHead(old)
-        #expect(topic.sealed(at: 2).header.firstSequence == Sequence(4))
+        #expect(topic.finished(at: 2).header.firstSequence == Sequence(4))
     }
 
     @Test func `a long topic loads its oldest messages incrementally`() {
@@ -112,7 +112,7 @@ struct RetentionTests {
             for position in UInt64(0)..<4_000 {
                 _ = topic.publish("a", wall: index * 5_000 + position)
             }
-            let chunk = topic.sealed(at: index)
+            let chunk = topic.finished(at: index)
             topic.applied(chunk)
             chunks.append(chunk)
             #expect(topic.head.count <= HeadCursor.rowsMax + ChunkHeader.countMax)
@@ -131,7 +131,7 @@ struct RetentionTests {
     @Test func `an idle topic writes an entry to expire its IDs`() {
         var topic = TopicState(configuration: configuration(window: 100))
         _ = topic.publish("a", id: "x", wall: 50)
-        topic.applied(topic.sealed(at: 1))
+        topic.applied(topic.finished(at: 1))
         #expect(trim(&topic, at: 150) == nil)
         // While retention is paused no ID expires, so each entry would cause another one.
         topic.limitsWait = true
@@ -148,7 +148,7 @@ struct RetentionTests {
         #expect(topic.firstTime == nil)
         _ = topic.publish("a", wall: 50)
         _ = topic.publish("a", wall: 60)
-        topic.applied(topic.sealed(at: 1))
+        topic.applied(topic.finished(at: 1))
         #expect(topic.firstTime == Timestamp(60))
     }
 }

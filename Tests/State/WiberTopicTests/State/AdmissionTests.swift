@@ -19,7 +19,7 @@ struct AdmissionTests {
             topic.publish("b", id: "x", wall: 51)
                 == .duplicate(of: Sequence(1), at: TopicState.open)
         )
-        _ = topic.sealed(at: 1)
+        _ = topic.finished(at: 1)
         #expect(
             topic.publish("c", id: "x", wall: 52) == .duplicate(of: Sequence(1), at: LogIndex(1))
         )
@@ -65,7 +65,7 @@ struct AdmissionTests {
         let longest = String(text.dropLast())
         #expect(topic.publish(longest, wall: 50) == .accepted(Sequence(1), Timestamp(50)))
         #expect(!topic.fits(length: 1, wall: Timestamp(50)))
-        #expect(Int(topic.sealed(at: 1).header.length) == ChunkHeader.lengthMax)
+        #expect(Int(topic.finished(at: 1).header.length) == ChunkHeader.lengthMax)
     }
 
     @Test func `an ID that overflows its length field is refused`() {
@@ -103,7 +103,7 @@ struct AdmissionTests {
         )
         topic.follow(chunk)
         #expect(chunk.header.baseTime == .zero)
-        let messages = topic.sealed(at: 2)
+        let messages = topic.finished(at: 2)
         #expect(messages.header.baseTime == Timestamp(50))
         #expect(messages.header.baseSequence == Sequence(1))
         #expect(messages.header.baseLamport > chunk.header.baseLamport)

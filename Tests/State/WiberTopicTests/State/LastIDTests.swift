@@ -21,7 +21,7 @@ struct LastIDTests {
             return
         }
         #expect(topic.publish("x", expecting("a"), wall: 3) == .otherID(actual: Sequence(2)))
-        topic.applied(topic.sealed(at: 1))
+        topic.applied(topic.finished(at: 1))
         #expect(topic.publish("x", expecting("a"), wall: 3) == .otherID(actual: Sequence(2)))
         guard case .accepted = topic.publish("x", expecting("b"), wall: 3) else {
             Issue.record("b is the last one")
@@ -41,7 +41,7 @@ struct LastIDTests {
         var chunks: [Chunk] = []
         for (position, ids) in [["a", nil], [nil, "b"], ["c", "d"]].enumerated() {
             for id in ids { _ = leader.publish("x", id: id, wall: 1) }
-            chunks.append(leader.sealed(at: UInt64(position + 1)))
+            chunks.append(leader.finished(at: UInt64(position + 1)))
         }
         var follower = TopicState(configuration: configuration(dedup: .none))
         for chunk in chunks { follower.follow(chunk) }
@@ -62,7 +62,7 @@ struct LastIDTests {
     @Test func `a replica that recovers after the last message must look up its ID`() {
         var leader = TopicState(configuration: configuration())
         _ = leader.publish("x", id: "a", wall: 1)
-        let chunk = leader.sealed(at: 1)
+        let chunk = leader.finished(at: 1)
         let entry = EntryID(index: LogIndex(2), term: Term(2))
         let noOp = leader.control(.noOp, [], group: GroupID(7), entry: entry, wall: .zero)
         var topic = TopicState(configuration: configuration())

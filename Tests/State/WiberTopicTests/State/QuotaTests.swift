@@ -32,7 +32,7 @@ struct QuotaTests {
         var topic = topic(.init(messages: 2))
         for _ in 0..<2 { #expect(isStored(topic.publish("x", wall: 1))) }
         #expect(topic.publish("x", wall: 1) == full)
-        let chunk = topic.sealed(at: 1)
+        let chunk = topic.finished(at: 1)
         #expect(topic.publish("x", wall: 2) == full)
         topic.applied(chunk)
         #expect(topic.publish("x", wall: 3) == full)
@@ -66,14 +66,14 @@ struct QuotaTests {
         #expect(isStored(topic.publish("12345", wall: 1)))
         #expect(topic.publish("123456", wall: 1) == .refused(.quotaOfBytes))
         #expect(isStored(topic.publish("12345", wall: 1)))
-        #expect(topic.sealed(at: 1).header.liveBytes == 12)
+        #expect(topic.finished(at: 1).header.liveBytes == 12)
         #expect(topic.publish("", wall: 1) == .refused(.quotaOfBytes))
     }
 
     @Test func `pending removals and discarded messages free quota`() {
         var topic = topic(.init(messages: 2))
         for _ in 0..<2 { _ = topic.publish("x", wall: 1) }
-        let first = topic.sealed(at: 1)
+        let first = topic.finished(at: 1)
         topic.applied(first)
         topic.remove(Sequence(1), length: 2)
         #expect(isStored(topic.publish("y", wall: 2)))
@@ -91,7 +91,7 @@ struct QuotaTests {
         )
         trim.map { topic.follow($0) }
         #expect(isStored(topic.publish("z", wall: 4)))
-        let second = topic.sealed(at: 3)
+        let second = topic.finished(at: 3)
         #expect(topic.publish("z", wall: 5) == full)
         topic.truncated(from: second.header.index, last: trim)
         #expect(isStored(topic.publish("z", wall: 6)))
@@ -100,7 +100,7 @@ struct QuotaTests {
     @Test func `a duplicate gets its sequence even in a full topic`() {
         var topic = topic(.init(messages: 1))
         _ = topic.publish("x", id: "a", wall: 1)
-        _ = topic.sealed(at: 1)
+        _ = topic.finished(at: 1)
         #expect(
             topic.publish("x", id: "a", wall: 2) == .duplicate(of: Sequence(1), at: LogIndex(1))
         )
@@ -114,10 +114,10 @@ struct QuotaTests {
     @Test func `the messages that a publish replaces do not count against it`() {
         var topic = topic(.init(messages: 3), .init(maxPerSubject: 1))
         for subject in ["t.a", "t.b", "t.c"] { _ = topic.publish("x", subject: subject, wall: 1) }
-        topic.applied(topic.sealed(at: 1))
+        topic.applied(topic.finished(at: 1))
         #expect(topic.publish("x", subject: "t.d", wall: 2) == full)
         for _ in 0..<3 { #expect(isStored(topic.publish("y", subject: "t.b", wall: 2))) }
-        let chunk = topic.sealed(at: 2)
+        let chunk = topic.finished(at: 2)
         #expect(chunk.header.liveMessages == 3)
         topic.applied(chunk)
         #expect(isStored(topic.publish("z", subject: "t.a", rollup(.subject), wall: 3)))
@@ -126,14 +126,14 @@ struct QuotaTests {
         #expect(isStored(topic.publish("z", subject: "t.f", wall: 3)))
         #expect(isStored(topic.publish("z", subject: "t.g", wall: 3)))
         #expect(topic.publish("z", subject: "t.h", wall: 3) == full)
-        #expect(topic.sealed(at: 3).header.liveMessages == 3)
+        #expect(topic.finished(at: 3).header.liveMessages == 3)
     }
 
     @Test func `no publish is refused if retention stays within the quota`() {
         var topic = topic(.init(bytes: 100, messages: 5), .init(maxBytes: 100, maxMessages: 5))
         for number in 1...20 as ClosedRange<UInt64> {
             #expect(isStored(topic.publish("0123456789", wall: number)))
-            topic.applied(topic.sealed(at: number))
+            topic.applied(topic.finished(at: number))
         }
         #expect(topic.liveMessages == 5)
     }
@@ -158,7 +158,7 @@ struct QuotaTests {
                 continue
             }
             index += 1
-            let chunk = topic.sealed(at: index)
+            let chunk = topic.finished(at: index)
             #expect(chunk.header.liveMessages == UInt64(model.values.reduce(0, +)))
             topic.applied(chunk)
         }

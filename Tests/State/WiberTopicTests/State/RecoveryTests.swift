@@ -9,7 +9,7 @@ struct RecoveryTests {
         var leader = TopicState(configuration: configuration())
         var follower = leader
         _ = leader.publish("a", id: "x", wall: 50)
-        follower.appended(leader.sealed(at: 1), digester: digester)
+        follower.appended(leader.finished(at: 1), digester: digester)
         #expect(
             follower.publish("a", id: "x", wall: 60) == .duplicate(of: Sequence(1), at: LogIndex(1))
         )
@@ -19,7 +19,7 @@ struct RecoveryTests {
         var leader = TopicState(configuration: configuration())
         var follower = TopicState(configuration: configuration())
         _ = leader.publish("a", id: "x", wall: 50)
-        follower.appended(leader.sealed(at: 1), digester: digester)
+        follower.appended(leader.finished(at: 1), digester: digester)
         follower.truncated(from: LogIndex(1), last: nil)
         #expect(follower.tail == Tail())
         #expect(follower.publish("a", id: "x", wall: 20) == .accepted(Sequence(1), Timestamp(20)))
@@ -28,10 +28,10 @@ struct RecoveryTests {
     @Test func `truncating a reused ID restores its earlier entry`() {
         var topic = TopicState(configuration: configuration(window: 100))
         _ = topic.publish("a", id: "x", wall: 50)
-        let first = topic.sealed(at: 1)
+        let first = topic.finished(at: 1)
         topic.applied(first)
         #expect(topic.publish("b", id: "x", wall: 200) == .accepted(Sequence(2), Timestamp(200)))
-        _ = topic.sealed(at: 2)
+        _ = topic.finished(at: 2)
         topic.truncated(from: LogIndex(2), last: first)
         #expect(
             topic.publish("c", id: "x", wall: 100) == .duplicate(of: Sequence(1), at: LogIndex(1))
@@ -41,7 +41,7 @@ struct RecoveryTests {
     @Test func `a restart replays only the deduplication window`() {
         var topic = TopicState(configuration: configuration(window: 100))
         _ = topic.publish("a", id: "x", wall: 1_000)
-        let chunk = topic.sealed(at: 1)
+        let chunk = topic.finished(at: 1)
         #expect(topic.recoveryNeeds(committed: chunk.header) == Timestamp(900))
         let without = TopicState(configuration: configuration(dedup: .none))
         #expect(without.recoveryNeeds(committed: chunk.header) == nil)
@@ -58,19 +58,19 @@ struct RecoveryTests {
         var topic = TopicState(configuration: configuration(window: 100))
         #expect(topic.oldestIDIndex == nil)
         _ = topic.publish("a", id: "x", wall: 50)
-        topic.applied(topic.sealed(at: 1))
+        topic.applied(topic.finished(at: 1))
         _ = topic.publish("a", id: "y", wall: 60)
-        topic.applied(topic.sealed(at: 2))
+        topic.applied(topic.finished(at: 2))
         #expect(topic.oldestIDIndex == LogIndex(1))
         _ = topic.publish("a", wall: 155)
-        topic.applied(topic.sealed(at: 3))
+        topic.applied(topic.finished(at: 3))
         #expect(topic.oldestIDIndex == LogIndex(2))
     }
 
     @Test func `a follower computes no digests for a chunk without IDs`() {
         var leader = TopicState(configuration: configuration())
         _ = leader.publish("a", wall: 50)
-        let chunk = leader.sealed(at: 1)
+        let chunk = leader.finished(at: 1)
         var follower = TopicState(configuration: configuration())
         follower.appended(chunk) { _ in
             Issue.record("a digest without a need")
@@ -83,7 +83,7 @@ struct RecoveryTests {
         var leader = TopicState(configuration: configuration(dedup: .content))
         _ = leader.publish("a", wall: 50)
         let entry = EntryID(index: LogIndex(1), term: Term(1))
-        let chunk = leader.seal(group: GroupID(7), entry: entry, expiry: .zero)
+        let chunk = leader.finish(group: GroupID(7), entry: entry, expiry: .zero)
         leader.appended(chunk) { _ in
             Issue.record("a second digest")
             return Digest128(high: 0, low: 0)

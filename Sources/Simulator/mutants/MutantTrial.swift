@@ -3,7 +3,7 @@ import WiberModelCheck
 import WiberSim
 
 /// The work of a child process, which enables one mutant and runs seeds until a check fails.
-enum MutantRun {
+enum MutantTrial {
     /// The kind of simulation that a mutant is tested in.
     enum Testbed: Hashable {
         /// A simulated cluster of complete nodes, with the faults of a scenario.
@@ -45,7 +45,7 @@ enum MutantRun {
             case .raft:
                 // Use three to six nodes. Every second seed also changes the membership.
                 let count = 3 + Int(seed / 2 % 4)
-                let run = RandomRun(count: count, changesMembers: seed % 2 == 0, seed: seed)
+                let run = RandomWalk(count: count, changesMembers: seed % 2 == 0, seed: seed)
                 run.go()
                 return run.violations.first.map { "properties of Raft: \($0)" }
             }
@@ -83,7 +83,7 @@ extension Mutant {
     ///
     /// The Raft harness produces many membership changes and rare message orders. A scenario
     /// produces many faults of the kind that the mutant needs.
-    var testbed: MutantRun.Testbed {
+    var testbed: MutantTrial.Testbed {
         switch self {
         case .oldTermCommitted, .staleCompletionTrusted, .appendTruncates, .changesOverlap:
             .raft

@@ -1,7 +1,7 @@
 import WiberBase
 
 /// Why one copy of a record has to be written again.
-enum SlotRepair: Equatable {
+enum RecordRepair: Equatable {
     /// The copy is intact but older, because the process ended between the two writes.
     case older
     /// The copy is torn or corrupt.
@@ -9,7 +9,7 @@ enum SlotRepair: Equatable {
 }
 
 /// The combined state of a record's two copies.
-enum SlotPair<Record: SlotRecord>: Equatable {
+enum RecordPair<Record: TwoCopyRecord>: Equatable {
     /// Neither copy was ever written.
     case absent
     /// One copy is bad and the other was never written, so the record never existed.
@@ -21,7 +21,7 @@ enum SlotPair<Record: SlotRecord>: Equatable {
     /// The record is usable.
     ///
     /// The other copy must be written again unless `repair` is `nil`.
-    case good(Record, repair: SlotRepair?)
+    case good(Record, repair: RecordRepair?)
     /// Neither copy can be used, though both were written.
     case damaged
 
@@ -56,14 +56,14 @@ enum SlotPair<Record: SlotRecord>: Equatable {
     }
 
     /// One copy of record `number`, or `nil` if it is not intact.
-    static func record(_ file: [UInt8], number: Int, _ which: SlotCopy) -> Record? {
+    static func record(_ file: [UInt8], number: Int, _ which: RecordCopy) -> Record? {
         let found = copy(file, Record.offset(of: number, which)) { _ in true }
         if case .good(let record) = found { return record }
         return nil
     }
 
     private static func copy(_ file: [UInt8], _ offset: Int, _ belongs: (Record) -> Bool) -> Copy {
-        let end = min(file.count, offset + Record.slotSize)
+        let end = min(file.count, offset + Record.recordSize)
         guard offset < end else { return .zero }
         return file.withUnsafeBytes { bytes in
             let slot = UnsafeRawBufferPointer(rebasing: bytes[offset..<end])
@@ -74,11 +74,11 @@ enum SlotPair<Record: SlotRecord>: Equatable {
     }
 }
 
-extension SlotRecord {
+extension TwoCopyRecord {
     /// Writes one copy of each record, and makes them durable.
     static func steps(
         _ records: [(number: Int, record: Self)],
-        _ copy: SlotCopy,
+        _ copy: RecordCopy,
         path: String
     ) -> [DiskStep] {
         guard !records.isEmpty else { return [] }
@@ -106,9 +106,9 @@ extension SlotRecord {
                 let bytes = record.encode()
                 let first = offset(of: number, .first)
                 let isFirstRead =
-                    file.count >= first + slotSize
-                    && Array(file[first..<first + slotSize]) == bytes
-                let copy: SlotCopy = isFirstRead == isRead ? .first : .second
+                    file.count >= first + recordSize
+                    && Array(file[first..<first + recordSize]) == bytes
+                let copy: RecordCopy = isFirstRead == isRead ? .first : .second
                 steps.append(.write(path: path, offset: offset(of: number, copy), bytes: bytes))
             }
             steps.append(.sync(path: path))
@@ -125,8 +125,8 @@ extension SlotRecord {
 
     /// Zeroes both copies, as if the record had never been written.
     static func clear(_ number: Int, path: String) -> [DiskStep] {
-        let zeros = [UInt8](repeating: 0, count: slotSize)
-        return SlotCopy.allCases.map { copy in
+        let zeros = [UInt8](repeating: 0, count: recordSize)
+        return RecordCopy.allCases.map { copy in
             .write(path: path, offset: offset(of: number, copy), bytes: zeros)
         } + [.sync(path: path)]
     }

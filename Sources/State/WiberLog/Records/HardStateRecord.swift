@@ -3,7 +3,7 @@ import WiberBase
 /// A group's term, vote and log bounds, stored in `hard` at the same index as in `groups`.
 ///
 ///     byte  size  field
-///     0     16    see ``SlotRecord``; magic "WHS1"
+///     0     16    see ``TwoCopyRecord``; magic "WHS1"
 ///     16    8     group
 ///     24    8     term          Raft's current term
 ///     32    8     votedFor      a node, or 0
@@ -13,9 +13,9 @@ import WiberBase
 ///                               because its log was replaced or removed
 ///     62    2     epoch         selects the segment directory; all ones for a removed replica,
 ///                               which keeps only its term and vote
-struct HardSlot: SlotRecord {
+struct HardStateRecord: TwoCopyRecord {
     static let magic: UInt32 = 0x3153_4857
-    static let slotSize = 64
+    static let recordSize = 64
     static let path = "hard"
 
     var generation: UInt64 = 1
@@ -34,8 +34,8 @@ struct HardSlot: SlotRecord {
     var isRemoved: Bool { epoch == Self.removedEpoch }
 
     /// The slot of the removed replica, whose WAL records through `batch` become void.
-    func removed(voidedThrough batch: UInt64) -> HardSlot {
-        var hard = HardSlot(group: group)
+    func removed(voidedThrough batch: UInt64) -> HardStateRecord {
+        var hard = HardStateRecord(group: group)
         hard.generation = generation
         hard.term = term
         hard.votedFor = votedFor
@@ -47,8 +47,8 @@ struct HardSlot: SlotRecord {
     /// The slot of a new group that takes over this one, without a term or a vote.
     ///
     /// It keeps ``voided``, because the WAL may still have records of the former group.
-    func reused(by group: GroupID) -> HardSlot {
-        HardSlot(generation: generation, group: group, voided: voided)
+    func reused(by group: GroupID) -> HardStateRecord {
+        HardStateRecord(generation: generation, group: group, voided: voided)
     }
 
     func encodeFields(into bytes: inout [UInt8]) {
@@ -64,8 +64,8 @@ struct HardSlot: SlotRecord {
     static func decodeFields(
         _ reader: inout ByteReader,
         generation: UInt64
-    ) throws(CodecError) -> HardSlot {
-        var slot = HardSlot(group: try reader.identifier())
+    ) throws(CodecError) -> HardStateRecord {
+        var slot = HardStateRecord(group: try reader.identifier())
         slot.generation = generation
         slot.term = try reader.identifier()
         slot.votedFor = try reader.identifier()

@@ -19,7 +19,7 @@ package struct GuideError: Error, CustomStringConvertible {
 ///
 /// The simulator's checkers do not stop it. They know only the random workload, and a reader may
 /// damage more than a cluster is built to survive.
-final class GuideRun: WorldObserver {
+final class GuideSimulation: WorldObserver {
     let timeline = GuideTimeline()
     private let guide: Guide
     private let world: World
@@ -184,10 +184,10 @@ final class GuideRun: WorldObserver {
     func corrupt(_ nodeIndex: Int) throws(GuideError) {
         let (node, machine) = (nodes[nodeIndex], world.machines[nodeIndex])
         for entry in node.log where !entry.messages.isEmpty && !node.corrupt.contains(entry.index) {
-            // Damage to the last write cannot be told from a torn write until the log is sealed.
+            // Damage to the last write cannot be told from a torn write until the log is proven.
             machine.noteIdleLog(world.now)
             guard let group = observer.group,
-                entry.index <= machine.sealed[group]?.through.rawValue ?? 0
+                entry.index <= machine.proven[group]?.through.rawValue ?? 0
             else { break }
             var isFound = false
             for file in machine.disk.paths.compactMap(machine.disk.file) {

@@ -5,7 +5,7 @@ import WiberBase
 ///
 /// Each topic is created, receives its messages and consumers block by block, and is then opened to
 /// clients.
-package struct RestoreRun {
+package struct RestoreOperation {
     /// Settings that override those in the backup.
     package struct Changes {
         /// The only topic to restore; `nil` restores all.

@@ -3,7 +3,7 @@ package import WiberBackup
 import WiberClient
 
 /// Reads topics from a node, verifies each block, and writes the backup.
-package struct BackupRun {
+package struct BackupOperation {
     private let client: LineClient
     private let target: BackupTarget
     private let observer: BackupObserver

@@ -2,7 +2,7 @@ import Foundation
 import WiberSim
 
 /// The worker's side of ``SeedPool``, which runs seeds in this process and prints their outcomes.
-enum SeedRun {
+enum SeedSimulation {
     /// The prefix of the line that a worker prints before each seed, which identifies a crashed
     /// seed.
     static let begin = "begin "

@@ -2,7 +2,7 @@ import WiberBase
 import WiberRaft
 
 /// A run of a Raft cluster with random faults, followed by a liveness check after healing.
-package final class RandomRun {
+package final class RandomWalk {
     let harness: RaftHarness
     let seed: UInt64
     private let changesMembers: Bool

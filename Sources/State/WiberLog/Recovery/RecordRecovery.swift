@@ -1,9 +1,9 @@
 import WiberBase
 
 /// Reads the superblock, `groups` and `hard`, and plans the writes that repair them.
-struct SlotRecovery {
+struct RecordRecovery {
     let disk: any Disk
-    private(set) var groups: [(slot: GroupRecord, hard: HardSlot)] = []
+    private(set) var groups: [(slot: GroupRecord, hard: HardStateRecord)] = []
     private var known: Set<GroupID> = []
     /// Descriptions of outdated or unwritten copies, which a crash explains.
     private(set) var repairs: [String] = []
@@ -25,7 +25,7 @@ struct SlotRecovery {
     /// The superblock, or `nil` if the file is missing or both copies are damaged.
     mutating func superblock() throws(LogError) -> Superblock? {
         guard let file = try readAll(Superblock.path) else { return nil }
-        switch SlotPair<Superblock>(file, number: 0) {
+        switch RecordPair<Superblock>(file, number: 0) {
         case .good(let block, let repair):
             if let repair { note(repair, "the superblock", path: Superblock.path) }
             superblockSteps = Superblock.refreshSteps([(0, block)], in: file, path: Superblock.path)
@@ -35,7 +35,7 @@ struct SlotRecovery {
             superblockSteps = Superblock.refreshSteps([(0, block)], in: file, path: Superblock.path)
             return block
         case .absent, .torn, .damaged:
-            for copy in SlotCopy.allCases {
+            for copy in RecordCopy.allCases {
                 if let (format, writer) = Self.unknownFormat(file, copy) {
                     throw .unknownFormat(format, by: writer)
                 }
@@ -48,11 +48,11 @@ struct SlotRecovery {
     /// Reads all groups with their hard states.
     mutating func readGroups() throws(LogError) {
         guard let groupFile = try readAll(GroupRecord.path),
-            let hardFile = try readAll(HardSlot.path)
+            let hardFile = try readAll(HardStateRecord.path)
         else { return damages.append(Damage(path: "groups, hard", what: "a file is missing")) }
         var ended = false
         for number in 0..<GroupRecord.capacity(ofFile: groupFile.count) {
-            let pair = SlotPair<GroupRecord>(groupFile, number: number) {
+            let pair = RecordPair<GroupRecord>(groupFile, number: number) {
                 $0.number == UInt64(number)
             }
             switch pair {
@@ -72,7 +72,7 @@ struct SlotRecovery {
             }
         }
         let states = groups.enumerated().map { (number: $0.offset, record: $0.element.hard) }
-        hardSteps = HardSlot.refreshSteps(states, in: hardFile, path: HardSlot.path)
+        hardSteps = HardStateRecord.refreshSteps(states, in: hardFile, path: HardStateRecord.path)
         checkSurplus(hardFile)
     }
 
@@ -85,7 +85,7 @@ struct SlotRecovery {
     }
 
     private func isAbsent(_ hardFile: [UInt8], _ number: Int) -> Bool {
-        SlotPair<HardSlot>(hardFile, number: number) == .absent
+        RecordPair<HardStateRecord>(hardFile, number: number) == .absent
     }
 
     /// Completes or undoes the interrupted reuse of a slot, and returns `false` if there is none.
@@ -99,9 +99,9 @@ struct SlotRecovery {
     ) -> Bool {
         let number = groups.count
         guard slot.number == UInt64(number),
-            let former = SlotPair<GroupRecord>.record(groupFile, number: number, .second),
+            let former = RecordPair<GroupRecord>.record(groupFile, number: number, .second),
             former.number == slot.number, former.group != slot.group,
-            case .good(let hard, _) = SlotPair<HardSlot>(
+            case .good(let hard, _) = RecordPair<HardStateRecord>(
                 hardFile,
                 number: number,
                 where: { $0.group == slot.group || $0.group == former.group && $0.isRemoved }
@@ -122,7 +122,7 @@ struct SlotRecovery {
 
     private mutating func add(
         _ slot: GroupRecord,
-        _ pair: SlotPair<GroupRecord>,
+        _ pair: RecordPair<GroupRecord>,
         _ hardFile: [UInt8]
     ) {
         let number = groups.count
@@ -145,9 +145,13 @@ struct SlotRecovery {
     private mutating func addHard(_ slot: GroupRecord, isNew: Bool, _ hardFile: [UInt8]) {
         let number = groups.count
         let what = "the hard state of group \(slot.group)"
-        let found: HardSlot
-        var repair: SlotRepair?
-        switch SlotPair<HardSlot>(hardFile, number: number, where: { $0.group == slot.group }) {
+        let found: HardStateRecord
+        var repair: RecordRepair?
+        switch RecordPair<HardStateRecord>(
+            hardFile,
+            number: number,
+            where: { $0.group == slot.group }
+        ) {
         case .good(let hard, let needed):
             found = hard
             repair = needed
@@ -155,38 +159,38 @@ struct SlotRecovery {
             found = hard
             repair = .older
         case .absent where isNew, .torn where isNew:
-            found = HardSlot(group: slot.group)
+            found = HardStateRecord(group: slot.group)
             repair = .older
         case .absent, .torn, .damaged:
-            return damage(HardSlot.path, what)
+            return damage(HardStateRecord.path, what)
         }
         groups.append((slot, found))
-        if let repair { note(repair, what, path: HardSlot.path) }
+        if let repair { note(repair, what, path: HardStateRecord.path) }
     }
 
     /// Reports hard states without a group record, which is written first and so must be lost.
     private mutating func checkSurplus(_ hardFile: [UInt8]) {
-        let capacity = HardSlot.capacity(ofFile: hardFile.count)
+        let capacity = HardStateRecord.capacity(ofFile: hardFile.count)
         guard groups.count < capacity, damages.isEmpty else { return }
         for number in groups.count..<capacity {
-            switch SlotPair<HardSlot>(
+            switch RecordPair<HardStateRecord>(
                 hardFile,
                 number: number,
                 where: { !known.contains($0.group) }
             ) {
             case .absent: break
             case .torn:
-                repairs.append("\(HardSlot.path): unused hard state \(number) was damaged")
-                hardSteps += HardSlot.clear(number, path: HardSlot.path)
+                repairs.append("\(HardStateRecord.path): unused hard state \(number) was damaged")
+                hardSteps += HardStateRecord.clear(number, path: HardStateRecord.path)
             case .damaged:
-                damage(HardSlot.path, "unassigned hard state \(number)")
+                damage(HardStateRecord.path, "unassigned hard state \(number)")
             case .firstOnly, .good:
                 damage(GroupRecord.path, "the record of the group with hard state \(number)")
             }
         }
     }
 
-    private mutating func note(_ repair: SlotRepair, _ what: String, path: String) {
+    private mutating func note(_ repair: RecordRepair, _ what: String, path: String) {
         switch repair {
         case .older: repairs.append("\(path): one copy of \(what) was out of date")
         case .damaged:
@@ -200,13 +204,13 @@ struct SlotRecovery {
 
     private static func unknownFormat(
         _ file: [UInt8],
-        _ copy: SlotCopy
+        _ copy: RecordCopy
     ) -> (format: UInt64, writer: String)? {
         let start = Superblock.offset(of: 0, copy)
-        guard file.count >= start + Superblock.slotSize else { return nil }
+        guard file.count >= start + Superblock.recordSize else { return nil }
         return file.withUnsafeBytes { bytes in
             let slot = UnsafeRawBufferPointer(
-                rebasing: bytes[start..<start + Superblock.slotSize]
+                rebasing: bytes[start..<start + Superblock.recordSize]
             )
             do throws(CodecError) {
                 _ = try Superblock.decode(slot)

@@ -1,7 +1,7 @@
 package import WiberAdminClient
 
 /// Publishes one message repeatedly, as fast as the server acknowledges it.
-package struct BenchmarkRun {
+package struct Benchmark {
     /// The counts so far.
     package private(set) var pipeline: PublishPipeline
     /// The time from each publish's flush to its reply.

@@ -6,7 +6,7 @@ package import WiberNode
 import WiberShardContext
 
 /// Writes the topics of a stopped node as a backup.
-package enum ExportRun {
+package enum ExportOperation {
     /// Writes every salvaged topic, and verifies each block on the way.
     ///
     /// - Throws: ``ClientError`` or `LogError`; the backup is then recognizably incomplete.

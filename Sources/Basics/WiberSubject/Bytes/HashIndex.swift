@@ -6,7 +6,7 @@ import WiberBase
 /// hash, which also determines its home slot, and its lower half is the number plus 1. The load
 /// factor is at most three quarters. The table grows and shrinks by copying, so a change is
 /// amortized O(1).
-struct SlotIndex: Sendable {
+struct HashIndex: Sendable {
     private static let slotsMin = 16
 
     private var slots: [UInt64] = []

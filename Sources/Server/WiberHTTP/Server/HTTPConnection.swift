@@ -41,6 +41,14 @@ final class HTTPConnection: Sendable {
 
     func endAfterResponse() { ending.store(true, ordering: .relaxed) }
 
+    /// Waits until the socket has taken nearly all output, or is closed.
+    ///
+    /// A write can return while its bytes are still on their way to the event loop.
+    func waitUntilWritable() async throws {
+        try await channel.eventLoop.submit {}.get()
+        while channel.isActive, !channel.isWritable { try await Task.sleep(for: .milliseconds(5)) }
+    }
+
     func report(_ event: AdmissionHandler.Event) {
         channel.triggerUserOutboundEvent(event, promise: nil)
     }

@@ -33,7 +33,8 @@ struct ResponseBudget: RouterMiddleware {
         // Only a request that has changed nothing can be refused afterwards. The routes that are
         // open to everyone answer with the console's files, which exist only once.
         guard request.method == .get, let size = response.body.contentLength,
-            size > BodyBudget.smallSize, HTTPConnection.current?.isAdmitted == true
+            size > BodyBudget.smallSize, let connection = HTTPConnection.current,
+            connection.isAdmitted
         else { return response }
         guard try await host.inspect({ $0.reserveHTTPBody(size) }) else {
             return BodyBudget.refusal
@@ -41,6 +42,7 @@ struct ResponseBudget: RouterMiddleware {
         let (body, reservation) = (response.body, Reservation(host, size: size))
         response.body = ResponseBody(contentLength: size) { writer in
             try await body.write(writer)
+            try await connection.waitUntilWritable()
             withExtendedLifetime(reservation) {}
         }
         return response

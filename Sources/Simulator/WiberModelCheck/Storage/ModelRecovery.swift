@@ -31,7 +31,8 @@ struct ModelRecovery {
         }
     }
 
-    private static func vote(_ slots: [ModelVoteCopy], breaking broken: StorageRule?) -> ModelVote? {
+    private static func vote(_ slots: [ModelVoteCopy], breaking broken: StorageRule?) -> ModelVote?
+    {
         guard let first = slots[0].content, let second = slots[1].content else {
             return slots[0].content ?? slots[1].content
         }

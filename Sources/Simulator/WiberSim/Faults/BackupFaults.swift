@@ -112,7 +112,8 @@ struct BackupFaults {
                 return BackupFaults(world: world).restore(Array(commands.dropFirst()), as: name)
             case .refused(let text):
                 if text.contains("not being restored"), commands.count == 1 {
-                    return BackupFaults(world: world).restored(name)  // An earlier attempt succeeded.
+                    // An earlier attempt succeeded.
+                    return BackupFaults(world: world).restored(name)
                 }
                 if case .createTopic = command { break }  // Too few nodes are up.
                 world.checker.require(false, "restore", "\(name): \(text)")

@@ -36,9 +36,11 @@ extension ShardCore {
 
 // Tests know the positions of their nodes and groups, so they may write them as literals.
 extension GroupSlot: ExpressibleByIntegerLiteral {
+    /// Creates the index of a position.
     public init(integerLiteral offset: Int) { self.init(offset: offset) }
 }
 
 extension PeerIndex: ExpressibleByIntegerLiteral {
+    /// Creates the index of a position.
     public init(integerLiteral offset: Int) { self.init(offset: offset) }
 }

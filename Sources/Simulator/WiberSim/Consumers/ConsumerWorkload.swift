@@ -78,15 +78,19 @@ final class ConsumerWorkload {
         for worker in workers { worker.mode = .draining }
         let clients =
             workers.map { "\($0.session.name) of \($0.plan.name)" } + readers.map(\.session.name)
-        var states = clients.map { _ in (remaining: 0, since: world.now) }
+        var states = clients.map { _ in (remaining: 0, cursor: UInt64.zero, since: world.now) }
         for _ in 0..<Simulation.recoveryTimeout / 250_000_000 {
             let counts =
                 workers.map { world.checker.consumers.remaining(of: $0.plan) }
                 + readers.map { $0.remaining(world) }
             guard counts.contains(where: { $0 > 0 }) else { return }
             for (index, count) in counts.enumerated() {
-                if count == 0 || count != states[index].remaining {
-                    states[index] = (count, world.now)
+                // The count omits the subjects that only some versions of the filter select.
+                let cursor =
+                    index < workers.count
+                    ? world.checker.consumers.cursor(of: workers[index].plan) : .zero
+                if count == 0 || count != states[index].remaining || cursor > states[index].cursor {
+                    states[index] = (count, cursor, world.now)
                 }
                 world.checker.require(
                     world.now - states[index].since <= Self.stallMax,

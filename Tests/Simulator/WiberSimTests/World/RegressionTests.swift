@@ -15,6 +15,11 @@ struct RegressionTests {
 
     static let all = [
         Regression(
+            seed: 1_798_450_000_121,
+            scenario: .consumers,
+            name: "the checker missed the progress on subjects that an update had added"
+        ),
+        Regression(
             seed: 1_798_444_000_021,
             scenario: .consumers,
             name: "a new leader delivered a reserved message with 0 pending during its scan"

@@ -42,6 +42,9 @@ final class ConsumerChecker {
         consumer(plan)?.remaining(messages(of: plan.topic)) ?? 0
     }
 
+    /// The first sequence that a consumer has not taken yet; zero if it does not exist.
+    func cursor(of plan: PlannedConsumer) -> UInt64 { consumer(plan)?.examined ?? 0 }
+
     /// Returns the checks of work-queue and interest retention, for the present committed log.
     func removalChecker(_ world: World) -> RemovalChecker {
         let topic = topic(RemovalChecker.topic)

@@ -11,7 +11,7 @@ final class LoggedConsumer {
     /// The messages before the cursor that the consumer must still deliver.
     private var unfinished: [UInt64] = []
     /// The sequence up to which ``unfinished`` is known.
-    private var examined: UInt64
+    private(set) var examined: UInt64
     private var lateness: EventTimeModel?
 
     init(_ stored: StoredConsumer, _ plan: PlannedConsumer, _ messages: MessageLedger) {

@@ -70,7 +70,7 @@ struct SimulationTests {
     }
 
     @Test func `the removals scenario relocates messages`() {
-        // About one seed in six relocates, and any change of timing decides anew which ones do.
+        // About one seed in six relocates messages. Any change to the timing changes those seeds.
         let isReached = (9...60).contains { seed in
             Simulation.run(seed: seed, SimulationOptions(.removals)).statistics.relocations > 0
         }

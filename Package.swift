@@ -128,6 +128,7 @@ targets += folder(
         pure("WiberRaft", ["WiberBase"]),
         pure("WiberLog", ["WiberBase"]),
         pure("WiberTopic", ["WiberBase", "WiberSubject"]),
+        pure("WiberDedup", ["WiberBase", "WiberLog", "WiberTopic"]),
         pure("WiberMeta", ["WiberBase", "WiberSubject"]),
         pure("WiberConsumer", ["WiberBase", "WiberTime"]),
         pure("WiberBackup", ["WiberBase", "WiberMeta", "WiberTopic"]),
@@ -138,6 +139,7 @@ targets += folder(
         ),
         tests("WiberLogTests", ["TestDisk", "WiberBase", "WiberLog"]),
         tests("WiberTopicTests", ["WiberBase", "WiberTopic"]),
+        tests("WiberDedupTests"),
         tests("WiberMetaTests", ["WiberBase", "WiberMeta"]),
         tests("WiberConsumerTests", ["WiberBase", "WiberConsumer"]),
         tests("WiberBackupTests", ["WiberBackup", "WiberBase", "WiberTopic"]),
@@ -183,8 +185,9 @@ targets += folder(
         pure(
             "WiberShardContext",
             [
-                "WiberAuth", "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberJSON",
-                "WiberLog", "WiberPeerProtocol", "WiberSubject", "WiberTime", "WiberTopic",
+                "WiberAuth", "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberDedup",
+                "WiberJSON", "WiberLog", "WiberPeerProtocol", "WiberSubject", "WiberTime",
+                "WiberTopic",
             ]
         ),
         pure("WiberStorage", ["WiberBase", "WiberLog", "WiberShardContext"]),
@@ -198,8 +201,9 @@ targets += folder(
         pure(
             "WiberReplica",
             [
-                "WiberBase", "WiberClientProtocols", "WiberLog", "WiberPeerProtocol", "WiberRaft",
-                "WiberShardContext", "WiberStorage", "WiberTime", "WiberTopic", "WiberTransport",
+                "WiberBase", "WiberClientProtocols", "WiberDedup", "WiberLog", "WiberPeerProtocol",
+                "WiberRaft", "WiberShardContext", "WiberStorage", "WiberTime", "WiberTopic",
+                "WiberTransport",
             ]
         ),
         pure(
@@ -258,10 +262,10 @@ targets += folder(
             "WiberNode",
             [
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker", "WiberClientProtocols",
-                "WiberCluster", "WiberConsumer", "WiberDelivery", "WiberFrontend", "WiberJSON",
-                "WiberJetStreamService", "WiberLog", "WiberMeta", "WiberPeerProtocol", "WiberRaft",
-                "WiberRepair", "WiberReplica", "WiberShardContext", "WiberStorage", "WiberTime",
-                "WiberTopic", "WiberTransport",
+                "WiberCluster", "WiberConsumer", "WiberDedup", "WiberDelivery", "WiberFrontend",
+                "WiberJSON", "WiberJetStreamService", "WiberLog", "WiberMeta", "WiberPeerProtocol",
+                "WiberRaft", "WiberRepair", "WiberReplica", "WiberShardContext", "WiberStorage",
+                "WiberTime", "WiberTopic", "WiberTransport",
             ]
         ),
         tests("WiberShardContextTests", ["WiberBase", "WiberJSON", "WiberShardContext"]),
@@ -310,9 +314,9 @@ targets += folder(
         library(
             "WiberNIO",
             [
-                "CWiber", "WiberAuth", "WiberBase", "WiberCredentials", "WiberLog", "WiberNode",
-                "WiberShardContext", "WiberTopic", "Crypto", "NIOCore", "NIOPosix", "NIOSSL",
-                "NIOTLS",
+                "CWiber", "WiberAuth", "WiberBase", "WiberCredentials", "WiberDedup", "WiberLog",
+                "WiberNode", "WiberShardContext", "WiberTopic", "Crypto", "NIOCore", "NIOPosix",
+                "NIOSSL", "NIOTLS",
             ]
         ),
         library(
@@ -344,8 +348,9 @@ targets += folder(
             "WiberServer",
             [
                 "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
-                "WiberConfig", "WiberCredentials", "WiberHTTP", "WiberJSON", "WiberLog", "WiberNIO",
-                "WiberNode", "WiberShardContext", "Hummingbird", "Logging", "UnixSignals",
+                "WiberConfig", "WiberCredentials", "WiberDedup", "WiberHTTP", "WiberJSON",
+                "WiberLog", "WiberNIO", "WiberNode", "WiberShardContext", "Hummingbird", "Logging",
+                "UnixSignals",
             ]
         ),
         library(
@@ -409,9 +414,10 @@ targets += folder(
         pure(
             "WiberSim",
             [
-                "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberConsumer", "WiberJSON",
-                "WiberJetStream", "WiberLog", "WiberMeta", "WiberNode", "WiberPeerProtocol",
-                "WiberRaft", "WiberReplica", "WiberShardContext", "WiberTime", "WiberTopic",
+                "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberConsumer", "WiberDedup",
+                "WiberJSON", "WiberJetStream", "WiberLog", "WiberMeta", "WiberNode",
+                "WiberPeerProtocol", "WiberRaft", "WiberReplica", "WiberShardContext", "WiberTime",
+                "WiberTopic",
             ],
             // Exclusivity checks cost 5 % of a seed's time, and the simulator holds no user data.
             // Test builds keep the checks.

@@ -24,6 +24,7 @@ struct PureTargetTests {
         PureTarget("WiberSubject", ["WiberBase"]),
         PureTarget("WiberAuth", ["WiberBase", "WiberSubject"]),
         PureTarget("WiberTopic", ["WiberBase", "WiberTime", "WiberSubject"]),
+        PureTarget("WiberDedup", ["WiberBase", "WiberLog", "WiberTopic"]),
         PureTarget("WiberMeta", ["WiberBase", "WiberSubject"]),
         PureTarget("WiberBackup", ["WiberBase", "WiberTopic", "WiberMeta"]),
         PureTarget("WiberJSON", ["WiberBase"]),
@@ -55,7 +56,7 @@ struct PureTargetTests {
     static let foundations: Set<String> = [
         "WiberBase", "WiberTime", "WiberRaft", "WiberLog", "WiberSubject", "WiberTopic",
         "WiberMeta", "WiberBackup", "WiberJSON", "WiberPeerProtocol", "WiberClientProtocols",
-        "WiberConsumer", "WiberJetStream", "WiberAuth",
+        "WiberConsumer", "WiberJetStream", "WiberAuth", "WiberDedup",
     ]
 
     /// The layers of a shard, from the bottom up.

@@ -178,8 +178,8 @@ public enum PublishOutcome: UInt8, Sendable, CaseIterable {
     case stored = 0
     /// The message is a duplicate of a stored message.
     case duplicate = 1
-    /// Not stored: the deduplication table is full.
-    case dedupFull = 2
+    /// Not stored: the message IDs on disk could not be checked in time.
+    case idsUnavailable = 2
     /// Not stored: the message does not fit into a chunk.
     case tooLarge = 3
     /// Not stored: the last sequence is not the one that the publisher expects.

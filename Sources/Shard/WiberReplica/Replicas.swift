@@ -8,6 +8,8 @@ package final class Replicas {
     package let groups: GroupTable
     package let clocks: TopicClocks
     package let consensus: RaftDriver
+    package let ids: IDStore
+    package let idUpkeep: IDUpkeep
     package let lifecycle: ReplicaLifecycle
     package let readIndex: ReadIndex
 
@@ -27,7 +29,9 @@ package final class Replicas {
         groups = GroupTable(lower, seed: seed)
         clocks = TopicClocks(lower, groups)
         consensus = RaftDriver(lower, groups, clocks)
-        lifecycle = ReplicaLifecycle(lower, groups, clocks, consensus)
+        ids = IDStore(lower, groups)
+        idUpkeep = IDUpkeep(lower, groups, ids)
+        lifecycle = ReplicaLifecycle(lower, groups, clocks, consensus, ids)
         readIndex = ReadIndex(lower, groups, consensus)
     }
 
@@ -46,6 +50,7 @@ package final class Replicas {
     package var metrics: [Metric] {
         [
             groups.metrics, clocks.metrics, consensus.metrics, lifecycle.metrics, readIndex.metrics,
+            ids.metrics,
         ].flatMap { $0 }
     }
 }

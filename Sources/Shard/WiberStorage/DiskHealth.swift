@@ -15,6 +15,9 @@ package final class DiskHealth {
     private let log: LogScheduler
     unowned var delegate: (any StorageDelegate)?
 
+    /// The size of the files of message IDs in bytes, which counts toward the quota.
+    package var idFileBytes = 0
+
     /// The minimum time between two measurements of the data directory.
     private static let usageIntervalMin = Instant.Span.milliseconds(100)
     /// The age at which a measurement is repeated, even far from the quota.
@@ -140,7 +143,7 @@ package final class DiskHealth {
         guard isBlocked || isStale || estimate > threshold else { return }
         let statistics = log.store.statistics
         // Write-ahead log files that await reuse count as free space.
-        let usedBytes = statistics.fileBytes - statistics.walFreeBytes
+        let usedBytes = statistics.fileBytes - statistics.walFreeBytes + idFileBytes
         usage = Usage(
             measuredAt: shard.now,
             bytes: UInt64(clamping: usedBytes) &+ UInt64(clamping: statistics.memtableBytes),

@@ -67,6 +67,7 @@ final class NodeProbe {
             limits: limits,
             store: store,
             recovery: recovery,
+            ids: IDDirectory(on: disk, store: store.writer.superblock.storeID),
             reader: { [disk] (plan) throws(LogError) in try plan.run(on: disk) },
             digester: { Digest128(high: UInt64($0.count), low: UInt64(CRC32C.checksum($0))) },
             seed: 1,
@@ -132,6 +133,7 @@ final class NodeProbe {
             return .markCompleted
         case .runRead(let token, let plan):
             return .readCompleted(token: token, .success(try plan.run(on: disk)))
+        case .runIDs(let token, let job): return .idsCompleted(token: token, try job.run(on: disk))
         case .close(let connection, _): return .closed(connection, wasReset: false)
         case .fatal(let reason): invariant(false, "no client stops a node: \(reason)")
         case .write, .writeShared, .abort, .dial, .setReading, .authenticate, .stopListening,

@@ -187,7 +187,7 @@ enum FrameSamples {
                 outcome: .duplicate,
                 stamp: LogicalTime(hlc: Timestamp(7), lamport: 8)
             ),
-            ForwardRun(first: .zero, count: 1, outcome: .dedupFull),
+            ForwardRun(first: .zero, count: 1, outcome: .idsUnavailable),
         ]
     )
 

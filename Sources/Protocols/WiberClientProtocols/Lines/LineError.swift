@@ -26,8 +26,6 @@ public enum LineErrorCode: String, Sendable, CaseIterable {
     case unknown = "UNKNOWN"
     /// Too many requests are in progress.
     case overloaded = "OVERLOADED"
-    /// The deduplication table is full.
-    case dedupFull = "DEDUP_FULL"
     /// The last sequence is not the one that the publisher expects; nothing was stored.
     case conflict = "CONFLICT"
     /// The last message's ID is not the one that the publisher expects; nothing was stored.

@@ -135,25 +135,27 @@ public enum NATSWriter {
         return json
     }
 
-    /// Writes a whole `MSG` with a plain acknowledgement, and returns the length of its payload.
+    /// Writes the JSON of a plain acknowledgement into `buffer`, and returns it.
+    ///
+    /// The buffer starts with the `startCount` bytes of ``acknowledgementStart(_:domain:)``, and
+    /// has ``acknowledgementEndMax`` more.
     public static func acknowledgement(
-        _ start: [UInt8],
         _ sequence: Sequence,
-        to reply: UnsafeRawBufferPointer,
-        sid: [UInt8],
-        into bytes: inout [UInt8]
-    ) -> Int {
-        let length = start.count + ByteCursor.length(ofDecimal: sequence.rawValue) + 1
-        bytes.append(atMost: reply.count + sid.count + length + framingLengthMax) { out in
-            address(reply, sid, into: &out)
-            out.write(decimal: UInt64(length))
-            out.write("\r\n")
-            start.withUnsafeBytes { out.write($0) }
-            out.write(decimal: sequence.rawValue)
-            out.write("}\r\n")
+        in buffer: UnsafeMutableRawBufferPointer,
+        after startCount: Int
+    ) -> UnsafeRawBufferPointer {
+        let end = startCount + ByteCursor.length(ofDecimal: sequence.rawValue)
+        var rest = sequence.rawValue
+        for index in (startCount..<end).reversed() {
+            buffer[index] = UInt8(ascii: "0") &+ UInt8(truncatingIfNeeded: rest % 10)
+            rest /= 10
         }
-        return length
+        buffer[end] = UInt8(ascii: "}")
+        return UnsafeRawBufferPointer(rebasing: buffer[...end])
     }
+
+    /// The most bytes that follow the start of a plain acknowledgement.
+    public static let acknowledgementEndMax = ByteCursor.decimalLengthMax + 1
 
     /// Writes the acknowledgement of a stored message: `{"stream":"…","seq":1}`.
     ///
@@ -230,7 +232,7 @@ public enum NATSWriter {
         case .restoring, .lost: (500, 10_118)
         case .tooLong: (400, 10_097)
         case .overloaded: (429, 10_167)
-        case .dedupFull, .limit: (503, 10_023)
+        case .limit: (503, 10_023)
         case .diskFull: (503, 10_047)
         case .quota, .clock: (503, 10_077)
         case .conflict: (400, 10_071)

@@ -1,3 +1,4 @@
+import WiberBase
 import WiberClientProtocols
 
 /// The header `Nats-Required-Api-Level`, with which a client refuses servers that are too old.

@@ -1,3 +1,4 @@
+import WiberBase
 import WiberClientProtocols
 public import WiberConsumer
 

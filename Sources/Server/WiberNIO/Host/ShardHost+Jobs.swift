@@ -1,5 +1,6 @@
 import NIOCore
 import NIOPosix
+import WiberDedup
 import WiberLog
 import WiberNode
 import WiberShardContext
@@ -60,6 +61,18 @@ extension ShardHost {
             guard state == .active else { return }
             let result = Result { () throws(LogError) in try plan.run(on: self.disk) }
             self.loop.execute { self.handle(.recoveryCompleted(token: token, result)) }
+        }
+    }
+
+    func run(_ job: IDJob, token: UInt64) {
+        (job.isLookup ? threads.read : threads.flush).submit { state in
+            guard state == .active else { return }
+            do throws(DiskError) {
+                let result = try job.run(on: self.disk)
+                self.loop.execute { self.handle(.idsCompleted(token: token, result)) }
+            } catch {
+                self.end(because: error)
+            }
         }
     }
 

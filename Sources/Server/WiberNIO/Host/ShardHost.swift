@@ -355,6 +355,7 @@ public final class ShardHost: @unchecked Sendable {
         case .runMark(let job): run(job)
         case .runRead(let token, let plan): run(plan, token: token)
         case .runRecovery(let token, let plan): run(plan, token: token)
+        case .runIDs(let token, let job): run(job, token: token)
         case .runArchive(let token, let job): run(job, token: token)
         case .adminDone(let token, let outcome): commandDone(token, outcome)
         case .trace(let event): callbacks.trace(event)

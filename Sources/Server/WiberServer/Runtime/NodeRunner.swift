@@ -6,6 +6,7 @@ import WiberAuth
 import WiberBase
 package import WiberConfig
 import WiberCredentials
+import WiberDedup
 package import WiberHTTP
 package import WiberLog
 import WiberNIO
@@ -322,6 +323,7 @@ package struct NodeRunner: Sendable {
             limits: limits,
             store: store,
             recovery: recovery,
+            ids: IDDirectory(on: disk, store: store.writer.superblock.storeID),
             reader: { plan throws(LogError) in try plan.run(on: disk) },
             digester: sha256Digester,
             seed: random.next(),

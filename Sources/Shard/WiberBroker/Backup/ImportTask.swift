@@ -30,9 +30,6 @@ extension ImportError {
                 + " restore it again."
         case .badBody(let sequence):
             "Message \(sequence) in the backup is corrupt. Use another copy of the backup."
-        case .dedupMemoryFull:
-            "The deduplication table (dedup_memory) is full. Run the command again after"
-                + " other message IDs have expired, or restore to a node with fewer topics."
         case .tooMuchGone(let sequence):
             "The backup has more deleted messages before sequence \(sequence) than a node"
                 + " can track."

@@ -201,7 +201,7 @@ final class Restorer: TopicComponent {
             return false
         }
         return raft.refusal == nil && !log.groups.mustWait(groups[slot].id)
-            && !groups.needsExhaustedReplica(slot)
+            && !groups.needsExhaustedReplica(slot) && groups.withTopic(slot) { $0.hasSpaceForIDs }
     }
 
     /// Returns the next chunk to append, or `nil` if all messages and gaps are in the log.

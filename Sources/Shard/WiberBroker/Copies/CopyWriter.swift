@@ -118,23 +118,18 @@ package final class CopyWriter {
         let ownLifetime = group.configuration.allowsTimeToLive ? body.timeToLive : nil
         body.timeToLive = ownLifetime ?? group.configuration.timeToLiveDefault
         var conditions = PublishConditions()
-        if group.configuration.allowsRollup {
-            conditions.rollup = body.headers.flatMap { try? PublishHeaders.rollup($0) }
-        }
+        if group.configuration.allowsRollup { conditions.rollup = body.rollup }
         let subject = admission.mapper.subject(of: body, slot)
         return (subject ?? []).withUnsafeBytes { mapped in
             if subject != nil { body.subject = mapped }
             guard body.subject?.count ?? 0 <= SubjectTransform.lengthMax else {
                 return .refused(.tooLarge)
             }
-            guard !admission.awaitsIndex(slot, body) else { return .later }
-            let length = body.encodedLength
-            guard groups.withTopic(slot, { $0.fits(length: length, wall: time) }) else {
-                return .chunkFull
+            switch admission.append(body, conditions, at: time, slot) {
+            case nil: return .chunkFull
+            case .refused(let reason): return reason.problem.map { .refused($0) } ?? .later
+            case _: return .done
             }
-            guard case .refused(let reason) = admission.append(body, conditions, at: time, slot)
-            else { return .done }
-            return reason.problem.map { .refused($0) } ?? .later
         }
     }
 }
@@ -142,9 +137,8 @@ package final class CopyWriter {
 extension AdmissionRefusal {
     fileprivate var problem: OriginStatus.Problem? {
         switch self {
-        case .subjectsUnknown, .lastIDUnknown: nil
-        case .dedupMemoryFull, .subjectMemoryFull, .deadlineMemoryFull, .wildcardTooCostly:
-            .resources
+        case .subjectsUnknown, .lastIDUnknown, .idsUnavailable: nil
+        case .subjectMemoryFull, .deadlineMemoryFull, .wildcardTooCostly: .resources
         case .quotaOfMessages, .quotaOfBytes, .quotaOfSubject: .full
         case .tooLarge, .fieldTooLong: .tooLarge
         case .kept: .kept

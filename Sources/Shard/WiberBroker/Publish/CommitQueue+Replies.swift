@@ -7,10 +7,9 @@ import WiberTransport
 
 /// Translates publish outcomes into replies for clients.
 extension CommitQueue {
-    private static let dedupFullText =
-        "The deduplication table (dedup_memory) is full. The message was not stored."
-        + " Publish without a message ID, or wait for the deduplication window to pass."
-
+    private static let idsUnavailableText =
+        "The message ID could not be checked in time, because the node is reading or writing"
+        + " its older IDs. The message was not stored. Try again, or raise dedup_memory."
     private static let badSubjectText =
         "Nats-Expected-Last-Subject-Sequence-Subject must be a valid subject, and requires"
         + " Nats-Expected-Last-Subject-Sequence. At most \(TopicState.wildcardSubjectsMax)"
@@ -26,35 +25,35 @@ extension CommitQueue {
         + " Nats-TTL, or wait for messages to expire."
 
     /// Returns the reply to `count` publishes that have the same outcome.
-    func reply(_ outcome: BatchState.Outcome, _ count: UInt32, _ slot: GroupSlot) -> PublishReply {
-        if let stamp = outcome.stamp, outcome.kind == .stored || outcome.kind == .duplicate {
-            return .stamped(outcome.first, isDuplicate: outcome.kind == .duplicate, stamp)
+    func reply(_ result: ForwardRun, _ count: UInt32, _ slot: GroupSlot) -> PublishReply {
+        if let stamp = result.stamp, result.outcome == .stored || result.outcome == .duplicate {
+            return .stamped(result.first, isDuplicate: result.outcome == .duplicate, stamp)
         }
         let name = groups[slot].configuration.name
-        switch outcome.kind {
-        case .stored: return .stored(first: outcome.first, count: count)
-        case .duplicate: return .duplicate(first: outcome.first, count: count)
+        switch result.outcome {
+        case .stored: return .stored(first: result.first, count: count)
+        case .duplicate: return .duplicate(first: result.first, count: count)
         case .sealed:
             let text = "Topic \(name) is sealed, and accepts no messages."
             return .failed(.sealed, text, count: count)
         case .overSizeLimit: return .failed(.messageSize, sizeLimitText(slot), count: count)
         case .rollupInvalid:
-            return .failed(.rollup, "rollup value invalid: \"\(outcome.detail)\"", count: count)
+            return .failed(.rollup, "rollup value invalid: \"\(result.detail)\"", count: count)
         case .eventTimeInvalid: return .failed(.badTime, TimeHeaders.eventTimeText, count: count)
         case .afterInvalid: return .failed(.badTime, TimeHeaders.afterText, count: count)
         case .lamportInvalid: return .failed(.badTime, TimeHeaders.lamportText, count: count)
         case .clockUntrusted: return .failed(.clock, TimeHeaders.untrustedClockText, count: count)
-        case .dedupFull: return .failed(.dedupFull, Self.dedupFullText, count: count)
+        case .idsUnavailable: return .failed(.overloaded, Self.idsUnavailableText, count: count)
         case .tooLarge:
             let text =
                 "The payload, subject or message ID is too long. The message was not stored."
             return .failed(.tooLong, text, count: count)
         case .conflict:
             // NATS clients expect this exact text.
-            let text = "wrong last sequence: \(outcome.first)"
+            let text = "wrong last sequence: \(result.first)"
             return .failed(.conflict, text, count: count)
         case .idConflict:
-            return .failed(.idConflict, "wrong last msg ID: \(outcome.detail)", count: count)
+            return .failed(.idConflict, "wrong last msg ID: \(result.detail)", count: count)
         case .subjectsFull:
             let text =
                 "The subject index (subject_memory) is full. The message was not stored."
@@ -92,7 +91,7 @@ extension CommitQueue {
                 + " Wait for `wiber restore` to finish, or run it again if it was interrupted."
             return .failed(.restoring, text, count: count)
         case .quotaOfMessages, .quotaOfBytes, .quotaOfSubject:
-            return .failed(.quota, quotaText(outcome.kind, slot), count: count)
+            return .failed(.quota, quotaText(result.outcome, slot), count: count)
         }
     }
 

@@ -34,8 +34,6 @@ package final class CommitQueue: TopicComponent {
 
     /// The state of each group, indexed by slot.
     private var states = TypedArray<GroupSlot, State>()
-    /// The outcomes of the batches that wait for a commit, by token.
-    private var batches: [UInt64: BatchState] = [:]
 
     private final class State {
         /// The waiters, ordered by fence.
@@ -57,39 +55,54 @@ package final class CommitQueue: TopicComponent {
 
     // MARK: - Waiting for a commit
 
-    /// Queues the acknowledgements of `count` publishes in the open chunk, from `sequence` on.
+    /// Answers a client's run once its outcomes are committed.
     ///
-    /// Consecutive publishes of one connection share a waiter and a reply ticket.
-    func waitForOpenChunk(
-        _ slot: GroupSlot,
-        _ sequence: Sequence,
-        from connection: ConnectionID,
-        count: Int = 1,
-        byteCount: Int
-    ) {
-        if let last = states[slot].waiters.last, last.fence == CommitWaiter.open,
-            case .run(connection, let ticket, _) = last.answer,
+    /// Consecutive stored publishes of one connection share a waiter and a reply ticket.
+    func answer(_ run: PublishRun, of connection: ConnectionID, _ slot: GroupSlot) {
+        let (state, count, byteCount) = (states[slot], run.count, run.byteCount)
+        guard let first = run.outcomes.storedFrom else {
+            let ticket = clients.reservePublishReply(
+                to: connection,
+                count: count,
+                byteCount: byteCount
+            )
+            let runs = [
+                PublishBatch.Run(connection: connection, ticket: ticket, count: UInt32(count))
+            ]
+            guard run.outcomes.fence != nil else {
+                return answer(runs, run.outcomes.runs, of: slot)
+            }
+            return answer(run.outcomes, to: .clients(runs), slot)
+        }
+        let end = Sequence(first.rawValue &+ UInt64(count))
+        if let last = state.waiters.last, last.fence == CommitWaiter.open,
+            case .run(connection, let ticket, let earlier) = last.answer,
+            earlier.upperBound == first,
             let channel = clients[connection], channel.replies.isNewest(ticket)
         {
             channel.replies.extend(ticket, count: count, byteCount: byteCount)
-        } else {
-            let ticket = clients.reservePublishReply(to: connection, byteCount: byteCount)
-            if count > 1 {
-                clients[connection]?.replies.extend(ticket, count: count - 1, byteCount: 0)
-            }
-            states[slot].waiters.append(
-                CommitWaiter(
-                    fence: CommitWaiter.open,
-                    answer: .run(connection, ticket: ticket, first: sequence)
-                )
+            let answer = CommitWaiter.Answer.run(
+                connection,
+                ticket: ticket,
+                earlier.lowerBound..<end
             )
+            state.waiters[state.waiters.count - 1].answer = answer
+            return
         }
+        let ticket = clients.reservePublishReply(to: connection, count: count, byteCount: byteCount)
+        let answer = CommitWaiter.Answer.run(connection, ticket: ticket, first..<end)
+        state.waiters.append(CommitWaiter(fence: CommitWaiter.open, answer: answer))
     }
 
-    /// Queues a reply until `fence` is committed and all earlier waiters are answered.
-    func wait(_ slot: GroupSlot, _ answer: CommitWaiter.Answer, _ fence: LogIndex) {
-        let last = states[slot].waiters.last?.fence ?? .zero
-        states[slot].waiters.append(CommitWaiter(fence: max(fence, last), answer: answer))
+    /// Sends outcomes to their recipient, once they and all earlier waiters are committed.
+    func answer(_ outcomes: PublishOutcomes, to target: PublishBatch.Target, _ slot: GroupSlot) {
+        var fence = max(outcomes.fence ?? .zero, states[slot].waiters.last?.fence ?? .zero)
+        if fence == CommitWaiter.open, groups.withTopic(slot, { $0.isBuilderEmpty }) {
+            fence = groups[slot].lastEntry.index
+        }
+        states[slot].waiters.append(
+            CommitWaiter(fence: fence, answer: .outcomes(outcomes.runs, target))
+        )
     }
 
     /// Answers a command once the entry at `index` is committed.
@@ -97,24 +110,8 @@ package final class CommitQueue: TopicComponent {
         states[slot].waiters.append(CommitWaiter(fence: index, answer: .command(origin)))
     }
 
-    /// Answers a batch once the entry at `fence` is committed.
-    func wait(for fence: LogIndex, _ slot: GroupSlot, answering batch: BatchState) {
-        let id = shard.token()
-        batches[id] = batch
-        states[slot].waiters.append(CommitWaiter(fence: fence, answer: .batch(id)))
-    }
-
     /// Returns whether any request waits for a commit in the group.
     func hasWaiters(_ slot: GroupSlot) -> Bool { !states[slot].waiters.isEmpty }
-
-    /// Returns the fence of the newest waiter, or zero if there is none.
-    func lastFence(_ slot: GroupSlot) -> LogIndex { states[slot].waiters.last?.fence ?? .zero }
-
-    /// Returns the fence that covers the entire log and the open chunk.
-    func logEnd(_ slot: GroupSlot) -> LogIndex {
-        groups[slot].topic.isBuilderEmpty
-            ? groups[slot].raft?.lastIndex ?? .zero : CommitWaiter.open
-    }
 
     /// Closes the open chunk, appends it to the log and starts its replication.
     ///
@@ -144,13 +141,9 @@ package final class CommitQueue: TopicComponent {
         while let waiter = states[slot].waiters.first, waiter.fence <= answerableIndex(slot) {
             states[slot].waiters.popFirst()
             switch waiter.answer {
-            case .run(let connection, let ticket, let first):
-                clients.complete(connection, ticket, storedFrom: first)
-            case .duplicate(let connection, let ticket, let first):
-                clients.complete(connection, ticket, [.duplicate(first: first, count: 1)])
-            case .conflict(let connection, let ticket, let outcome):
-                clients.complete(connection, ticket, [reply(outcome, 1, slot)])
-            case .batch(let id): finishBatch(id, slot)
+            case .run(let connection, let ticket, let sequences):
+                clients.complete(connection, ticket, storedFrom: sequences.lowerBound)
+            case .outcomes(let outcomes, let target): send(outcomes, to: target, slot)
             case .command(let origin): commands.answer(origin, .done, at: waiter.fence)
             }
         }
@@ -161,30 +154,24 @@ package final class CommitQueue: TopicComponent {
     func failWaiters(_ slot: GroupSlot) {
         while let waiter = states[slot].waiters.popFirst() {
             switch waiter.answer {
-            case .run(let connection, let ticket, _),
-                .duplicate(let connection, let ticket, _),
-                .conflict(let connection, let ticket, _):
+            case .run(let connection, let ticket, _):
                 var code = LineErrorCode.unknown
                 if Mutant.unknownCalledRefused.isOn { code = .noLeader }
                 clients.fail(connection, ticket, code, Self.outcomeUnknown)
             case .command(let origin): commands.answer(origin, .unknown)
-            case .batch(let id):
-                guard let state = batches.removeValue(forKey: id) else { continue }
-                switch state.target {
-                case .clients(let runs): fail(runs, .unknown, Self.outcomeUnknown)
-                case .peer(let node, let request):
-                    sendForwardReply(to: node, request, .unknown, Self.outcomeUnknown, [])
-                }
+            case .outcomes(_, .clients(let runs)): fail(runs, .unknown, Self.outcomeUnknown)
+            case .outcomes(_, .peer(let node, let request)):
+                sendForwardReply(to: node, request, .unknown, Self.outcomeUnknown, [])
             }
         }
     }
 
     /// Sends each connection of a batch its share of the outcomes.
-    func answer(_ runs: [PublishBatch.Run], _ outcomes: [BatchState.Outcome], of slot: GroupSlot) {
+    func answer(_ runs: [PublishBatch.Run], _ outcomes: [ForwardRun], of slot: GroupSlot) {
         var remaining = outcomes[...]
         for run in runs {
             let (connection, ticket) = (run.connection, run.ticket)
-            if let first = remaining.first, first.count == run.count, first.kind == .stored,
+            if let first = remaining.first, first.count == run.count, first.outcome == .stored,
                 first.stamp == nil
             {
                 remaining.removeFirst()
@@ -193,13 +180,13 @@ package final class CommitQueue: TopicComponent {
             }
             var replies: [PublishReply] = []
             var unanswered = run.count
-            while unanswered > 0, let outcome = remaining.first {
-                let count = min(unanswered, outcome.count)
-                replies.append(reply(outcome, count, slot))
+            while unanswered > 0, let result = remaining.first {
+                let count = min(unanswered, result.count)
+                replies.append(reply(result, count, slot))
                 unanswered -= count
                 remaining[remaining.startIndex].count -= count
-                if outcome.kind == .stored || outcome.kind == .duplicate {
-                    let next = outcome.first.rawValue + UInt64(count)
+                if result.outcome == .stored || result.outcome == .duplicate {
+                    let next = result.first.rawValue + UInt64(count)
                     remaining[remaining.startIndex].first = Sequence(next)
                 }
                 if remaining[remaining.startIndex].count == 0 { remaining.removeFirst() }
@@ -221,20 +208,10 @@ package final class CommitQueue: TopicComponent {
         _ request: UInt64,
         _ status: ForwardStatus,
         _ text: String,
-        _ outcomes: [BatchState.Outcome]
+        _ outcomes: [ForwardRun]
     ) {
         guard let peerIndex = peers.index(of: node) else { return }
-        let runs = outcomes.map {
-            var run = ForwardRun(
-                first: $0.first,
-                count: $0.count,
-                outcome: $0.kind,
-                stamp: $0.stamp
-            )
-            run.detail = $0.detail
-            return run
-        }
-        let body = ForwardReply(request: request, status: status, text: text, runs: runs)
+        let body = ForwardReply(request: request, status: status, text: text, runs: outcomes)
         links.send(.forwardReply(body), to: peerIndex)
     }
 
@@ -248,15 +225,16 @@ package final class CommitQueue: TopicComponent {
         return groups[slot].applied
     }
 
-    private func finishBatch(_ id: UInt64, _ slot: GroupSlot) {
-        guard var state = batches.removeValue(forKey: id) else { return }
-        for index in state.outcomes.indices where state.outcomes[index].stamp != nil {
-            state.outcomes[index].stamp = stamp(of: state.outcomes[index].first, slot)
+    private func send(_ committed: [ForwardRun], to target: PublishBatch.Target, _ slot: GroupSlot)
+    {
+        var outcomes = committed
+        for index in outcomes.indices where outcomes[index].stamp != nil {
+            outcomes[index].stamp = stamp(of: outcomes[index].first, slot)
         }
-        switch state.target {
-        case .clients(let runs): answer(runs, state.outcomes, of: slot)
+        switch target {
+        case .clients(let runs): answer(runs, outcomes, of: slot)
         case .peer(let node, let request):
-            sendForwardReply(to: node, request, .stored, "", state.outcomes)
+            sendForwardReply(to: node, request, .stored, "", outcomes)
         }
     }
 

@@ -50,9 +50,8 @@ package final class InternalPublisher {
         }
         completions[publishCount] = completion
         publishCount += 1
-        publisher.counters.publishes += 1
         // The direct path could finish a chunk, and thereby re-enter the caller.
-        publisher.queue(slot, body, from: Self.connection)
+        publisher.queue(body, slot, from: Self.connection)
     }
 
     /// Publishes the payload of a stored message with other fields, and an internal `id`.

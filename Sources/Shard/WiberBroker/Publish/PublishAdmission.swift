@@ -20,10 +20,10 @@ final class PublishAdmission: TopicComponent {
     private let log: LogScheduler
     private let disk: DiskHealth
     private let diskReads: DiskReads
-    private let clients: ClientTable
     private let groups: GroupTable
     private let topics: TopicWriter
     private let clocks: TopicClocks
+    private let ids: IDStore
     private let meta: MetaStore
     private let topicSync: TopicSync
     private let commits: CommitQueue
@@ -47,22 +47,15 @@ final class PublishAdmission: TopicComponent {
         var refusedPublishes: UInt64 = 0
     }
 
-    /// The leader's decision about one publish.
-    private enum Decision {
-        /// The message was added to the open chunk.
-        case accepted(Sequence)
-        /// The message duplicates one in the entry at the given index.
-        case duplicate(of: Sequence, at: LogIndex)
-        /// A condition failed.
-        ///
-        /// The reply must wait until the log and the open chunk are committed.
-        case conflict(BatchState.Outcome)
-        /// The publish is refused, and the reply does not wait for a commit.
-        case refusal(BatchState.Outcome)
-
-        static func refused(_ kind: PublishOutcome, detail: String = "") -> Decision {
-            .refusal(BatchState.Outcome(first: .zero, count: 1, kind: kind, detail: detail))
-        }
+    /// The values that the publishes of a run share.
+    private struct Context {
+        let slot: GroupSlot
+        let group: Group
+        let rules: PublishRules
+        /// The earliest timestamp for the next message.
+        var now: Timestamp
+        /// The timestamp of the last message that was added.
+        var newest: Timestamp?
     }
 
     init(_ lower: BrokerDependencies, _ commits: CommitQueue, _ idle: IdleExpiry) {
@@ -71,9 +64,9 @@ final class PublishAdmission: TopicComponent {
         log = lower.storage.log
         disk = lower.storage.disk
         diskReads = lower.storage.diskReads
-        clients = lower.transport.clients
         groups = lower.replicas.groups
         clocks = lower.replicas.clocks
+        ids = lower.replicas.ids
         meta = lower.cluster.meta
         topicSync = lower.cluster.topicSync
         self.commits = commits
@@ -94,136 +87,63 @@ final class PublishAdmission: TopicComponent {
             && (!group.configuration.isRestoring || meta.isCurrent)
     }
 
-    /// Returns whether a publish needs the subject index, which is still loading.
-    func awaitsIndex(_ slot: GroupSlot, _ body: MessageBody) -> Bool {
-        // A publish fits a full topic if it replaces a message, and only the index knows that.
-        let group = groups[slot]
-        let needsIndex =
-            group.configuration.retention.maxPerSubject != nil
-            && (group.configuration.stream.discardsNewPerSubject
-                || !group.configuration.quota.isUnlimited)
-            || group.configuration.stream.copying.republish != nil
-            || body.headers.map(PublishHeaders.needsIndex) ?? false
-        guard needsIndex, topics[slot].awaitsIndex() else { return false }
-        shard.requestSweep(by: shard.now + .milliseconds(5))
+    /// Admits a run, and leaves the outcomes in it. The caller has checked ``mayAdmit(_:)``.
+    ///
+    /// A run may need the subject index or the IDs on disk. If it `mayWait`, it is left untouched
+    /// until they are available. Otherwise only the publishes that need them are refused.
+    ///
+    /// - Parameter willAdmit: Called once it is certain that the run does not wait.
+    /// - Returns: `false` if the run must wait. The topic is then marked as dirty later.
+    func admit(
+        _ run: inout PublishRun,
+        _ slot: GroupSlot,
+        mayWait: Bool,
+        willAdmit: () -> Void = {}
+    ) -> Bool {
+        var context = context(slot, now: clocks.messageTime(slot))
+        let hasIndex = !(context.rules.needsIndex || run.needsIndex) || !awaitsIndex(slot)
+        guard hasIndex || !mayWait, findKeys(&run, context, mayWait: mayWait) else { return false }
+        willAdmit()
+        let isClockRefused = shard.clock.refusesPublishes(as: shard.selfID)
+        let refusal = context.rules.refusal ?? (isClockRefused ? .clockUntrusted : nil)
+        let (publishes, keys) = (run.publishes, run.keys)
+        for index in publishes.indices {
+            do throws(PublishRefusal) {
+                if let refusal { throw PublishRefusal(refusal) }
+                let key = keys.isEmpty ? PublishRun.Key() : keys[index]
+                try admit(publishes[index], key, &context, &run.outcomes)
+            } catch {
+                counters.refusedPublishes += 1
+                run.outcomes.record(error)
+            }
+        }
+        if !keys.isEmpty { ids[slot]?.forgetAnswers() }
+        finish(context)
+        groups.markDirty(slot)
         return true
     }
 
-    /// Returns whether a batch should wait for the subject index.
+    /// Adds a message of this node to the open chunk, unless the topic's state rules it out.
     ///
-    /// The wait holds up all publishes to the topic, and must end before a forwarding node gives up.
-    /// After it, only the publishes that need the index are refused.
-    func awaitsIndex(_ slot: GroupSlot, _ batch: PublishBatch) -> Bool {
-        guard !groups.withTopic(slot, { $0.isIndexComplete }),
-            shard.now.since(batch.since).nanoseconds < shard.limits.answerWait.nanoseconds / 2
-        else { return false }
-        var isWaiting = false
-        batch.visitBodies { encoded in
-            guard !isWaiting, let encoded, let body = try? MessageBody.decode(encoded) else {
-                return
+    /// - Returns: `nil` if the open chunk must be finished first.
+    func append(
+        _ body: MessageBody,
+        _ conditions: PublishConditions,
+        at time: Timestamp,
+        _ slot: GroupSlot
+    ) -> Admission? {
+        var (context, key) = (context(slot, now: time), PublishRun.Key())
+        if !conditions.isDeleteMarker {
+            if context.rules.needsIndex || conditions.rollup == .subject, awaitsIndex(slot) {
+                return .refused(.subjectsUnknown)
             }
-            isWaiting = awaitsIndex(slot, body)
+            key.digest = context.rules.dedupKey.digest(of: body, shard.digester)
         }
-        return isWaiting
-    }
-
-    /// Admits one publish from a client of this node.
-    ///
-    /// The caller has checked ``mayAdmit(_:)``.
-    func admit(_ slot: GroupSlot, _ body: MessageBody, from connection: ConnectionID) {
-        let length = body.encodedLength
-        switch decide(slot, body, length: length) {
-        case .accepted(let sequence):
-            commits.waitForOpenChunk(slot, sequence, from: connection, byteCount: length)
-        case .duplicate(let first, let index):
-            counters.duplicates += 1
-            let ticket = clients.reservePublishReply(to: connection, byteCount: 0)
-            var fence = index
-            if Mutant.duplicateBeforeCommit.isOn { fence = .zero }
-            commits.wait(slot, .duplicate(connection, ticket: ticket, of: first), fence)
-        case .conflict(let outcome):
-            let ticket = clients.reserveReply(for: connection)
-            let answer = CommitWaiter.Answer.conflict(connection, ticket: ticket, outcome)
-            commits.wait(slot, answer, commits.logEnd(slot))
-        case .refusal(let outcome):
-            counters.refusedPublishes += 1
-            let ticket = clients.reserveReply(for: connection)
-            clients.complete(connection, ticket, [commits.reply(outcome, 1, slot)])
+        if let digest = key.digest {
+            key.older = hasSpaceForIDs(slot) ? ids[slot]?.match(digest) ?? .known(nil) : .unknown
         }
-        groups.markDirty(slot)
-    }
-
-    /// Admits the first publishes of a run without headers, and returns their number.
-    ///
-    /// It stops at a refusal or a full chunk. The caller has checked ``mayAdmit(_:)``.
-    func admit(_ slot: GroupSlot, _ run: [NATSPublish], from connection: ConnectionID) -> Int {
-        let group = groups[slot]
-        guard let head = run.first, group.configuration.admitsRuns,
-            !awaitsIndex(slot, MessageBody(payload: head.payload)),
-            !shard.clock.refusesPublishes(as: shard.selfID)
-        else { return 0 }
-        let now = clocks.messageTime(slot)
-        let ownSubject = group.configuration.stream.storesSubjects ? nil : group.ownSubject
-        let (timeToLive, conditions) = (group.configuration.timeToLiveDefault, PublishConditions())
-        var (first, lastTime, count, byteCount) = (Sequence.zero, now, 0, 0)
-        topics.update(slot) { topic in
-            for message in run {
-                var body = MessageBody(payload: message.payload)
-                if ownSubject?.elementsEqual(message.subject) != true {
-                    body.subject = message.subject
-                }
-                let length = body.encodedLength
-                body.timeToLive = timeToLive
-                guard topic.fits(length: length + MessageBody.growthMax, wall: now),
-                    case .accepted(let sequence, let time) = topic.admit(
-                        body,
-                        digest: nil,
-                        wall: now,
-                        conditions: conditions
-                    )
-                else { return }
-                if count == 0 { first = sequence }
-                (lastTime, count, byteCount) = (time, count + 1, byteCount + length)
-            }
-        }
-        guard count > 0 else { return 0 }
-        shard.clock.merge(LogicalTime(hlc: lastTime, lamport: 0))
-        clocks.updatedClock(slot)
-        commits.waitForOpenChunk(slot, first, from: connection, count: count, byteCount: byteCount)
-        groups.markDirty(slot)
-        return count
-    }
-
-    /// Admits a batch, which is answered as a whole once its last message is committed.
-    func admit(_ slot: GroupSlot, _ batch: PublishBatch) {
-        var state = BatchState(target: batch.target)
-        var fence = commits.lastFence(slot)
-        batch.visitBodies { encoded in
-            guard let encoded, let body = try? MessageBody.decode(encoded) else {
-                return state.record(.zero, .tooLarge)
-            }
-            switch decide(slot, body, length: encoded.count) {
-            case .accepted(let sequence):
-                state.record(sequence, .stored, wantsStamp: body.wantsStamp)
-                fence = CommitWaiter.open
-            case .duplicate(let first, let stored):
-                counters.duplicates += 1
-                state.record(first, .duplicate, wantsStamp: body.wantsStamp)
-                if Mutant.duplicateBeforeCommit.isOn { break }
-                fence = max(fence, stored)
-            case .conflict(let outcome):
-                state.record(outcome)
-                fence = max(fence, commits.logEnd(slot))
-            case .refusal(let outcome):
-                counters.refusedPublishes += 1
-                state.record(outcome)
-            }
-        }
-        if fence == CommitWaiter.open, groups[slot].topic.isBuilderEmpty {
-            fence = groups[slot].raft?.lastIndex ?? .zero
-        }
-        commits.wait(for: fence, slot, answering: state)
-        groups.markDirty(slot)
+        defer { finish(context) }
+        return add(body, conditions, key, &context)
     }
 
     /// Returns whether no pending deletion for idleness can affect new messages.
@@ -232,102 +152,162 @@ final class PublishAdmission: TopicComponent {
         return groups[slot].configuration.deleteAfterIdle == nil || idle.hasClaim(slot)
     }
 
-    /// Applies the topic's transform to a publish of `length` encoded bytes, and decides on it.
-    private func decide(_ slot: GroupSlot, _ publish: MessageBody, length: Int) -> Decision {
-        guard let subject = mapper.subject(of: publish, slot) else {
-            return decide(slot, mapped: publish, length: length)
-        }
-        guard subject.count <= SubjectTransform.lengthMax else { return .refused(.tooLarge) }
-        return subject.withUnsafeBytes { subject in
-            var body = publish
-            body.subject = subject
-            return decide(slot, mapped: body, length: body.encodedLength)
-        }
+    // MARK: - The start and the end of a run
+
+    private func context(_ slot: GroupSlot, now: Timestamp) -> Context {
+        let group = groups[slot]
+        return Context(slot: slot, group: group, rules: PublishRules(group.configuration), now: now)
     }
 
-    /// Checks a publish of `length` encoded bytes, and adds it to the open chunk if it passes.
-    private func decide(_ slot: GroupSlot, mapped publish: MessageBody, length: Int) -> Decision {
-        let group = groups[slot]
-        guard !group.configuration.isMirror else { return .refused(.mirror) }
-        guard !group.configuration.isRestoring else { return .refused(.restoring) }
-        guard !group.configuration.stream.isSealed else { return .refused(.sealed) }
-        let sizeMax = group.configuration.stream.messageSizeMax
-        guard
-            sizeMax == 0 || UInt64(publish.payload.count + (publish.headers?.count ?? 0)) <= sizeMax
-        else { return .refused(.overSizeLimit) }
-        guard !shard.clock.refusesPublishes(as: shard.selfID) else {
-            return .refused(.clockUntrusted)
+    private func finish(_ context: Context) {
+        shard.work.charge(steps: groups.subjectBudget.takeSteps())
+        guard let newest = context.newest else { return }
+        shard.clock.merge(LogicalTime(hlc: newest, lamport: 0))
+        clocks.updatedClock(context.slot)
+    }
+
+    /// Returns whether the subject index is still loading.
+    private func awaitsIndex(_ slot: GroupSlot) -> Bool {
+        guard topics[slot].awaitsIndex() else { return false }
+        shard.requestSweep(by: shard.now + .milliseconds(5))
+        return true
+    }
+
+    private func hasSpaceForIDs(_ slot: GroupSlot) -> Bool {
+        if groups.withTopic(slot, { $0.hasSpaceForIDs }) { return true }
+        groups.retryLater(slot)
+        return false
+    }
+
+    /// Computes the deduplication keys of a run, and returns `false` if it should wait for the disk.
+    private func findKeys(_ run: inout PublishRun, _ context: Context, mayWait: Bool) -> Bool {
+        let kind = context.rules.dedupKey
+        guard kind == .content || kind == .id && run.hasIDs else { return true }
+        let (older, hasSpace) = (ids[context.slot], hasSpaceForIDs(context.slot))
+        if mayWait, !hasSpace || older?.isBusy == true { return false }
+        let digester = shard.digester
+        for publish in run.publishes {
+            run.keys.append(PublishRun.Key(digest: kind.digest(of: publish.body, digester)))
         }
-        var body = publish
-        if group.configuration.stream.deleteMarkerTimeToLive > 0, let headers = body.headers,
-            let raised = DeleteMarker.raisingTimeToLive(in: headers, group.configuration)
-        {
-            return raised.withUnsafeBytes { raised in
-                body.headers = raised
-                return store(body, length: body.encodedLength, slot)
+        guard older != nil || !hasSpace else { return true }
+        var isKnown = true
+        for index in run.keys.indices {
+            guard let digest = run.keys[index].digest else { continue }
+            run.keys[index].older = hasSpace ? older?.match(digest) ?? .known(nil) : .unknown
+            if case .unknown = run.keys[index].older { isKnown = false }
+        }
+        return isKnown || !mayWait
+    }
+
+    // MARK: - One publish
+
+    /// Applies the topic's rules for subjects and TTLs to a publish, and stores it.
+    @inline(__always)
+    private func admit(
+        _ publish: PublishRun.Publish,
+        _ key: PublishRun.Key,
+        _ context: inout Context,
+        _ outcomes: inout PublishOutcomes
+    ) throws(PublishRefusal) {
+        guard !publish.isMalformed else { throw PublishRefusal(.tooLarge) }
+        guard !context.rules.isTooLarge(publish.body) else { throw PublishRefusal(.overSizeLimit) }
+        let subject =
+            context.rules.transforms ? mapper.subject(of: publish.body, context.slot) : nil
+        var headers: [UInt8]?
+        if context.rules.raisesTimesToLive, publish.options.has(.timeToLive) {
+            headers = publish.body.headers.flatMap {
+                DeleteMarker.raisingTimeToLive(in: $0, context.group.configuration)
             }
         }
-        return store(body, length: length, slot)
+        guard subject != nil || headers != nil else {
+            return try store(publish.body, publish.options, key, &context, &outcomes)
+        }
+        let subjectCount = subject?.count ?? 0
+        guard subjectCount <= SubjectTransform.lengthMax else { throw PublishRefusal(.tooLarge) }
+        try ((subject ?? []) + (headers ?? [])).withUnsafeBufferPointer {
+            parts throws(PublishRefusal) in
+            let parts = UnsafeRawBufferPointer(parts)
+            var body = publish.body
+            if subject != nil { body.subject = .init(rebasing: parts[..<subjectCount]) }
+            if headers != nil { body.headers = .init(rebasing: parts[subjectCount...]) }
+            let options = headers == nil ? publish.options : PublishOptions(body.headers)
+            try store(body, options, key, &context, &outcomes)
+        }
     }
 
     /// Applies the headers of a publish, and adds it to the open chunk if its conditions hold.
-    private func store(_ publish: MessageBody, length: Int, _ slot: GroupSlot) -> Decision {
-        let group = groups[slot]
+    private func store(
+        _ publish: MessageBody,
+        _ options: PublishOptions,
+        _ key: PublishRun.Key,
+        _ context: inout Context,
+        _ outcomes: inout PublishOutcomes
+    ) throws(PublishRefusal) {
+        let (slot, headers) = (context.slot, publish.headers)
+        if options.has(.expectedTopic),
+            options.value(of: .expectedTopic, in: headers)?.elementsEqual(context.group.nameBytes)
+                != true
+        {
+            throw PublishRefusal(.wrongTopic)
+        }
+        let conditions =
+            options.isPlain
+            ? PublishConditions() : try context.rules.conditions(options, in: headers)
         var body = publish
-        let conditions: PublishConditions
-        do throws(PublishHeaders.Refusal) {
-            let headers = try headers(of: body, slot)
-            conditions = headers.conditions
-            body.timeToLive = try headers.resolvedTimeToLive(
-                isAllowed: group.configuration.allowsTimeToLive,
-                default: group.configuration.timeToLiveDefault
-            )
-            try applyTimeHeaders(&body, slot)
-        } catch {
-            return .refused(error.outcome, detail: error.detail)
-        }
-        let now = clocks.messageTime(slot)
-        let lengthMax = length + MessageBody.growthMax
-        if !groups.withTopic(slot, { $0.fits(length: lengthMax, wall: now) }) {
+        body.timeToLive = try context.rules.timeToLive(options, in: headers)
+        let wantsStamp = options.hasWiberHeader
+        if wantsStamp { body.eventTime = try applyTimeHeaders(options, headers, &context) }
+        if conditions.lastID != nil, !context.group.topic.knowsLastID { findLastID(slot) }
+        var admission = add(body, conditions, key, &context)
+        if admission == nil {
             commits.finishChunk(slot)
+            admission = add(body, conditions, key, &context)
         }
-        if conditions.lastID != nil, !group.topic.knowsLastID { findLastID(slot) }
-        switch append(body, conditions, at: now, slot) {
-        case .accepted(let sequence, _): return .accepted(sequence)
-        case .duplicate(let first, let index): return .duplicate(of: first, at: index)
+        switch admission {
+        case .accepted(let sequence, _): outcomes.recordStored(sequence, wantsStamp: wantsStamp)
+        case .duplicate(let first, let index):
+            counters.duplicates += 1
+            outcomes.recordDuplicate(of: first, at: index, wantsStamp: wantsStamp)
         case .conflict(let last):
-            return .conflict(BatchState.Outcome(first: last, count: 1, kind: .conflict))
+            outcomes.recordConflict(PublishRefusal(.conflict), last: last)
         case .otherID(let last):
-            let id = PublishHeaders.detail(group.topic.lastID.utf8)
-            return .conflict(
-                BatchState.Outcome(first: last, count: 1, kind: .idConflict, detail: id)
-            )
+            let refusal = PublishRefusal(.idConflict, quoting: context.group.topic.lastID.utf8)
+            outcomes.recordConflict(refusal, last: last)
         case .refused(let reason):
             if [.quotaOfBytes, .quotaOfMessages, .quotaOfSubject].contains(reason) {
                 counters.refusedQuota += 1
             }
-            return .refused(reason.outcome)
+            throw PublishRefusal(reason.outcome)
+        case nil: throw PublishRefusal(.tooLarge)
         }
     }
 
-    /// Adds a message that fits to the open chunk, unless the topic's state rules it out.
-    func append(
+    /// Passes a message to the topic's state, or returns `nil` if the open chunk is too full.
+    @inline(__always)
+    private func add(
         _ body: MessageBody,
         _ conditions: PublishConditions,
-        at time: Timestamp,
-        _ slot: GroupSlot
-    ) -> Admission {
-        let group = groups[slot]
-        let digest =
-            conditions.isDeleteMarker
-            ? nil : groups.withTopic(slot) { $0.digest(of: body, shard.digester) }
-        let previous = republisher.previousSequence(of: body, slot)
-        let admission = topics[slot].admit(body, digest: digest, wall: time, conditions: conditions)
-        shard.work.charge(steps: groups.subjectBudget.takeSteps())
-        guard case .accepted(let sequence, let timestamp) = admission else { return admission }
-        shard.clock.merge(LogicalTime(hlc: timestamp, lamport: 0))
-        clocks.updatedClock(slot)
-        if group.configuration.stream.retentionPolicy == .interest,
+        _ key: PublishRun.Key,
+        _ context: inout Context
+    ) -> Admission? {
+        guard case .known(let earlier) = key.older else { return .refused(.idsUnavailable) }
+        let (slot, now) = (context.slot, context.now)
+        let previous =
+            context.rules.republishes ? republisher.previousSequence(of: body, slot) : nil
+        let admission = topics.update(slot) { topic -> Admission? in
+            guard topic.fits(length: body.encodedLength, wall: now) else { return nil }
+            let digest = key.digest
+            return topic.admit(
+                body,
+                digest: digest,
+                earlier: earlier,
+                wall: now,
+                conditions: conditions
+            )
+        }
+        guard case .accepted(let sequence, let time) = admission else { return admission }
+        context.newest = time
+        if context.rules.keepsOnlyWanted,
             interest?.isWanted(sequence, subject: body.subject, slot) == false
         {
             topics[slot].remove(sequence, length: UInt32(clamping: body.encodedLength))
@@ -336,35 +316,22 @@ final class PublishAdmission: TopicComponent {
         return admission
     }
 
-    /// Parses the `Nats-` headers of a publish, and checks them against the topic's configuration.
-    private func headers(
-        of body: MessageBody,
-        _ slot: GroupSlot
-    ) throws(PublishHeaders.Refusal) -> PublishHeaders {
-        guard let headers = body.headers else { return PublishHeaders() }
-        if let topic = NATSHeaders.value(of: "Nats-Expected-Stream", in: headers),
-            !topic.elementsEqual(groups[slot].nameBytes)
-        {
-            throw PublishHeaders.Refusal(.wrongTopic)
-        }
-        return try PublishHeaders(headers, allowsRollup: groups[slot].configuration.allowsRollup)
-    }
-
-    /// Sets a message's event time, and advances the logical clocks past its publisher's values.
+    /// Advances the logical clocks past a publisher's values, and returns the message's event time.
     private func applyTimeHeaders(
-        _ body: inout MessageBody,
-        _ slot: GroupSlot
-    ) throws(PublishHeaders.Refusal) {
-        guard body.wantsStamp, let headers = body.headers else { return }
+        _ options: PublishOptions,
+        _ headers: UnsafeRawBufferPointer?,
+        _ context: inout Context
+    ) throws(PublishRefusal) -> Timestamp? {
         // This topic's own values are plausible even if they are in the future.
         var limit = shard.clock.clientLimit
-        let topic = groups.withTopic(slot) {
+        let topic = groups.withTopic(context.slot) {
             LogicalTime(hlc: $0.newestTime, lamport: $0.tail.nextLamport)
         }
         limit.merge(topic)
-        let parsed = try TimeHeaders(headers, limit: limit)
-        body.eventTime = parsed.eventTime
+        let parsed = try TimeHeaders(options, in: headers, limit: limit)
         shard.clock.merge(parsed.after)
+        context.now = clocks.messageTime(context.slot)
+        return parsed.eventTime
     }
 
     // MARK: - The last message ID
@@ -452,19 +419,10 @@ final class PublishAdmission: TopicComponent {
     }
 }
 
-extension TopicConfiguration {
-    /// Whether the topic's state alone decides on a publish without headers.
-    fileprivate var admitsRuns: Bool {
-        !importsMessages && !stream.isSealed && stream.messageSizeMax == 0 && dedupKey != .content
-            && stream.retentionPolicy != .interest && stream.copying.transform == nil
-            && stream.copying.republish == nil
-    }
-}
-
 extension AdmissionRefusal {
     fileprivate var outcome: PublishOutcome {
         switch self {
-        case .dedupMemoryFull: .dedupFull
+        case .idsUnavailable: .idsUnavailable
         case .subjectMemoryFull: .subjectsFull
         case .subjectsUnknown: .subjectsUnknown
         case .deadlineMemoryFull: .timesToLiveFull

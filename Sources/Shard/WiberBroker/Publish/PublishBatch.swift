@@ -58,33 +58,37 @@ struct PublishBatch {
 
     /// Adds a client's publish.
     mutating func append(_ body: MessageBody, connection: ConnectionID, ticket: UInt64) {
+        append(body)
+        assign(1, to: connection, ticket: ticket)
+    }
+
+    /// Adds a publish, which the caller must then ``assign(_:to:ticket:)`` to its client.
+    mutating func append(_ body: MessageBody) {
         bodies.appendInteger(UInt32(body.encodedLength))
         body.encode(into: &bodies)
         count += 1
+    }
+
+    /// Records who gets the outcomes of the last `count` publishes.
+    mutating func assign(_ count: Int, to connection: ConnectionID, ticket: UInt64) {
         guard case .clients(var runs) = target else { return }
         target = .clients([])
         if let last = runs.last, last.connection == connection, last.ticket == ticket {
-            runs[runs.count - 1].count += 1
+            runs[runs.count - 1].count += UInt32(count)
         } else {
-            runs.append(Run(connection: connection, ticket: ticket, count: 1))
+            runs.append(Run(connection: connection, ticket: ticket, count: UInt32(count)))
         }
         target = .clients(runs)
     }
 
     /// Calls `visit` once for each publish, in order, with its body or with `nil` if it is
     /// truncated.
-    func visitBodies(_ visit: (UnsafeRawBufferPointer?) -> Void) {
-        bodies.withUnsafeBytes { bytes in
-            var reader = ByteReader(bytes)
-            for _ in 0..<count {
-                if let length = try? reader.integer(UInt32.self),
-                    let body = try? reader.slice(Int(length))
-                {
-                    visit(body)
-                } else {
-                    visit(nil)
-                }
-            }
+    ///
+    /// `bytes` are the batch's ``bodies``, which the caller may thus go on borrowing.
+    func visitBodies(in bytes: UnsafeRawBufferPointer, _ visit: (UnsafeRawBufferPointer?) -> Void) {
+        var reader = ByteReader(bytes)
+        for _ in 0..<count {
+            visit((try? reader.integer(UInt32.self)).flatMap { try? reader.slice(Int($0)) })
         }
     }
 }

@@ -87,21 +87,12 @@ extension Publisher {
         case .stored where forward.batch.isRequests: break
         case .diskFull where forward.batch.isRequests: refuse(requests: forward.batch)
         case .stored:
-            let outcomes = reply.runs.map {
-                BatchState.Outcome(
-                    first: $0.first,
-                    count: $0.count,
-                    kind: $0.outcome,
-                    stamp: $0.stamp,
-                    detail: $0.detail
-                )
-            }
-            let total = outcomes.reduce(0) { $0 + UInt64($1.count) }
+            let total = reply.runs.reduce(0) { $0 + UInt64($1.count) }
             guard total == UInt64(forward.batch.count),
                 case .clients(let runs) = forward.batch.target,
                 let slot = groups.slotOfGroup[forward.group]
             else { return failUnknown(forward) }
-            commits.answer(runs, outcomes, of: slot)
+            commits.answer(runs, reply.runs, of: slot)
         case .notLeader: retry(forward)
         case .diskFull:
             guard case .clients(let runs) = forward.batch.target else { return }

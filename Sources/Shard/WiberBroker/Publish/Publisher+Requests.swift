@@ -123,18 +123,21 @@ extension NATSPublish {
 
 extension PublishBatch {
     fileprivate func visitRequests(_ visit: (NATSPublish) -> Void) {
-        visitBodies { encoded in
-            guard let encoded, let body = try? MessageBody.decode(encoded),
-                let subject = body.subject
-            else { return }
-            visit(
-                NATSPublish(
-                    subject: subject,
-                    reply: body.id,
-                    headers: body.headers,
-                    payload: body.payload
+        bodies.withUnsafeBytes { bytes in
+            visitBodies(in: bytes) { encoded in
+                guard let encoded, let body = try? MessageBody.decode(encoded),
+                    let subject = body.subject
+                else { return }
+                let (reply, headers) = (body.id, body.headers)
+                visit(
+                    NATSPublish(
+                        subject: subject,
+                        reply: reply,
+                        headers: headers,
+                        payload: body.payload
+                    )
                 )
-            )
+            }
         }
     }
 }

@@ -46,6 +46,8 @@ package final class Publisher: TopicComponent {
     /// The groups whose open chunk is finished once the log thread is free.
     private var postponedSlots: [GroupSlot] = []
     var counters = Counters()
+    /// The buffers of the last run.
+    private var spareRun = PublishRun()
 
     final class State {
         /// The batches that wait for the leader, oldest first.
@@ -94,55 +96,62 @@ package final class Publisher: TopicComponent {
 
     // MARK: - Accepting publishes
 
-    /// Accepts a client's publish to the topic at `slot`.
+    /// Accepts a client's publishes to the topic at `slot`, which `fill` adds to a run.
     ///
-    /// The client receives exactly one reply, through the reply queue of its connection.
-    package func publish(_ slot: GroupSlot, _ body: MessageBody, from connection: ConnectionID) {
+    /// The client receives exactly one reply for each, through the reply queue of its connection.
+    package func publish(
+        to slot: GroupSlot,
+        from connection: ConnectionID,
+        _ fill: (inout PublishRun) -> Void
+    ) {
+        withRun { run in
+            fill(&run)
+            counters.publishes += UInt64(run.count)
+            let state = states[slot]
+            guard state.outbox.isEmpty, state.outstandingForwards == 0, admission.mayAdmit(slot),
+                admission.admit(&run, slot, mayWait: true)
+            else { return queue(run, slot, from: connection) }
+            commits.answer(run, of: connection, slot)
+        }
+    }
+
+    /// Adds a publish of this node to the topic's outbox, or refuses it.
+    func queue(_ body: MessageBody, _ slot: GroupSlot, from connection: ConnectionID) {
         counters.publishes += 1
-        // A publish that wants logical clocks in its acknowledgement always goes into a batch,
-        // because the direct path records only sequences.
-        if states[slot].outbox.isEmpty, states[slot].outstandingForwards == 0,
-            admission.mayAdmit(slot),
-            !body.wantsStamp, !admission.awaitsIndex(slot, body)
-        {
-            return admission.admit(slot, body, from: connection)
-        }
-        queue(slot, body, from: connection)
-    }
-
-    /// Accepts a client's consecutive publishes without headers, as if one by one.
-    package func publish(_ slot: GroupSlot, _ run: [NATSPublish], from connection: ConnectionID) {
-        var rest = run[...]
-        if states[slot].outbox.isEmpty, states[slot].outstandingForwards == 0,
-            admission.mayAdmit(slot)
-        {
-            let count = admission.admit(slot, run, from: connection)
-            counters.publishes += UInt64(count)
-            rest.removeFirst(count)
-        }
-        for message in rest {
-            var body = MessageBody(payload: message.payload)
-            if groups[slot].stores(message.subject) { body.subject = message.subject }
-            publish(slot, body, from: connection)
+        withRun { run in
+            run.append(body, PublishOptions(nil))  // The leader reads the headers.
+            queue(run, slot, from: connection)
         }
     }
 
-    /// Adds a publish to the topic's outbox, or refuses it.
-    func queue(_ slot: GroupSlot, _ body: MessageBody, from connection: ConnectionID) {
-        guard !groups[slot].isLost else {
-            return clients.refuse(connection, .lost, groups[slot].lostText)
+    private func withRun<Value>(_ body: (inout PublishRun) -> Value) -> Value {
+        var run = PublishRun()
+        swap(&run, &spareRun)
+        defer {
+            run.removeAll()
+            swap(&run, &spareRun)
         }
-        let length = body.encodedLength
-        guard states[slot].outboxBytes + length <= shard.limits.outboxBytes else {
-            return clients.refuse(
-                connection,
-                .overloaded,
-                "Topic \(groups[slot].configuration.name) has \(states[slot].outboxBytes)"
+        return body(&run)
+    }
+
+    /// Adds the publishes of a run to the topic's outbox, and refuses those that do not fit.
+    private func queue(_ run: PublishRun, _ slot: GroupSlot, from connection: ConnectionID) {
+        var rest = run.publishes[...]
+        while let first = rest.first {
+            let room = shard.limits.outboxBytes - states[slot].outboxBytes
+            if groups[slot].isLost {
+                clients.refuse(connection, .lost, groups[slot].lostText)
+            } else if first.body.encodedLength > room {
+                let text =
+                    "Topic \(groups[slot].configuration.name) has \(states[slot].outboxBytes)"
                     + " bytes waiting for its leader. The message was not stored. Try again at a"
                     + " lower rate."
-            )
+                clients.refuse(connection, .overloaded, text)
+            } else {
+                rest.removeFirst(enqueue(rest, room: room, slot, from: connection) - 1)
+            }
+            rest.removeFirst()
         }
-        enqueue(slot, body, from: connection, length: length)
     }
 
     /// Appends a batch to the topic's outbox, unless the batch is empty.
@@ -154,26 +163,37 @@ package final class Publisher: TopicComponent {
         groups.markDirty(slot)
     }
 
-    /// Adds one publish of `length` encoded bytes to the newest batch in the outbox.
+    /// Adds the first publish to the newest batch, and more while they fit, and returns their number.
     private func enqueue(
+        _ publishes: ArraySlice<PublishRun.Publish>,
+        room: Int,
         _ slot: GroupSlot,
-        _ body: MessageBody,
-        from connection: ConnectionID,
-        length: Int
-    ) {
-        let newest = openBatch(slot, forRequests: false)
+        from connection: ConnectionID
+    ) -> Int {
+        let (state, newest) = (states[slot], openBatch(slot, forRequests: false))
+        var (count, byteCount) = (0, 0)
+        func fill(_ batch: inout PublishBatch) {
+            for publish in publishes {
+                let length = publish.body.encodedLength
+                guard count == 0 || !batch.isFull && byteCount + length <= room else { return }
+                batch.append(publish.body)
+                (count, byteCount) = (count + 1, byteCount + length)
+            }
+        }
+        fill(&state.outbox[newest])
         let ticket: UInt64
-        if let run = states[slot].outbox[newest].newestRun, run.connection == connection,
-            clients[connection]?.replies.isNewest(run.ticket) == true
+        if let run = state.outbox[newest].newestRun, run.connection == connection,
+            let channel = clients[connection], channel.replies.isNewest(run.ticket)
         {
-            clients[connection]?.replies.extend(run.ticket, byteCount: length)
+            channel.replies.extend(run.ticket, count: count, byteCount: byteCount)
             ticket = run.ticket
         } else {
-            ticket = clients.reservePublishReply(to: connection, byteCount: length)
+            ticket = clients.reservePublishReply(to: connection, count: count, byteCount: byteCount)
         }
-        states[slot].outbox[newest].append(body, connection: connection, ticket: ticket)
-        states[slot].outboxBytes += length
+        state.outbox[newest].assign(count, to: connection, ticket: ticket)
+        state.outboxBytes += byteCount
         groups.markDirty(slot)
+        return count
     }
 
     /// Returns the position in the outbox of a batch that can take another body of this kind.
@@ -242,10 +262,7 @@ package final class Publisher: TopicComponent {
                 popOutbox(slot)
                 perform(requests: batch, slot)
             } else if !batch.isRequests, admission.mayAdmit(slot), outstanding == 0 {
-                if admission.awaitsIndex(slot, batch) { return }
-                popOutbox(slot)
-                shard.work.charge(bytes: 2 * batch.byteCount + batch.count * WorkMeter.step)
-                admission.admit(slot, batch)
+                guard admitFirst(batch, slot) else { return }
             } else if !batch.isRequests, refusesForFullDisk(slot) {
                 popOutbox(slot)
                 refuseForFullDisk(batch, slot)
@@ -260,6 +277,23 @@ package final class Publisher: TopicComponent {
                 forward(slot, batch, to: target)
             } else {
                 return tryAnotherReplica(slot)
+            }
+        }
+    }
+
+    /// Admits the first batch of the outbox as a run, or returns `false` if it must wait.
+    private func admitFirst(_ batch: PublishBatch, _ slot: GroupSlot) -> Bool {
+        // The wait holds up all publishes to the topic, and must end before a forwarding node gives
+        // up.
+        let waited = shard.now.since(batch.since).nanoseconds
+        let mayWait = waited < shard.limits.answerWait.nanoseconds / 2
+        shard.work.charge(bytes: 2 * batch.byteCount + batch.count * WorkMeter.step)
+        return batch.bodies.withUnsafeBytes { bytes in
+            withRun { run in
+                batch.visitBodies(in: bytes) { run.append(encoded: $0) }
+                let isAdmitted = admission.admit(&run, slot, mayWait: mayWait) { popOutbox(slot) }
+                if isAdmitted { commits.answer(run.outcomes, to: batch.target, slot) }
+                return isAdmitted
             }
         }
     }
@@ -297,7 +331,7 @@ package final class Publisher: TopicComponent {
 
     /// Refuses the publishes that have waited too long for a leader.
     ///
-    /// A leader that admits publishes holds them only for the subject index, which has its own limit.
+    /// A leader that admits publishes holds them only for the disk, and that wait has its own limit.
     package func sweep(_ slot: GroupSlot) {
         guard hasQueued(slot), states[slot].outstandingForwards > 0 || !admission.mayAdmit(slot)
         else { return }

@@ -22,32 +22,32 @@ struct TimeHeaders {
     /// The values of `Wiber-After` and `Wiber-Lamport`, which the message's clocks must exceed.
     private(set) var after = LogicalTime.zero
 
-    /// Parses a header block, and refuses logical clock values above `limit`.
-    init(_ headers: UnsafeRawBufferPointer, limit: LogicalTime) throws(PublishHeaders.Refusal) {
-        if let text = Self.text(of: "Wiber-Event-Time", in: headers) {
-            eventTime = Timestamp(eventTime: text)
-            guard eventTime != nil else { throw PublishHeaders.Refusal(.eventTimeInvalid) }
+    /// Parses the values, and refuses logical clocks above `limit`.
+    init(
+        _ options: PublishOptions,
+        in headers: UnsafeRawBufferPointer?,
+        limit: LogicalTime
+    ) throws(PublishRefusal) {
+        func text(of header: PublishOptions.Header) -> String? {
+            options.valueOrEmpty(of: header, in: headers).map {
+                String(decoding: $0, as: UTF8.self)
+            }
         }
-        if let text = Self.text(of: "Wiber-After", in: headers) {
+        if let text = text(of: .eventTime) {
+            eventTime = Timestamp(eventTime: text)
+            guard eventTime != nil else { throw PublishRefusal(.eventTimeInvalid) }
+        }
+        if let text = text(of: .after) {
             guard let value = UInt64(text), value <= limit.hlc.rawValue else {
-                throw PublishHeaders.Refusal(.afterInvalid)
+                throw PublishRefusal(.afterInvalid)
             }
             after.hlc = Timestamp(value)
         }
-        if let text = Self.text(of: "Wiber-Lamport", in: headers) {
+        if let text = text(of: .lamport) {
             guard let value = UInt64(text), value <= limit.lamport else {
-                throw PublishHeaders.Refusal(.lamportInvalid)
+                throw PublishRefusal(.lamportInvalid)
             }
             after.lamport = value
         }
     }
-
-    private static func text(of name: StaticString, in headers: UnsafeRawBufferPointer) -> String? {
-        NATSHeaders.valueOrEmpty(of: name, in: headers).map { String(decoding: $0, as: UTF8.self) }
-    }
-}
-
-extension MessageBody {
-    /// Whether the acknowledgement includes the message's logical clocks.
-    var wantsStamp: Bool { headers.map(NATSHeaders.hasWiberHeader) ?? false }
 }

@@ -226,9 +226,7 @@ package final class SubjectIndexer: TopicComponent {
 
     private func finishRollups(in chunks: [Chunk], _ slot: GroupSlot) {
         for chunk in chunks {
-            topics[slot].finishRollups(in: chunk) { body in
-                body.headers.flatMap { try? PublishHeaders.rollup($0) } == .subject
-            }
+            topics[slot].finishRollups(in: chunk) { $0.rollup == .subject }
             work.charge(steps: groups.subjectBudget.takeSteps())
             groups.markActive(slot)
         }

@@ -18,6 +18,11 @@ final class Permit {
 
     init(_ permissions: Permissions) { self.permissions = permissions }
 
+    /// Whether each message for the client must be checked or noted.
+    var checksDeliveries: Bool {
+        !permissions.subscribe.deny.isEmpty || permissions.responses != nil
+    }
+
     /// Returns whether the client may publish to `subject`, which may use up a permitted reply.
     func admitPublish(to subject: UnsafeRawBufferPointer, at now: Instant) -> Bool {
         guard Subject.isValid(subject) else { return false }

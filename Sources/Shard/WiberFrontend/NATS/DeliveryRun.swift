@@ -1,53 +1,101 @@
 import WiberBase
 import WiberClientProtocols
+import WiberShardContext
 import WiberSubject
 
-/// Consecutive messages of a consumer for one subscriber, which share a lookup (decision 47).
+/// Consecutive messages for one subscription of a local client (decision 60).
 ///
-/// Each message goes straight to the client's output, so it keeps its order with other traffic. Only
-/// the counters wait for the end of the run.
+/// Every message for a NATS client is written through a run. It goes straight to the client's
+/// output, so it keeps its order with other traffic. Counters and limits wait for the run's end.
 struct DeliveryRun {
-    /// The limits after which the receiver's backlog is checked again.
-    private static let limit = (count: 256, bytes: 32 << 10)
-
-    private var target: [UInt8] = []
-    /// `nil` if each message to ``target`` must be routed on its own.
-    private var receiver: NATSRouter.RunReceiver?
-    private var hasHeaders = false
+    let id: SubscriptionID
+    private let subscription: NATSSubscription
+    private let client: NATSClient
+    private let sid: [UInt8]
+    private let hasHeaders: Bool
+    /// The client's permissions, if they depend on each message.
+    private let permit: Permit?
+    private let countMax: Int
     private var count = 0
-    private var bytes = 0
+    /// The size of the headers and payloads, and the size of what was copied, in bytes.
+    private var bytes = (carried: 0, copied: 0)
 
-    /// Writes a message, or returns `false` if the caller must route it.
-    mutating func append(_ message: NATSPublish, to target: [UInt8], _ router: NATSRouter) -> Bool {
-        if target != self.target || count >= Self.limit.count || bytes >= Self.limit.bytes {
-            end(router)
-            begin(target, router)
-        }
-        guard let receiver else { return false }
-        NATSWriter.message(
-            message,
-            sid: receiver.sid,
-            hasHeaders: hasHeaders,
-            into: &receiver.client.output.tail
-        )
+    /// Begins a run, unless the subscription is not a local client's that accepts from `sender`.
+    init?(_ id: SubscriptionID, from sender: NATSClient?, _ router: NATSRouter) {
+        guard let subscription = router.hub[id],
+            case .client(let client, let sid) = subscription.target, client.accepts(from: sender)
+        else { return nil }
+        (self.id, self.subscription, self.client, self.sid) = (id, subscription, client, sid)
+        hasHeaders = client.options.hasHeaders
+        permit = client.session.permit.flatMap { $0.checksDeliveries ? $0 : nil }
+        // Any message may be the last of a limited or a restricted subscription.
+        countMax = subscription.max > 0 || permit != nil ? 1 : 256
+        if client.output.isEmpty { client.output.tail.reserveCapacity(client.outputCapacity) }
+    }
+
+    /// Whether the run must end, so that the client's backlog is checked.
+    var isFull: Bool { count >= countMax || bytes.copied >= 32 << 10 }
+
+    /// Writes a message, or returns `false` if the client's permissions withhold it.
+    @inline(__always)
+    mutating func append(_ fanOut: inout FanOut, _ router: NATSRouter) -> Bool {
+        if let permit, !router.admit(&fanOut, to: id, of: client, permit) { return false }
+        fanOut.write(sid: sid, hasHeaders: hasHeaders, into: &client.output)
         count += 1
-        bytes += message.payload.count + (message.headers?.count ?? 0)
+        bytes.carried += fanOut.byteCount
+        bytes.copied += fanOut.ownBytes + sid.count
         return true
     }
 
-    mutating func end(_ router: NATSRouter) {
-        if let receiver { router.endRun(of: count, bytes: bytes, to: receiver) }
-        self = DeliveryRun()
+    /// Counts the messages, and slows down their sender or disconnects the client if it is behind.
+    func end(from sender: NATSClient?, _ router: NATSRouter) {
+        guard count > 0 else { return router.limitCopies(for: client) }
+        router.didWrite(count, bytes: bytes.carried, copied: bytes.copied, to: client)
+        router.hub.delivered(subscription, id, count: count)
+        router.limitCopies(for: client)
+        router.limitBacklog(of: client, from: sender)
+    }
+}
+
+/// Sends this node's own messages, and keeps a run open while they have the same receiver.
+struct OwnSender {
+    private let router: NATSRouter
+    private var run: DeliveryRun?
+    /// Whether a message was routed to a congested peer link.
+    private(set) var hitCongestedLink = false
+
+    init(_ router: NATSRouter) { self.router = router }
+
+    /// The subscription of the open run.
+    var receiver: SubscriptionID? { run?.id }
+
+    /// Sends a payload to an inbox, which is likely to occur only once.
+    @inline(__always)
+    mutating func reply(_ payload: UnsafeRawBufferPointer, to inbox: UnsafeRawBufferPointer) {
+        let message = NATSPublish(subject: inbox, payload: payload)
+        send(message, by: nil, to: router.hub.table.onlyMatch(inbox))
     }
 
-    private mutating func begin(_ target: [UInt8], _ router: NATSRouter) {
-        self.target = target
-        guard !target.withUnsafeBytes(router.mustPostpone) else { return }
-        let matches = target.withUnsafeBytes { router.hub.match($0) }
-        guard matches.queues.isEmpty, matches.plain.count == 1,
-            let found = router.runReceiver(matches.plain[0], of: nil)
-        else { return }
-        router.beginRun(to: found)
-        (receiver, hasHeaders) = (found, found.client.options.hasHeaders)
+    /// Sends a message that is routed by `target`, or by its subject if that is `nil`.
+    ///
+    /// `only` is the one subscription that matches, or `nil` if the router must find them.
+    @inline(__always)
+    mutating func send(
+        _ message: NATSPublish,
+        by target: UnsafeRawBufferPointer?,
+        to only: SubscriptionID?
+    ) {
+        if run?.id != only {
+            endRun()
+            run = only.flatMap { DeliveryRun($0, from: nil, router) }
+        }
+        guard run != nil else {
+            if router.routeOwn(message, by: target).hitCongestedLink { hitCongestedLink = true }
+            return
+        }
+        var fanOut = FanOut(message, by: target ?? message.subject)
+        if run?.append(&fanOut, router) != true || run?.isFull == true { endRun() }
     }
+
+    mutating func endRun() { run.take()?.end(from: nil, router) }
 }

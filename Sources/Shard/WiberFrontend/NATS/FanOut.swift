@@ -39,6 +39,15 @@ struct FanOut {
     /// The size of the parts that each subscriber gets, in bytes.
     private var copiedCount: Int { byteCount + message.subject.count + (message.reply?.count ?? 0) }
 
+    /// The approximate memory that ``write(sid:hasHeaders:into:)`` adds to an output, in bytes.
+    var ownBytes: Int {
+        guard isShared else { return copiedCount + 32 }
+        func saved(_ part: SharedPayload?) -> Int {
+            part.map { $0.contents.bytes.count - 128 } ?? 0
+        }
+        return copiedCount + 32 - saved(subject) - saved(reply) - saved(headers) - saved(payload)
+    }
+
     private var isShared: Bool {
         payload != nil || headers != nil || subject != nil || reply != nil
     }

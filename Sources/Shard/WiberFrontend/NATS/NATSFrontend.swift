@@ -20,12 +20,12 @@ final class NATSFrontend {
     let router: NATSRouter
     private let announcer: InfoAnnouncer
     /// The router of JetStream requests; `nil` if the API is disabled.
-    private let jetStream: RequestRouter?
+    let jetStream: RequestRouter?
 
-    /// The publishes of the current run, which borrow the input that is being performed.
-    var run: [NATSPublish] = []
-    /// The start of the acknowledgements of the topic that last sent one.
-    var lastAcknowledged: (group: GroupID, start: [UInt8])?
+    /// The buffers of the last run of publishes.
+    var spareRun = InputRun()
+    /// The start of the acknowledgements of the topics that have recently sent one.
+    var acknowledgementStarts: [GroupID: [UInt8]] = [:]
 
     /// The bytes that are copied to complete an operation; most operations are shorter.
     private static let joinedBytesMax = 4 << 10
@@ -171,7 +171,6 @@ final class NATSFrontend {
     /// Performs the complete operations in `bytes`, and returns the number of bytes consumed.
     private func perform(_ bytes: UnsafeRawBufferPointer, _ client: NATSClient) -> Int {
         var offset = 0
-        var nextRun = 0
         let payloadMax = shard.limits.clients.payloadBytes
         while offset < bytes.count, !client.isClosing, !client.isHeld {
             let rest = UnsafeRawBufferPointer(rebasing: bytes[offset...])
@@ -191,20 +190,7 @@ final class NATSFrontend {
                 }
                 offset += consumed
                 shard.work.charge(bytes: consumed + WorkMeter.step)
-                perform(operation, client)
-                if case .publish(let publish) = operation, nextRun <= offset, offset < bytes.count,
-                    !client.isHeld, !client.isClosing, topicSync.unconfirmedTopics == nil
-                {
-                    let used = performRun(
-                        after: publish,
-                        in: .init(rebasing: bytes[offset...]),
-                        client
-                    )
-                    offset += used
-                    shard.work.charge(bytes: 2 * used)
-                    // Input that has no runs should not pay for an attempt after each message.
-                    if used == 0 { nextRun = offset + 4 << 10 }
-                }
+                offset += perform(operation, following: .init(rebasing: bytes[offset...]), client)
             case .failed(let failure): fail(client, failure)
             }
         }
@@ -213,9 +199,14 @@ final class NATSFrontend {
 
     // MARK: Operations
 
-    private func perform(_ operation: NATSOperation, _ client: NATSClient) {
+    /// Performs an operation, and returns how many bytes of `following` it has consumed as well.
+    private func perform(
+        _ operation: NATSOperation,
+        following: UnsafeRawBufferPointer,
+        _ client: NATSClient
+    ) -> Int {
         switch operation {
-        case .publish(let publish): self.publish(publish, client)
+        case .publish(let publish): return self.publish(publish, following: following, client)
         case .subscribe(let request):
             subscribe(request, client)
             router.stallIfLinksAreFull(client)
@@ -253,65 +244,7 @@ final class NATSFrontend {
             }
         case .ignored: break
         }
-    }
-
-    /// Counts a client's publishes; `bytes` is the size of their headers and payloads.
-    func didReceive(_ count: Int, bytes: Int, from client: NATSClient) {
-        client.messagesIn &+= UInt64(count)
-        sessions.counters.natsMessagesIn &+= UInt64(count)
-        client.bytesIn &+= UInt64(bytes)
-        sessions.counters.natsBytesIn &+= UInt64(bytes)
-    }
-
-    private func publish(_ publish: NATSPublish, _ client: NATSClient) {
-        didReceive(1, bytes: publish.payload.count + (publish.headers?.count ?? 0), from: client)
-        // Headers are searched several times.
-        shard.work.charge(bytes: 8 * (publish.headers?.count ?? 0))
-        if client.options.isPedantic, !Subject.isLiteral(publish.subject) {
-            // This is only a warning: the message is still published and acknowledged.
-            NATSWriter.error("Invalid Publish Subject", into: &client.output.tail)
-        }
-        if NATSReserved.isSubject(publish.subject) {
-            return NATSWriter.violation(publishTo: publish.subject, into: &client.output.tail)
-        }
-        if let reply = publish.reply, NATSReserved.isReply(reply) {
-            return NATSWriter.violation(replyTo: reply, into: &client.output.tail)
-        }
-        if let permit = client.session.permit, !router.admit(publish, from: client, permit) {
-            return
-        }
-        sendOK(to: client)
-        // `nats trace` only asks where a message would go. Tracing is not supported yet.
-        if publish.headers.map(NATSHeaders.isTraceOnly) == true { return }
-        let isJetStream = JetStreamSubject.isJetStream(publish.subject)
-        if isJetStream, performJetStream(publish, client) { return }
-        let outcome = router.route(publish, from: client)
-        if let group = outcome.topic { return store(publish, in: group, from: client) }
-        if isJetStream, !outcome.hasReceiver, jetStream?.refuseUnknown(publish) == true { return }
-        if refuseUnconfirmed(publish, hasReceiver: outcome.hasReceiver, from: client) { return }
-        guard !outcome.hasReceiver, let reply = publish.reply, client.options.wantsNoResponders
-        else {
-            return
-        }
-        router.answerNoResponders(reply, publish.subject, client)
-    }
-
-    /// Passes a request to the JetStream API, or returns `false` if it addresses no endpoint.
-    private func performJetStream(_ publish: NATSPublish, _ client: NATSClient) -> Bool {
-        let endpoint = jetStream?.route(publish, with: client.session.permit?.permissions) {
-            publish.reply.flatMap { router.subscription(of: client, to: $0)?.rawValue }
-        } isPrivate: {
-            router.isPrivateInbox($0, of: client)
-                || router.isUnusedInbox($0, beside: publish.reply, of: client)
-        }
-        guard let endpoint else { return false }
-        if endpoint.isAdministrative {
-            let subject = String(decoding: publish.subject, as: UTF8.self)
-            sessions.accessLog.audit(client.session, "publish \(subject)", outcome: "requested")
-        }
-        // Subscribers can watch the API's traffic, as on nats-server.
-        if router.hub.watch.jetStreamCount > 0 { router.route(publish, from: client) }
-        return true
+        return 0
     }
 
     private func subscribe(_ request: NATSSubscribe, _ client: NATSClient) {
@@ -340,7 +273,7 @@ final class NATSFrontend {
     }
 
     /// Sends `+OK` if the client is in verbose mode.
-    private func sendOK(to client: NATSClient) {
+    func sendOK(to client: NATSClient) {
         if client.options.isVerbose { client.output.tail.appendLiteral("+OK\r\n") }
     }
 

@@ -20,7 +20,7 @@ struct NATSHub {
     /// Indexed by `SubscriptionID`; unused entries are `nil`.
     private var subscriptions: ContiguousArray<NATSSubscription?> = []
     private var freeIndices: [Int] = []
-    private var topicCount = 0
+    private(set) var topicCount = 0
     /// The subscriptions with which each topic captures its subjects.
     var subscriptionsOfTopic: [GroupID: [SubscriptionID]] = [:]
     /// The numbers of subscriptions that were added and removed since the start.
@@ -206,8 +206,9 @@ struct NATSHub {
     }
 
     /// Counts a delivery, and removes the subscription if it has reached its limit.
-    mutating func delivered(_ subscription: NATSSubscription, _ id: SubscriptionID) {
-        subscription.delivered &+= 1
+    mutating func delivered(_ subscription: NATSSubscription, _ id: SubscriptionID, count: Int = 1)
+    {
+        subscription.delivered &+= UInt64(count)
         if subscription.max > 0, subscription.delivered >= subscription.max { remove(id) }
     }
 

@@ -14,7 +14,9 @@ final class NATSOutlet: MessageOutlet {
     private let publisher: Publisher
     private let sessions: SessionTable
     private let router: NATSRouter
-    private var run = DeliveryRun()
+    private var sender: OwnSender
+    /// The target of the sender's open run.
+    private var lastTarget: [UInt8] = []
 
     /// The output of a turn at which a client counts as congested, in bytes.
     private static let clientBytesMax = 1 << 20
@@ -24,6 +26,7 @@ final class NATSOutlet: MessageOutlet {
         publisher = lower.broker.publisher
         self.sessions = sessions
         self.router = router
+        sender = OwnSender(router)
     }
 
     /// Returns the best reach among the matching subscriptions.
@@ -55,11 +58,18 @@ final class NATSOutlet: MessageOutlet {
     }
 
     func deliver(_ message: NATSPublish, to target: [UInt8]) {
-        guard !run.append(message, to: target, router) else { return }
-        target.withUnsafeBytes { send(message, to: $0) }
+        var only = target == lastTarget ? sender.receiver : nil
+        target.withUnsafeBytes { bytes in
+            if only == nil, !router.mustPostpone(bytes) {
+                let matches = router.hub.match(bytes)
+                if matches.queues.isEmpty, matches.plain.count == 1 { only = matches.plain[0] }
+                lastTarget = target
+            }
+            sender.send(message, by: bytes, to: only)
+        }
     }
 
-    func endDeliveries() { run.end(router) }
+    func endDeliveries() { sender.endRun() }
 
     func publish(_ message: NATSPublish, hops: UInt8) {
         store(message, hops: hops, router.routeOwn(message, storedHops: hops))

@@ -94,33 +94,15 @@ extension NATSRouter {
     /// - Returns: Whether the link to one of them is congested.
     @discardableResult
     func send(
-        _ message: NATSPublish,
+        _ run: UnsafeBufferPointer<NATSPublish>,
         by target: UnsafeRawBufferPointer?,
         from sender: NATSClient?
     ) -> Bool {
         var hitCongestedLink = false
         for peerIndex in hub.routes.indices where hub.routes[peerIndex].isWanted {
-            var routed = RoutedMessage(
-                message: message,
-                isPlain: hub.routes[peerIndex].isPlain,
-                queues: []
-            )
-            routed.target = target
-            var length = 0
-            for queue in hub.routes[peerIndex].queues {
-                if length + queue.count > RoutedMessage.queueBytesMax
-                    || routed.queues.count >= RoutedMessage.queuesMax
-                {
-                    append(routed, to: peerIndex, pausesSource: false)
-                    routed.isPlain = false
-                    routed.queues = []
-                    length = 0
-                }
-                routed.queues.append(queue)
-                length += queue.count
+            for message in run {
+                send(message, by: target, to: peerIndex, hasSender: sender != nil)
             }
-            let pausesSource = sender != nil && length < Self.longNamesBytes
-            append(routed, to: peerIndex, pausesSource: pausesSource)
             hub.routes[peerIndex].isPlain = false
             hub.routes[peerIndex].queues.removeAll()
             if reach(ofPeer: peerIndex) == .congested {
@@ -129,6 +111,31 @@ extension NATSRouter {
             }
         }
         return hitCongestedLink
+    }
+
+    private func send(
+        _ message: NATSPublish,
+        by target: UnsafeRawBufferPointer?,
+        to peerIndex: PeerIndex,
+        hasSender: Bool
+    ) {
+        let isPlain = hub.routes[peerIndex].isPlain
+        var routed = RoutedMessage(message: message, isPlain: isPlain, queues: [])
+        routed.target = target
+        var length = 0
+        for queue in hub.routes[peerIndex].queues {
+            if length + queue.count > RoutedMessage.queueBytesMax
+                || routed.queues.count >= RoutedMessage.queuesMax
+            {
+                append(routed, to: peerIndex, pausesSource: false)
+                routed.isPlain = false
+                routed.queues = []
+                length = 0
+            }
+            routed.queues.append(queue)
+            length += queue.count
+        }
+        append(routed, to: peerIndex, pausesSource: hasSender && length < Self.longNamesBytes)
     }
 
     /// Sends this turn's interest changes and routed messages to the other nodes.

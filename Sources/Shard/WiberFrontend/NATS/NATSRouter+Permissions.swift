@@ -15,16 +15,24 @@ extension NATSRouter {
             NATSWriter.violation(publishTo: publish.subject, into: &client.output.tail)
             return false
         }
-        // A reply from the node counts as the client's own publish. With `allow_responses`, a user
-        // could also grant itself any subject by sending itself a request.
-        guard let reply = publish.reply, !isPermitted(reply: reply, by: permit.permissions),
-            permit.permissions.responses != nil || JetStreamSubject.isJetStream(publish.subject)
-                || isCaptured(publish.subject),
-            permit.permissions.responses != nil || !isPrivateInbox(reply, of: client)
-        else { return true }
+        guard let reply = publish.reply, !admitsReply(of: publish, from: client, permit) else {
+            return true
+        }
         sessions.accessLog.denied(client.session, "reply \(String(decoding: reply, as: UTF8.self))")
         NATSWriter.violation(replyTo: reply, into: &client.output.tail)
         return false
+    }
+
+    /// Returns whether a client may have the replies to a publish sent to its reply subject.
+    func admitsReply(of publish: NATSPublish, from client: NATSClient, _ permit: Permit) -> Bool {
+        // A reply from the node counts as the client's own publish. With `allow_responses`, a user
+        // could also grant itself any subject by sending itself a request.
+        guard let reply = publish.reply, !isPermitted(reply: reply, by: permit.permissions) else {
+            return true
+        }
+        guard permit.permissions.responses == nil else { return false }
+        return !JetStreamSubject.isJetStream(publish.subject) && !isCaptured(publish.subject)
+            || isPrivateInbox(reply, of: client)
     }
 
     func admit(_ interest: Interest, of client: NATSClient) -> Bool {

@@ -20,6 +20,9 @@ package final class NATSRouter {
     /// The steps up to which a message of this node is sent even in a turn that is full.
     private static let narrowSteps = 64
 
+    /// The most subscriptions for which several messages form a run.
+    private static let runReceiversMax = 16
+
     /// The outcome of routing a message.
     struct Routing {
         /// Whether a client receives the message, on this node or on another.
@@ -74,26 +77,31 @@ package final class NATSRouter {
         by target: UnsafeRawBufferPointer? = nil,
         from sender: NATSClient?
     ) -> Routing {
-        let subject = target ?? message.subject
+        withUnsafePointer(to: message) {
+            route(UnsafeBufferPointer(start: $0, count: 1), by: target, from: sender)
+        }
+    }
+
+    /// Delivers messages with the same subject, which ``runPayloadMax(_:)`` allows to form a run.
+    func route(
+        _ run: UnsafeBufferPointer<NATSPublish>,
+        by target: UnsafeRawBufferPointer? = nil,
+        from sender: NATSClient?
+    ) -> Routing {
+        let subject = target ?? run[0].subject
         let matches = hub.match(subject)
-        var routing = Routing()
-        var isRemote = false
-        var fanOut = fanOut(message, by: subject, matches)
+        var (routing, isRemote) = (Routing(), false)
+        var fanOut = fanOut(run[0], by: subject, matches)
+        let rest = UnsafeBufferPointer(rebasing: run[1...])
         for id in matches.plain {
-            guard let subscription = hub[id] else { continue }
-            switch subscription.target {
-            case .client(let client, let sid):
-                if deliver(&fanOut, id, subscription, client, sid, from: sender) {
-                    routing.hasReceiver = true
-                }
-            case .node(let peerIndex):
-                guard peers[peerIndex].openLink != nil else {
-                    dropRouted(for: peerIndex)
-                    continue
-                }
-                hub.routes[peerIndex].isPlain = true
-                isRemote = true
+            switch hub[id]?.target {
+            case .client:
+                if deliver(&fanOut, then: rest, to: id, from: sender) { routing.hasReceiver = true }
+            case .node(let peerIndex) where peers[peerIndex].openLink == nil:
+                for _ in run { dropRouted(for: peerIndex) }
+            case .node(let peerIndex): (hub.routes[peerIndex].isPlain, isRemote) = (true, true)
             case .topic(let group): routing.topic = min(routing.topic ?? group, group)
+            case nil: continue
             }
         }
         for queue in matches.queues {
@@ -111,9 +119,41 @@ package final class NATSRouter {
         }
         if isRemote {
             routing.hasReceiver = true
-            routing.hitCongestedLink = send(message, by: target, from: sender)
+            routing.hitCongestedLink = send(run, by: target, from: sender)
         }
         return routing
+    }
+
+    /// The largest payload with which messages to `subject` can form a run, or `nil` if none can.
+    ///
+    /// A run is delivered subscription by subscription, which no client must be able to notice.
+    func runPayloadMax(_ subject: UnsafeRawBufferPointer) -> Int? {
+        let matches = hub.match(subject)
+        guard matches.queues.isEmpty, matches.plain.count <= Self.runReceiversMax else {
+            return nil
+        }
+        for (position, id) in matches.plain.enumerated() {
+            guard let subscription = hub[id], case .client(let client, _) = subscription.target
+            else { continue }
+            // A client with two subscriptions must get both copies of a message before the next.
+            let isRepeated = matches.plain[..<position].contains {
+                if case .client(let other, _)? = hub[$0]?.target { other === client } else { false }
+            }
+            guard !isRepeated, subscription.max == 0,
+                client.session.permit?.checksDeliveries != true
+            else { return nil }
+        }
+        return matches.plain.count < 2 ? .max : SharedBytes.lengthMin - 1
+    }
+
+    /// Returns the topic that captures a subject, if nothing else matches it.
+    ///
+    /// It does not use the cache, which the many subjects of a topic would only churn.
+    func soleCapture(of subject: UnsafeRawBufferPointer) -> (id: SubscriptionID, topic: GroupID)? {
+        guard hub.topicCount > 0, let id = hub.table.onlyMatch(subject),
+            case .topic(let group)? = hub[id]?.target
+        else { return nil }
+        return (id, group)
     }
 
     /// Delivers a message from another node to the local subscribers that it is addressed to.
@@ -122,12 +162,7 @@ package final class NATSRouter {
         let matches = hub.match(subject)
         var fanOut = fanOut(routed.message, by: subject, matches)
         if routed.isPlain {
-            for id in matches.plain {
-                guard let subscription = hub[id],
-                    case .client(let client, let sid) = subscription.target
-                else { continue }
-                _ = deliver(&fanOut, id, subscription, client, sid, from: nil)
-            }
+            for id in matches.plain { _ = deliver(&fanOut, to: id, from: nil) }
         }
         var isRemote = false
         for name in routed.queues {
@@ -150,7 +185,10 @@ package final class NATSRouter {
                 isRemote = true
             }
         }
-        if isRemote { send(routed.message, by: routed.target, from: nil) }
+        guard isRemote else { return }
+        withUnsafePointer(to: routed.message) {
+            _ = send(UnsafeBufferPointer(start: $0, count: 1), by: routed.target, from: nil)
+        }
     }
 
     /// Delivers a text-protocol publish to the matching NATS subscribers.
@@ -192,35 +230,36 @@ package final class NATSRouter {
             hub.routes[peerIndex].queues.append(queue.name)
             return true
         }
-        if let worker = hub[id], case .client(let client, let sid) = worker.target {
-            _ = deliver(&fanOut, id, worker, client, sid, from: sender)
-        }
+        _ = deliver(&fanOut, to: id, from: sender)
         return false
     }
 
+    /// Writes a message and the `rest` of its run to a local subscriber, if that accepts them.
     private func deliver(
         _ fanOut: inout FanOut,
-        _ id: SubscriptionID,
-        _ subscription: NATSSubscription,
-        _ client: NATSClient,
-        _ sid: [UInt8],
+        then rest: UnsafeBufferPointer<NATSPublish> = .init(start: nil, count: 0),
+        to id: SubscriptionID,
         from sender: NATSClient?
     ) -> Bool {
-        guard client.accepts(from: sender) else { return false }
-        if let permit = client.session.permit, !admit(&fanOut, to: id, of: client, permit) {
-            limitCopies(for: client)
-            return false
+        guard var run = DeliveryRun(id, from: sender, self) else { return false }
+        let isAccepted = run.append(&fanOut, self)
+        for message in rest {
+            var next = FanOut(message, by: fanOut.target)
+            _ = run.append(&next, self)
         }
-        write(fanOut, sid, to: client)
-        hub.delivered(subscription, id)
-        limitCopies(for: client)
+        run.end(from: sender, self)
+        return isAccepted
+    }
+
+    /// Pauses the sender of a client's messages if the client is behind, or disconnects the client.
+    func limitBacklog(of client: NATSClient, from sender: NATSClient?) {
         if client.isOutputPostponed, let sender { stall(sender) }
         if client.unwritableSince != nil, let sender,
             sessions.clientMemory.beginsPause(for: client.session.account, at: shard.now)
         {
             stall(sender)
         }
-        guard client.output.count > shard.limits.clients.pendingBytes / 4 * 3 else { return true }
+        guard client.output.count > shard.limits.clients.pendingBytes / 4 * 3 else { return }
         if client.isSlow(shard.limits.clients) {
             disconnectSlow(client, .pendingBytes)
         } else if let sender, client.unwritableSince != nil || client.output.count > 48 << 20 {
@@ -229,7 +268,6 @@ package final class NATSRouter {
             stall(sender)
             shard.requestSweep(by: shard.now + .milliseconds(10))
         }
-        return true
     }
 
     /// Counts messages in a client's output; `bytes` is the size of their headers and payloads.
@@ -245,13 +283,6 @@ package final class NATSRouter {
         if !client.isTouched { hub.touch(client) }
     }
 
-    private func write(_ fanOut: FanOut, _ sid: [UInt8], to client: NATSClient) {
-        if client.output.isEmpty { client.output.tail.reserveCapacity(client.outputCapacity) }
-        let before = client.output.ownBytes
-        fanOut.write(sid: sid, hasHeaders: client.options.hasHeaders, into: &client.output)
-        didWrite(1, bytes: fanOut.byteCount, copied: client.output.ownBytes - before, to: client)
-    }
-
     private func fanOut(
         _ message: NATSPublish,
         by target: UnsafeRawBufferPointer,
@@ -265,7 +296,7 @@ package final class NATSRouter {
     }
 
     /// Enforces `client_memory` in the middle of a turn, because one message can exceed it.
-    private func limitCopies(for client: NATSClient) {
+    func limitCopies(for client: NATSClient) {
         guard hub.pendingBytes > shard.work.budget else { return }
         let memory = sessions.clientMemory
         client.charge(memory, at: shard.now)

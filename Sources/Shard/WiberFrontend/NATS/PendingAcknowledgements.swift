@@ -27,33 +27,25 @@ struct PendingAcknowledgements {
     /// The total length of their reply subjects.
     var byteCount: Int { entries.first.map { base + subjects.count - $0.reply.lowerBound } ?? 0 }
 
-    mutating func append(_ group: GroupID, reply: UnsafeRawBufferPointer?) {
-        let start = base + subjects.count
-        if let reply { subjects.append(contentsOf: reply) }
-        entries.append(Entry(group: group, reply: start..<(base + subjects.count)))
-    }
-
     mutating func append(_ group: GroupID, _ run: [NATSPublish], withReplies: Bool) {
-        for publish in run { append(group, reply: withReplies ? publish.reply : nil) }
+        for publish in run {
+            let start = base + subjects.count
+            if withReplies, let reply = publish.reply { subjects.append(contentsOf: reply) }
+            entries.append(Entry(group: group, reply: start..<(base + subjects.count)))
+        }
     }
 
     func group(of number: UInt64) -> GroupID { entries[Int(number - firstNumber)].group }
 
-    /// Calls `visit` with each of these publishes that has a reply subject, until it returns `false`.
-    ///
-    /// - Returns: The number at which `visit` returned `false`, or else the end of `numbers`.
+    /// Calls `visit` with each of these publishes that has a reply subject.
     @inline(__always)
-    func visitReplies(
-        _ numbers: Range<UInt64>,
-        _ visit: (UInt64, UnsafeRawBufferPointer) -> Bool
-    ) -> UInt64 {
+    func visitReplies(_ numbers: Range<UInt64>, _ visit: (UInt64, UnsafeRawBufferPointer) -> Void) {
         subjects.withUnsafeBytes { bytes in
             for number in numbers {
                 let place = entries[Int(number - firstNumber)].reply
                 let reply = bytes[(place.lowerBound - base)..<(place.upperBound - base)]
-                if !reply.isEmpty, !visit(number, .init(rebasing: reply)) { return number }
+                if !reply.isEmpty { visit(number, .init(rebasing: reply)) }
             }
-            return numbers.upperBound
         }
     }
 

@@ -105,7 +105,9 @@ final class LineRequests {
         if let slot = cachedSlot(publish.topic, connection) {
             router.routeTextPublish(publish, connection)
             if groups[slot].stores(publish.topic) { body.subject = publish.topic }
-            return publisher.publish(slot, body, from: connection)
+            return publisher.publish(to: slot, from: connection) {
+                $0.append(body, PublishOptions(nil))
+            }
         }
         guard !publish.topicIsSubject else {
             if topicSync.unconfirmedTopics?.name(capturing: publish.topic, isHeard: false) != nil {

@@ -2,6 +2,7 @@ import WiberAuth
 public import WiberBase
 import WiberBroker
 import WiberCluster
+public import WiberDedup
 import WiberDelivery
 import WiberFrontend
 import WiberJetStreamService
@@ -52,12 +53,13 @@ public final class ShardCore {
     ///
     /// `reader` performs blocking reads during the start. All random choices derive from `seed`.
     ///
-    /// - Precondition: `recovery` was returned together with `store`.
+    /// - Precondition: `recovery` was returned together with `store`, and `ids` is from its disk.
     public init(
         configuration: NodeConfiguration,
         limits: NodeLimits = NodeLimits(),
         store: LogStore,
         recovery: Recovery,
+        ids: IDDirectory,
         reader: @escaping (ReadPlan) throws(LogError) -> [Chunk],
         digester: @escaping Digester,
         seed: UInt64,
@@ -120,6 +122,7 @@ public final class ShardCore {
         sweeper = Sweeper(lower, topics, shutdown)
         status = NodeStatus(lower)
         inspector = ShardInspector(lower)
+        replicas.ids.load(ids)
         start(recovery)
     }
 
@@ -163,6 +166,7 @@ public final class ShardCore {
         case .readCompleted(let token, let result): storage.diskReads.readCompleted(token, result)
         case .recoveryCompleted(let token, let result):
             repair.segmentRepair.recoveryCompleted(token, result)
+        case .idsCompleted(let token, let result): replicas.ids.jobCompleted(token, result)
         case .archiveCompleted(let token, let result): broker.archiveCompleted(token, result)
         case .admin(let token, let command): jetStream.commands.submit(token, command)
         case .lameDuck: shutdown.beginLameDuck()
@@ -223,6 +227,8 @@ public final class ShardCore {
         frontend.endTurn()
         transport.tunnels.flush()
         if !shutdown.isOver { storage.log.submitJobs() }
+        replicas.ids.startLookups()
+        replicas.idUpkeep.advance()
         transport.links.flush()
         storage.log.updateClosingBatchDeadline()
         turnCount += 1

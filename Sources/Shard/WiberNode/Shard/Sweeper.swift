@@ -108,6 +108,7 @@ final class Sweeper {
         broker.archive.expireReads()
         broker.archiver.sweep()
         replicas.lifecycle.sweepRemovals()
+        replicas.ids.removeFiles()
         cluster.checkpoints.sweep()
         replicas.groups.forEachDue(sweepTopic)
         cluster.reassigner.sweepMembers()

@@ -29,7 +29,7 @@ struct TopicComponents {
             broker.publisher, replicas.readIndex, ExpiredFiles(broker.retention),
             broker.consumerLog, consumers, lower.copies,
             broker.purger, broker.indexer, broker.retention, broker.relocator, broker.timeEntries,
-            cluster.reassigner, broker.idle, replicas.lifecycle, cluster.reports,
+            cluster.reassigner, broker.idle, replicas.lifecycle, replicas.ids, cluster.reports,
         ]
         all = withoutSweep + broker.privateComponents + swept
     }

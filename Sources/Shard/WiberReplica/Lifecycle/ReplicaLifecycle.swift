@@ -21,6 +21,7 @@ package final class ReplicaLifecycle: TopicComponent {
     let groups: GroupTable
     private let clocks: TopicClocks
     let consensus: RaftDriver
+    private let ids: IDStore
     unowned var delegate: (any ReplicaDelegate)?
 
     /// The state on disk from which each replica is activated.
@@ -34,7 +35,8 @@ package final class ReplicaLifecycle: TopicComponent {
         _ lower: ReplicaDependencies,
         _ groups: GroupTable,
         _ clocks: TopicClocks,
-        _ consensus: RaftDriver
+        _ consensus: RaftDriver,
+        _ ids: IDStore
     ) {
         shard = lower.shard
         writer = lower.writer
@@ -45,6 +47,7 @@ package final class ReplicaLifecycle: TopicComponent {
         self.groups = groups
         self.clocks = clocks
         self.consensus = consensus
+        self.ids = ids
     }
 
     // MARK: Startup
@@ -180,7 +183,7 @@ package final class ReplicaLifecycle: TopicComponent {
             groups[slot].topic.truncated(from: LogIndex(1), last: nil)
             groups[slot].topic = emptyTopic(id, groups[slot].configuration)
             groups[slot].applied = .zero
-            return
+            return ids.didRetire(slot)
         }
         clocks.mergeLogEnd(slot)
         var options = RaftOptions(seed: seed)
@@ -344,8 +347,14 @@ package final class ReplicaLifecycle: TopicComponent {
         }
         let committed = groups[slot].applied
         let newest = committed == .zero ? first : committed
+        let windowStart = windowStart(slot)
+        ids.adoptFiles(slot, since: windowStart ?? .zero)
         // Every entry from here on is replayed. Earlier ones matter only if they delete messages.
-        let replayStart = min(newest, dedupStart(slot, first: first, last: last) ?? newest)
+        var replayStart = newest
+        if let windowStart {
+            let start = max(windowStart, groups.withTopic(slot) { $0.recentIDsSince })
+            replayStart = min(newest, max(first, log.groups.firstIndex(id, since: start) ?? last))
+        }
         let bodiesFrom = groups[slot].configuration.dedupKey == .content ? replayStart : newest
         var index = max(first, groups[slot].skippedTo)
         while index <= last {
@@ -364,6 +373,7 @@ package final class ReplicaLifecycle: TopicComponent {
                     groups[slot].topic.appended(chunk, digester: shard.digester)
                 }
             }
+            ids.didReplay(through: committed, slot)
             index = end.header.index.next
         }
         findMissingMessages(slot)
@@ -384,16 +394,15 @@ package final class ReplicaLifecycle: TopicComponent {
         return log.groups.firstRemovals(id, from: index)
     }
 
-    /// The first entry whose message IDs may still be in the deduplication window.
-    private func dedupStart(_ slot: GroupSlot, first: LogIndex, last: LogIndex) -> LogIndex? {
+    /// The time from which on a replica must know the message IDs in its log, if it needs any.
+    private func windowStart(_ slot: GroupSlot) -> Timestamp? {
         let id = groups[slot].id
         // Measure from committed time, because the uncommitted tail may yet be truncated.
         let applied = groups[slot].applied
         guard applied > .zero,
-            let end = log.groups.header(id, at: applied) ?? log.groups.lastHeader(id),
-            let start = groups[slot].topic.recoveryNeeds(committed: end)
+            let end = log.groups.header(id, at: applied) ?? log.groups.lastHeader(id)
         else { return nil }
-        return max(first, log.groups.firstIndex(id, since: start) ?? last)
+        return groups[slot].topic.recoveryNeeds(committed: end)
     }
 
     /// Looks up the last message's timestamp, which later entries without messages do not record.

@@ -1,4 +1,5 @@
 public import WiberAuth
+public import WiberDedup
 public import WiberLog
 
 /// An action that the host performs for a shard.
@@ -46,6 +47,10 @@ public enum ShardEffect: Sendable {
     ///
     /// The host answers with `.recoveryCompleted`.
     indirect case runRecovery(token: UInt64, GroupRecovery)
+    /// Runs a lookup on a read thread, or any other job for message IDs on the flush thread.
+    ///
+    /// The host answers with `.idsCompleted`.
+    indirect case runIDs(token: UInt64, IDJob)
     /// Runs a job on an archive thread.
     ///
     /// The host answers with `.archiveCompleted`.

@@ -1,5 +1,6 @@
 public import WiberAuth
 public import WiberBase
+public import WiberDedup
 public import WiberLog
 
 /// An input from the host to a shard.
@@ -59,6 +60,8 @@ public enum ShardEvent: Sendable {
     indirect case readCompleted(token: UInt64, Result<[Chunk], LogError>)
     /// A `.runRecovery` has finished.
     indirect case recoveryCompleted(token: UInt64, Result<GroupRecovery.Outcome, LogError>)
+    /// A `.runIDs` has finished.
+    indirect case idsCompleted(token: UInt64, IDJob.Result)
     /// A `.runArchive` has finished.
     indirect case archiveCompleted(token: UInt64, Result<ArchiveAnswer, ArchiveError>)
     /// An operator's command.

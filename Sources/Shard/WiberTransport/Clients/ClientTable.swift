@@ -45,9 +45,16 @@ package final class ClientTable {
         channels[connection]?.replies.add() ?? 0
     }
 
-    /// Reserves the reply to a publish that has just arrived, and returns its ticket.
-    package func reservePublishReply(to connection: ConnectionID, byteCount: Int) -> UInt64 {
-        channels[connection]?.replies.add(byteCount: byteCount, arrival: shard.now) ?? 0
+    /// Reserves the replies to `count` publishes that have just arrived, and returns their ticket.
+    package func reservePublishReply(
+        to connection: ConnectionID,
+        count: Int = 1,
+        byteCount: Int
+    ) -> UInt64 {
+        guard let channel = channels[connection] else { return 0 }
+        let ticket = channel.replies.add(byteCount: byteCount, arrival: shard.now)
+        if count > 1 { channel.replies.extend(ticket, count: count - 1, byteCount: 0) }
+        return ticket
     }
 
     /// Acknowledges a run of publishes that are stored with consecutive sequences.

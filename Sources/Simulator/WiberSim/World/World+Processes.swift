@@ -1,4 +1,5 @@
 import WiberBase
+import WiberDedup
 import WiberLog
 import WiberNode
 import WiberReplica
@@ -38,6 +39,7 @@ extension World {
                 limits: settings.limits,
                 store: store,
                 recovery: recovery,
+                ids: IDDirectory(on: disk, store: store.writer.superblock.storeID),
                 reader: { (plan) throws(LogError) in try plan.run(on: disk) },
                 digester: Self.digester,
                 seed: random.next(),

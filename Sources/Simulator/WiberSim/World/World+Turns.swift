@@ -1,4 +1,5 @@
 import WiberBase
+import WiberDedup
 import WiberLog
 import WiberNode
 package import WiberShardContext
@@ -118,6 +119,7 @@ extension World {
                 let result = Result { () throws(LogError) in try plan.run(on: disk) }
                 world.handle(machineIndex, .recoveryCompleted(token: token, result))
             }
+        case .runIDs(let token, let job): run(job, token: token, machineIndex)
         case .runArchive(let token, let job): runArchive(machineIndex, token, job)
         case .trace(let event): record(event, machineIndex)
         case .fatal(let reason): gaveUp(machineIndex, reason)
@@ -192,6 +194,18 @@ extension World {
                 }
             }
             world.handle(machineIndex, .markCompleted)
+        }
+    }
+
+    private func run(_ job: IDJob, token: UInt64, _ machineIndex: Int) {
+        trace.note(.read, machineIndex, token, 2, now)
+        onMachine(machineIndex, after: diskTime(machineIndex)) { world, machine in
+            do throws(DiskError) {
+                let result = try job.run(on: machine.disk)
+                world.handle(machineIndex, .idsCompleted(token: token, result))
+            } catch {
+                world.failed(machineIndex, error, .flush) { _, _ in }
+            }
         }
     }
 

@@ -1,13 +1,24 @@
 /// The first 128 bits of the SHA-256 hash of a message ID or a payload.
+@frozen
 public struct Digest128: Hashable, Sendable {
     /// The first 64 bits.
     public var high: UInt64
     /// The next 64 bits.
     public var low: UInt64
     /// Creates a digest from its two halves.
+    @inlinable
     public init(high: UInt64, low: UInt64) {
         self.high = high
         self.low = low
+    }
+
+    /// A hash that a client cannot steer without knowing `seed`.
+    @inlinable
+    public func hash(seed: UInt64) -> UInt64 {
+        var mixed = (low ^ seed) &* 0x9e37_79b9_7f4a_7c15
+        mixed = (mixed ^ (mixed >> 32) ^ high) &* 0xbf58_476d_1ce4_e5b9
+        mixed = (mixed ^ (mixed >> 29)) &* 0x94d0_49bb_1331_11eb
+        return mixed ^ (mixed >> 32)
     }
 }
 

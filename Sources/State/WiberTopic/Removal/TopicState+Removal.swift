@@ -116,12 +116,7 @@ extension TopicState {
 
     /// Whether a message is deleted, and a restart will not need its body to recover its ID.
     public func mayErase(_ sequence: Sequence) -> Bool {
-        isRemoved(sequence) && !dedup.remembers(sequence)
-    }
-
-    /// Whether the deduplication table has the ID of a message in `start..<end`.
-    public func remembersIDs(from start: Sequence, to end: Sequence) -> Bool {
-        dedup.remembers(from: start, to: end)
+        isRemoved(sequence) && !remembersIDs(from: sequence, to: sequence.next)
     }
 
     /// The size of a message's body in bytes, or `nil` if the chunk does not contain it.

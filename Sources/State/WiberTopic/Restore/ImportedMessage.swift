@@ -28,8 +28,6 @@ public enum ImportError: Error, Equatable, Sendable {
     case outOfOrder(Sequence)
     /// The body is malformed or too long for a chunk, or the timestamp is out of range.
     case badBody(Sequence)
-    /// The node's ``DedupBudget`` is used up.
-    case dedupMemoryFull
     /// Tracking the gap before this sequence would exceed ``TopicState/importedRemovalBytesMax``.
     case tooMuchGone(before: Sequence)
 }

@@ -36,7 +36,6 @@ extension TopicState {
         guard first.sequence >= tail.nextSequence, first.time > tail.lastTime,
             first.sequence.rawValue < UInt64.max / 4
         else { throw .outOfOrder(first.sequence) }
-        guard configuration.dedupKey == .none || budget.hasSpace else { throw .dedupMemoryFull }
         var header = header(group: group, entry: entry)
         let gone = try tail.gapRemovals(to: first.sequence, besides: removals, &header)
         let (chunk, bytes) = try messages.firstChunk()

@@ -57,7 +57,6 @@ extension TopicState {
         let time = configuration.isMirror ? tail.lastTime : max(wall, tail.lastTime.next)
         guard header.firstSequence > before || !removals.isEmpty || areIDsDue(min(wall, time))
         else { return nil }
-        wasIDRefused = false
         header.kind = .trim
         header.baseTime = time
         header.removalCount = UInt16(removals.count)
@@ -139,16 +138,5 @@ extension TopicState {
         if let most = retention.maxBytes, bytes > most { return true }
         return row.time < retention.expiredBefore(at: expiry)
             && (!configuration.writesDeleteMarkers || row.sequence < markers.agedBefore)
-    }
-
-    /// Whether an entry is needed only to advance log time, so that IDs expire.
-    ///
-    /// This is so when an idle topic's last ID has expired, or when an ID was refused and older
-    /// ones have expired.
-    private func areIDsDue(_ time: Timestamp) -> Bool {
-        let oldest = wasIDRefused ? dedup.firstTime : dedup.lastTime
-        // While retention is paused no ID expires, so each entry would cause another one.
-        guard let oldest, !limitsWait else { return false }
-        return oldest < windowStart(time)
     }
 }

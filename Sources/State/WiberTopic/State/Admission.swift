@@ -23,8 +23,8 @@ public enum Admission: Equatable, Sendable {
 
 /// The reason why the leader refuses a publish.
 public enum AdmissionRefusal: Equatable, Sendable {
-    /// The node's ``DedupBudget`` has no space for another message ID.
-    case dedupMemoryFull
+    /// The IDs on disk have yet to be checked, or those in memory have yet to move there.
+    case idsUnavailable
     /// The node's ``SubjectBudget`` has no space for another subject, or for the subject index.
     case subjectMemoryFull
     /// The publish needs the subject index, which is still being built.

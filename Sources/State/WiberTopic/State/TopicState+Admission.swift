@@ -19,23 +19,22 @@ extension TopicState {
 
     /// Adds a message to the open chunk, unless it is a duplicate, fails a condition or is refused.
     ///
-    /// - Precondition: The message ``fits(length:wall:)``, and `digest` is its ``digest(of:_:)``.
+    /// `earlier` is the newest record of `digest` among the IDs that have moved to disk.
+    ///
+    /// - Precondition: The message ``fits(length:wall:)``, and `digest` is its deduplication key.
     public mutating func admit(
         _ body: MessageBody,
         digest: Digest128?,
+        earlier: IDRecord? = nil,
         wall: Timestamp,
         conditions: PublishConditions = PublishConditions()
     ) -> Admission {
         var time = openChunk.nextTime(at: wall)
         if Mutant.timeNotAfterLast.isOn, openChunk.isEmpty { time = wall }
-        if let digest {
-            if let original = dedup.location(of: digest, since: windowStart(time)) {
-                return .duplicate(of: original.sequence, at: original.index)
-            }
-            guard budget.hasSpace else {
-                wasIDRefused = true
-                return .refused(.dedupMemoryFull)
-            }
+        if let digest, let original = dedup.record(of: digest) ?? earlier,
+            original.time >= windowStart(time)
+        {
+            return .duplicate(of: original.sequence, at: original.index)
         }
         if let refusal = Self.refusal(of: body) { return .refused(refusal) }
         if let other = check(conditions, body) { return other }
@@ -49,7 +48,9 @@ extension TopicState {
             return .refused(refusal)
         }
         let length = openChunk.append(body, time: time, rollsUpAll: conditions.rollup == .all)
-        if let digest { dedup.insert(digest, sequence, time, Self.open) }
+        if let digest {
+            dedup.insert(IDRecord(digest: digest, sequence: sequence, time: time, index: Self.open))
+        }
         if mayTrim {
             let row = HeadCursor.Row(sequence: sequence, time: time, length: UInt32(length))
             head.admit(row, from: tail.firstSequence)

@@ -44,7 +44,7 @@ extension TopicState {
         lastEventStamp = nil  // A replay skips some chunks.
         removals.recovered(chunk)
         unfinishedRollups.committed(chunk.header)
-        dedup.expire(before: windowStart(committed.lastTime))
+        expireIDs()
         resetOpen()
     }
 
@@ -87,7 +87,7 @@ extension TopicState {
             pruneDeadlines()
         }
         // While the configuration may be stale, the real window may be longer than the known one.
-        if !limitsWait { dedup.expire(before: windowStart(lastTime)) }
+        if !limitsWait { expireIDs() }
     }
 
     /// The log time from which the log must be replayed at startup, to rebuild the dedup table.
@@ -106,24 +106,6 @@ extension TopicState {
         }
     }
 
-    /// The message's deduplication key, or `nil` if it is not deduplicated.
-    public func digest(of body: MessageBody, _ digester: Digester) -> Digest128? {
-        Self.digest(of: body, by: configuration.dedupKey, digester)
-    }
-
-    private static func digest(
-        of body: MessageBody,
-        by key: TopicConfiguration.DedupKey,
-        _ digester: Digester
-    ) -> Digest128? {
-        guard key != .none else { return nil }
-        guard let own = body.internalID.map(digester) else {
-            return key == .id ? body.id.map(digester) : digester(body.payload)
-        }
-        // No client can find an ID or a payload whose digest is the complement of another.
-        return Digest128(high: ~own.high, low: ~own.low)
-    }
-
     private mutating func forgetIDs(from index: LogIndex) {
         if Mutant.idsKeptAfterTruncation.isOn { return }
         dedup.truncate(from: index)
@@ -132,30 +114,6 @@ extension TopicState {
     private mutating func followEventTimes(_ chunk: Chunk) {
         guard chunk.header.awaitsTimeEntry else { return }
         if chunk.header.hasEventTimes || lastEventStamp == nil { lastEventStamp = chunk.lastTime }
-    }
-
-    private mutating func rememberIDs(_ chunk: Chunk, _ digester: Digester) {
-        let header = chunk.header
-        switch configuration.dedupKey {
-        case .none: return
-        case .id: guard header.hasIDs else { return }
-        case .content: break
-        }
-        // A chunk that this leader finished had its IDs recorded at admission.
-        guard header.kind == .messages, dedup.lastIndex ?? .zero < header.index else { return }
-        let key = configuration.dedupKey
-        chunk.forEachMessage { message in
-            if let digest = Self.digest(of: message.body, by: key, digester) {
-                dedup.insert(digest, message.sequence, message.time, header.index)
-            }
-            return true
-        }
-    }
-
-    /// The oldest timestamp that is still inside the deduplication window at `time`.
-    func windowStart(_ time: Timestamp) -> Timestamp {
-        let window = configuration.dedupWindow
-        return time.rawValue > window ? Timestamp(time.rawValue - window) : .zero
     }
 
     private var startSequence: Sequence { Sequence(configuration.stream.firstSequence) }

@@ -26,9 +26,9 @@ public struct TopicState {
     public internal(set) var committed = Tail()
     var openChunk = OpenChunk()
     var dedup: DedupTable
-    /// Whether an ID was refused for lack of memory since the last trim chunk.
-    var wasIDRefused = false
-    let budget: DedupBudget
+    var spilledIDs = SpilledIDs()
+    /// The time before which all IDs have left the deduplication window for good.
+    public internal(set) var idsExpiredBefore = Timestamp.zero
     var head = HeadCursor()
     /// A purge deletes the messages before this sequence.
     ///
@@ -65,7 +65,6 @@ public struct TopicState {
         deadlines: DeadlineBudget = DeadlineBudget()
     ) {
         self.configuration = configuration
-        self.budget = budget
         self.subjects = TopicSubjects(configuration, budget: subjects)
         deadlineBudget = deadlines
         dedup = DedupTable(budget: budget)
@@ -145,13 +144,6 @@ public struct TopicState {
     }
 
     // MARK: Statistics
-
-    /// The number of message IDs in the deduplication table.
-    public var idCount: Int { dedup.count }
-    /// The memory that the deduplication table uses, in bytes.
-    public var dedupByteCount: Int { dedup.byteCount }
-    /// The log index of the oldest remembered ID, whose segment a restart still needs.
-    public var oldestIDIndex: LogIndex? { dedup.firstIndex }
 
     /// The publish rate over the last ten seconds, in thousandths of a message per second.
     public mutating func publishRate(now: Instant) -> UInt64 { rate.thousandths(now: now) }

@@ -71,6 +71,7 @@ final class TestHost: Sendable {
             configuration: NodeConfiguration(cluster: "c", nodeName: "n1", nodes: [address]),
             store: store,
             recovery: recovery,
+            ids: IDDirectory(on: disk, store: store.writer.superblock.storeID),
             reader: { plan throws(LogError) in try plan.run(on: disk) },
             digester: sha256Digester,
             seed: 1,

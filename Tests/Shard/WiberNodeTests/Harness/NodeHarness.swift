@@ -175,6 +175,7 @@ final class NodeHarness {
                 limits: options.limits,
                 store: store,
                 recovery: recovery,
+                ids: IDDirectory(on: disk, store: store.writer.superblock.storeID),
                 reader: { (plan) throws(LogError) in try plan.run(on: disk) },
                 digester: Self.digester,
                 seed: random.next(),
@@ -395,6 +396,13 @@ final class NodeHarness {
                 let disk = machine.disk
                 let result = Result { () throws(LogError) in try plan.run(on: disk) }
                 harness.handle(nodeIndex, .recoveryCompleted(token: token, result))
+            }
+        case .runIDs(let token, let job):
+            onMachine(nodeIndex, after: slowReads ?? microseconds(50...500)) { harness, machine in
+                guard let result = try? job.run(on: machine.disk) else {
+                    return harness.kill(nodeIndex)
+                }
+                harness.handle(nodeIndex, .idsCompleted(token: token, result))
             }
         case .runArchive(let token, let job): runArchive(nodeIndex, token, job)
         case .trace(let event):

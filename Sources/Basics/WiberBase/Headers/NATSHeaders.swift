@@ -1,5 +1,3 @@
-import WiberBase
-
 /// Reads a message's header block: `NATS/1.0`, then `Key: Value` lines, then an empty line.
 public enum NATSHeaders {
     /// The longest header block that a topic stores, in bytes.
@@ -62,16 +60,6 @@ public enum NATSHeaders {
         return nil
     }
 
-    /// Whether the name of some header starts with `Wiber-`.
-    public static func hasWiberHeader(_ headers: UnsafeRawBufferPointer) -> Bool {
-        var start = 0
-        while let end = ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: headers, from: start) {
-            start = end + 1
-            if headers[start...].starts(with: "Wiber-".utf8) { return true }
-        }
-        return false
-    }
-
     /// Returns all values of each name, ordered by the name's first occurrence.
     ///
     /// Names keep their case, and values are trimmed. Lines without a colon, such as the version
@@ -124,19 +112,16 @@ public enum NATSHeaders {
         return block
     }
 
-    /// Whether the message only traces its route and must not be delivered, as with `nats trace`.
-    public static func isTraceOnly(_ headers: UnsafeRawBufferPointer) -> Bool {
-        guard let only = value(of: "Nats-Trace-Only", in: headers),
-            value(of: "Nats-Trace-Dest", in: headers) != nil
-        else { return false }
-        return ["1", "true", "on"].contains(String(decoding: only, as: UTF8.self).lowercased())
+    /// Returns a range of `bytes` without the blanks at its ends.
+    static func trimmed(_ bytes: UnsafeRawBufferPointer, _ range: Range<Int>) -> Range<Int> {
+        var (start, end) = (range.lowerBound, range.upperBound)
+        while start < end, isBlank(bytes[start]) { start += 1 }
+        while start < end, isBlank(bytes[end - 1]) { end -= 1 }
+        return start..<end
     }
 
     private static func trimmed(_ text: Slice<UnsafeRawBufferPointer>) -> UnsafeRawBufferPointer {
-        var rest = text
-        while let first = rest.first, isBlank(first) { rest.removeFirst() }
-        while let last = rest.last, isBlank(last) { rest.removeLast() }
-        return UnsafeRawBufferPointer(rebasing: rest)
+        UnsafeRawBufferPointer(rebasing: text.base[trimmed(text.base, text.indices)])
     }
 
     private static func isBlank(_ byte: UInt8) -> Bool { byte == 32 || byte == 9 || byte == 13 }

@@ -11,15 +11,17 @@ extension NATSHeaders {
         descriptions.contains { line.starts(with: $0) }
     }
 
-    /// Returns a header block without the status in its first line, or `nil` if it has none.
+    /// Whether the first line of a header block has a status.
     ///
     /// A client would take a stored `409 Consumer Deleted` for the state of its consumer.
-    public static func withoutStatus(_ headers: UnsafeRawBufferPointer) -> [UInt8]? {
-        let rest = headers.dropFirst(version.count)
-        let lineEnd = "\r\n".utf8
-        guard !rest.isEmpty, !rest.starts(with: lineEnd), headers.starts(with: version) else {
-            return nil
-        }
-        return version + lineEnd + rest.drop { $0 != UInt8(ascii: "\n") }.dropFirst()
+    public static func hasStatus(_ headers: UnsafeRawBufferPointer) -> Bool {
+        guard headers.count > 8 else { return false }
+        if headers.count > 9, headers[8] == 13, headers[9] == 10 { return false }
+        return headers.starts(with: version)
+    }
+
+    /// Returns a header block that ``hasStatus(_:)`` without that status.
+    public static func withoutStatus(_ headers: UnsafeRawBufferPointer) -> [UInt8] {
+        version + "\r\n".utf8 + headers.drop { $0 != UInt8(ascii: "\n") }.dropFirst()
     }
 }

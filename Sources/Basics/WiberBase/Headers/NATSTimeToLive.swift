@@ -1,5 +1,3 @@
-import WiberBase
-
 /// The value of a `Nats-TTL` header.
 public enum NATSTimeToLive: Equatable, Sendable {
     /// The message has no TTL, even if the topic has a default.

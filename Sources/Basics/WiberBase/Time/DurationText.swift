@@ -1,5 +1,3 @@
-public import WiberBase
-
 /// Durations in Go's notation, which NATS uses: `250ms`, `1.5s` or `1h30m`.
 public enum DurationText {
     private static let second: UInt64 = 1_000_000_000

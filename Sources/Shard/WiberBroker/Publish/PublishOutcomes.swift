@@ -1,0 +1,72 @@
+import WiberBase
+import WiberPeerProtocol
+
+/// The outcomes of a run's publishes, in order, and the log entry that they depend on.
+struct PublishOutcomes {
+    /// The number of outcomes beyond which details are dropped, so that the reply fits a frame.
+    private static let detailsMax = 1_024
+
+    /// Consecutive stored publishes share an element. A stamp is zero until the commit.
+    var runs: [ForwardRun] = []
+    /// The entry that must be committed before the reply, or `nil` if every publish is refused.
+    private(set) var fence: LogIndex?
+
+    /// The first sequence, if all publishes were stored and need no more than their sequences.
+    var storedFrom: Sequence? {
+        guard runs.count == 1, runs[0].outcome == .stored, runs[0].stamp == nil else { return nil }
+        return runs[0].first
+    }
+
+    mutating func recordStored(_ sequence: Sequence, wantsStamp: Bool) {
+        fence = CommitWaiter.open
+        let last = runs.count - 1
+        if !wantsStamp, last >= 0, runs[last].outcome == .stored, runs[last].stamp == nil,
+            runs[last].first.rawValue &+ UInt64(runs[last].count) == sequence.rawValue
+        {
+            runs[last].count += 1
+            return
+        }
+        let stamp = wantsStamp ? LogicalTime.zero : nil
+        runs.append(ForwardRun(first: sequence, count: 1, outcome: .stored, stamp: stamp))
+    }
+
+    mutating func recordDuplicate(of sequence: Sequence, at index: LogIndex, wantsStamp: Bool) {
+        fence = max(fence ?? .zero, Mutant.duplicateBeforeCommit.isOn ? .zero : index)
+        let stamp = wantsStamp ? LogicalTime.zero : nil
+        runs.append(ForwardRun(first: sequence, count: 1, outcome: .duplicate, stamp: stamp))
+    }
+
+    /// Records a failed condition, which holds only if everything admitted so far is committed.
+    mutating func recordConflict(_ refusal: PublishRefusal, last: Sequence) {
+        fence = CommitWaiter.open
+        record(refusal, first: last)
+    }
+
+    mutating func record(_ refusal: PublishRefusal, first: Sequence = .zero) {
+        var run = ForwardRun(first: first, count: 1, outcome: refusal.outcome)
+        if runs.count < Self.detailsMax { run.detail = refusal.detail }
+        runs.append(run)
+    }
+
+    mutating func removeAll() {
+        runs.removeAll(keepingCapacity: true)
+        fence = nil
+    }
+}
+
+/// The reason why a publish is not stored.
+struct PublishRefusal: Error {
+    let outcome: PublishOutcome
+    /// The value that the error quotes.
+    private(set) var detail = ""
+
+    init(_ outcome: PublishOutcome) { self.outcome = outcome }
+
+    /// Creates a refusal that quotes the start of a value, without its control characters.
+    init(_ outcome: PublishOutcome, quoting value: some Collection<UInt8>) {
+        self.outcome = outcome
+        // An invalid byte becomes a replacement character of three bytes.
+        let start = value.prefix(ForwardRun.detailLengthMax / 3)
+        detail = String(decoding: start.filter { $0 >= 0x20 }, as: UTF8.self)
+    }
+}

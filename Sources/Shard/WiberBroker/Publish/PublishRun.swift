@@ -1,0 +1,61 @@
+package import WiberBase
+import WiberReplica
+import WiberTopic
+
+/// Consecutive publishes to one topic, which are checked and admitted together (decision 60).
+///
+/// A single publish is a run of one, and a forwarded batch is a run too. The publishes borrow their
+/// bytes. The buffers are used again for the next run, so that a run allocates nothing.
+package struct PublishRun {
+    struct Publish {
+        let body: MessageBody
+        let options: PublishOptions
+        /// Whether a forwarded body could not be decoded.
+        var isMalformed = false
+    }
+
+    /// A publish's deduplication key, and what the IDs on disk say about it.
+    struct Key {
+        var digest: Digest128?
+        var older = OlderIDs.Match.known(nil)
+    }
+
+    private(set) var publishes: [Publish] = []
+    /// The key of each publish, or none if no publish has one.
+    var keys: [Key] = []
+    /// The outcomes, once the run has been admitted.
+    var outcomes = PublishOutcomes()
+    /// The total size of the encoded bodies, in bytes.
+    private(set) var byteCount = 0
+    /// Whether any publish has an ID.
+    private(set) var hasIDs = false
+    /// Whether any publish depends on the earlier messages of a subject.
+    private(set) var needsIndex = false
+
+    var count: Int { publishes.count }
+
+    /// Adds a publish, whose header block `options` describes.
+    @inline(__always)
+    package mutating func append(_ body: MessageBody, _ options: PublishOptions) {
+        publishes.append(Publish(body: body, options: options))
+        byteCount += body.encodedLength
+        hasIDs = hasIDs || body.hasID
+        if !options.isPlain, options.needsIndex(body.headers) { needsIndex = true }
+    }
+
+    /// Adds an encoded body from a batch, or a placeholder if it is missing or malformed.
+    mutating func append(encoded: UnsafeRawBufferPointer?) {
+        if let encoded, let body = try? MessageBody.decode(encoded) {
+            return append(body, PublishOptions(body.headers))
+        }
+        let empty = MessageBody(payload: UnsafeRawBufferPointer(start: nil, count: 0))
+        publishes.append(Publish(body: empty, options: PublishOptions(nil), isMalformed: true))
+    }
+
+    mutating func removeAll() {
+        publishes.removeAll(keepingCapacity: true)
+        keys.removeAll(keepingCapacity: true)
+        outcomes.removeAll()
+        (byteCount, hasIDs, needsIndex) = (0, false, false)
+    }
+}

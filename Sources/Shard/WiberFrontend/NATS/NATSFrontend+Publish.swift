@@ -1,0 +1,206 @@
+import WiberAuth
+import WiberBase
+import WiberBroker
+import WiberClientProtocols
+import WiberCluster
+import WiberJetStream
+import WiberJetStreamService
+import WiberShardContext
+import WiberSubject
+
+/// Consecutive publishes of one client that have the same destination (decision 60).
+///
+/// The publishes borrow the input that is being performed. The buffers are used again.
+struct InputRun {
+    private(set) var messages: [NATSPublish] = []
+    /// The options of each message.
+    private(set) var options: [PublishOptions] = []
+
+    mutating func append(_ message: NATSPublish, _ options: PublishOptions) {
+        messages.append(message)
+        self.options.append(options)
+    }
+
+    mutating func removeAll() {
+        messages.removeAll(keepingCapacity: true)
+        options.removeAll(keepingCapacity: true)
+    }
+}
+
+/// Performs the publishes of NATS clients, in runs. A single publish is a run of one.
+extension NATSFrontend {
+    /// The limits of a run, which bound how far it can exceed the limits of a turn or a client.
+    private static let runMax = (count: 256, bytes: 32 << 10)
+
+    /// Performs a publish, and those at the start of `following` that can join it.
+    ///
+    /// - Returns: The number of bytes of `following` that were consumed.
+    func publish(
+        _ first: NATSPublish,
+        following: UnsafeRawBufferPointer,
+        _ client: NATSClient
+    ) -> Int {
+        didReceive(1, bytes: first.payload.count + (first.headers?.count ?? 0), from: client)
+        guard admit(first, client) else { return 0 }
+        shard.work.charge(bytes: 4 * (first.headers?.count ?? 0))
+        let options = PublishOptions(first.headers)
+        // `nats trace` only asks where a message would go. Tracing is not supported yet.
+        guard !options.isTraceOnly else { return 0 }
+        let isJetStream = JetStreamSubject.isJetStream(first.subject)
+        if isJetStream, performJetStream(first, client) { return 0 }
+        var run = InputRun()
+        swap(&run, &spareRun)
+        run.append(first, options)
+        let capture = router.soleCapture(of: first.subject)
+        let isAlone =
+            following.isEmpty || isJetStream || !isOrdinary(first, options, client)
+            || client.options.isVerbose
+        let consumed = isAlone ? 0 : extend(&run, capture?.id, from: following, client)
+        if let capture {
+            store(run, in: capture.topic, from: client)
+        } else {
+            route(run, client)
+        }
+        run.removeAll()
+        swap(&run, &spareRun)
+        return consumed
+    }
+
+    /// Checks the subjects of a publish, and tells the client if they are wrong.
+    private func admit(_ publish: NATSPublish, _ client: NATSClient) -> Bool {
+        if client.options.isPedantic, !Subject.isLiteral(publish.subject) {
+            // This is only a warning: the message is still published and acknowledged.
+            NATSWriter.error("Invalid Publish Subject", into: &client.output.tail)
+        }
+        if NATSReserved.isSubject(publish.subject) {
+            NATSWriter.violation(publishTo: publish.subject, into: &client.output.tail)
+            return false
+        }
+        if let reply = publish.reply, NATSReserved.isReply(reply) {
+            NATSWriter.violation(replyTo: reply, into: &client.output.tail)
+            return false
+        }
+        if let permit = client.session.permit, !router.admit(publish, from: client, permit) {
+            return false
+        }
+        sendOK(to: client)
+        return true
+    }
+
+    // MARK: Forming a run
+
+    /// Adds the next publishes that go where the first one goes, and returns their size in bytes.
+    ///
+    /// `capture` is the subscription of the topic that alone receives the first one, if any.
+    private func extend(
+        _ run: inout InputRun,
+        _ capture: SubscriptionID?,
+        from bytes: UnsafeRawBufferPointer,
+        _ client: NATSClient
+    ) -> Int {
+        var subject = run.messages[0].subject
+        guard let sizeMax = capture == nil ? router.runPayloadMax(subject) : .max,
+            run.messages[0].payload.count <= sizeMax
+        else { return 0 }
+        let (pending, payloadMax) = (
+            client.acknowledgements.count, shard.limits.clients.payloadBytes
+        )
+        let countMax = min(Self.runMax.count, shard.limits.clients.requestsPerConnection - pending)
+        let bytesMax = min(Self.runMax.bytes, shard.limits.clients.publishBytesPerConnection / 8)
+        let (window, hasHeaders) = (bytes.prefix(bytesMax), client.options.hasHeaders)
+        let permit = client.session.permit
+        // A permission to reply is used up by each message.
+        guard permit?.permissions.responses == nil else { return 0 }
+        var (input, size) = (0, 0)
+        while run.messages.count < countMax,
+            case .operation(.publish(let next), let consumed) = NATSScanner.next(
+                in: .init(rebasing: window[input...]),
+                takesHeaders: hasHeaders,
+                payloadMax: payloadMax
+            ),
+            next.payload.count <= sizeMax
+        {
+            if !next.subject.isEqual(to: subject) {
+                guard capture != nil, router.hub.table.onlyMatch(next.subject) == capture,
+                    !JetStreamSubject.isJetStream(next.subject),
+                    !NATSReserved.isSubject(next.subject),
+                    permit?.admitPublish(to: next.subject, at: shard.now) != false
+                else { break }
+                subject = next.subject
+            }
+            let options = PublishOptions(next.headers)
+            guard isOrdinary(next, options, client), next.reply.map(NATSReserved.isReply) != true,
+                permit.map({ router.admitsReply(of: next, from: client, $0) }) != false
+            else { break }
+            run.append(next, options)
+            input += consumed
+            size += next.payload.count + (next.headers?.count ?? 0)
+        }
+        didReceive(run.messages.count - 1, bytes: size, from: client)
+        shard.work.charge(bytes: 2 * input)
+        return input
+    }
+
+    /// Whether a publish draws no warning or refusal, and needs no rewriting.
+    @inline(__always)
+    private func isOrdinary(
+        _ publish: NATSPublish,
+        _ options: PublishOptions,
+        _ client: NATSClient
+    ) -> Bool {
+        if let headers = publish.headers,
+            options.isTraceOnly || NATSHeaders.hasStatus(headers)
+                || Self.refusal(options, in: headers) != nil
+        {
+            return false
+        }
+        return !client.options.isPedantic || Subject.isLiteral(publish.subject)
+    }
+
+    // MARK: Destinations
+
+    /// Delivers a run to the subscribers of its subject, and stores it if a topic captures that.
+    private func route(_ run: InputRun, _ client: NATSClient) {
+        let outcome = run.messages.withUnsafeBufferPointer { router.route($0, from: client) }
+        if let group = outcome.topic { return store(run, in: group, from: client) }
+        guard !outcome.hasReceiver || topicSync.unconfirmedTopics != nil else { return }
+        for publish in run.messages {
+            if !outcome.hasReceiver, JetStreamSubject.isJetStream(publish.subject),
+                jetStream?.refuseUnknown(publish) == true
+            {
+                continue
+            }
+            guard let reply = publish.reply,
+                !refuseUnconfirmed(publish, hasReceiver: outcome.hasReceiver, from: client),
+                !outcome.hasReceiver, client.options.wantsNoResponders
+            else { continue }
+            router.answerNoResponders(reply, publish.subject, client)
+        }
+    }
+
+    /// Passes a request to the JetStream API, or returns `false` if it addresses no endpoint.
+    private func performJetStream(_ publish: NATSPublish, _ client: NATSClient) -> Bool {
+        let endpoint = jetStream?.route(publish, with: client.session.permit?.permissions) {
+            publish.reply.flatMap { router.subscription(of: client, to: $0)?.rawValue }
+        } isPrivate: {
+            router.isPrivateInbox($0, of: client)
+                || router.isUnusedInbox($0, beside: publish.reply, of: client)
+        }
+        guard let endpoint else { return false }
+        if endpoint.isAdministrative {
+            let subject = String(decoding: publish.subject, as: UTF8.self)
+            sessions.accessLog.audit(client.session, "publish \(subject)", outcome: "requested")
+        }
+        // Subscribers can watch the API's traffic, as on nats-server.
+        if router.hub.watch.jetStreamCount > 0 { router.route(publish, from: client) }
+        return true
+    }
+
+    /// Counts a client's publishes; `bytes` is the size of their headers and payloads.
+    private func didReceive(_ count: Int, bytes: Int, from client: NATSClient) {
+        client.messagesIn &+= UInt64(count)
+        sessions.counters.natsMessagesIn &+= UInt64(count)
+        client.bytesIn &+= UInt64(bytes)
+        sessions.counters.natsBytesIn &+= UInt64(bytes)
+    }
+}

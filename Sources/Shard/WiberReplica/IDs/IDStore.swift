@@ -1,0 +1,226 @@
+package import WiberBase
+package import WiberDedup
+import WiberLog
+import WiberShardContext
+import WiberStorage
+import WiberTopic
+
+/// Keeps the message IDs that do not fit into memory in files, and looks them up (decision 57).
+///
+/// Every replica does this on its own, and only with committed IDs. ``IDUpkeep`` writes the files.
+package final class IDStore: TopicComponent {
+    private let shard: ShardContext
+    private let log: LogScheduler
+    private let disk: DiskHealth
+    private let groups: GroupTable
+
+    /// The topics that have IDs outside memory.
+    private(set) var topics: [GroupSlot: OlderIDs] = [:]
+    /// The files of replicas that are not active.
+    private var inactiveFiles: [GroupID: [IDFile]] = [:]
+    private var obsoletePaths: [String] = []
+    private var scheduledLookups: [OlderIDs] = []
+    private var completions: [UInt64: (IDJob.Result) -> Void] = [:]
+    private var counters = Counters()
+    /// Grows whenever a file or a gap comes or goes.
+    private(set) var version = 0
+
+    private struct Counters {
+        var lookups: UInt64 = 0
+        var falseMatches: UInt64 = 0
+        var damagedFiles: UInt64 = 0
+    }
+
+    init(_ lower: ReplicaDependencies, _ groups: GroupTable) {
+        shard = lower.shard
+        log = lower.storage.log
+        disk = lower.storage.disk
+        self.groups = groups
+    }
+
+    /// A topic's IDs outside memory, or `nil` if it has none.
+    package subscript(slot: GroupSlot) -> OlderIDs? { topics.isEmpty ? nil : topics[slot] }
+
+    // MARK: Activation
+
+    /// Takes the files that the last process has left, before any replica is activated.
+    package func load(_ directory: IDDirectory) {
+        for file in directory.files { inactiveFiles[file.group, default: []].append(file) }
+        obsoletePaths = directory.leftovers
+    }
+
+    /// Adopts the files that match a replica's log, before the log is replayed.
+    ///
+    /// `start` is the start of the deduplication window.
+    func adoptFiles(_ slot: GroupSlot, since start: Timestamp) {
+        let id = groups[slot].id
+        guard let all = inactiveFiles.removeValue(forKey: id) else { return }
+        let valid = all.filter { log.groups.term(id, at: $0.last.index) == $0.last.term }
+        let older = OlderIDs(fileSet(valid, since: start, slot), slot, self)
+        obsoletePaths += all.filter { !older.files.contains([$0]) }.map(\.path)
+        change(older) { _ in }
+    }
+
+    /// Keeps a replay within the budget, by leaving the IDs so far to be read again later.
+    func didReplay(through index: LogIndex, _ slot: GroupSlot) {
+        guard !groups.withTopic(slot, { $0.hasSpaceForIDs }) else { return }
+        let (since, last) = groups.withTopic(slot) {
+            ($0.recentIDsSince, $0.oldestIDs($0.recentIDCount(through: index)).last?.last?.time)
+        }
+        if let last { change(olderIDs(slot)) { $0.addGap(since...last) } }
+    }
+
+    /// Sets a replica's files aside, until it is activated again or removed.
+    package func didRetire(_ slot: GroupSlot) {
+        guard let older = topics.removeValue(forKey: slot) else { return }
+        for file in older.files.files { inactiveFiles[file.group, default: []].append(file) }
+        account(for: older.files, sign: -1)
+    }
+
+    package func reset(_ slot: GroupSlot) { didRetire(slot) }
+
+    // MARK: Changing the files
+
+    /// Returns a topic's IDs outside memory, which are new and empty if it has none.
+    func olderIDs(_ slot: GroupSlot) -> OlderIDs {
+        if let older = topics[slot] { return older }
+        let older = OlderIDs(fileSet([], since: .zero, slot), slot, self)
+        topics[slot] = older
+        return older
+    }
+
+    /// Changes a topic's files, and updates the topic and the budgets.
+    func change(_ older: OlderIDs, _ body: (inout IDFileSet) -> Void) {
+        if topics.updateValue(older, forKey: older.slot) != nil {
+            account(for: older.files, sign: -1)
+        }
+        body(&older.files)
+        account(for: older.files, sign: 1)
+        groups[older.slot].topic.didSpillIDs(
+            through: older.files.through,
+            older.files.spans,
+            isIncomplete: !older.files.gaps.isEmpty
+        )
+        groups.markDirty(older.slot)
+    }
+
+    /// Has a file deleted that no topic uses.
+    func remove(_ path: String) { obsoletePaths.append(path) }
+
+    /// Replaces a damaged file with a gap, unless it has been deleted on purpose.
+    func didFindDamage(in path: String, of older: OlderIDs) {
+        var wasInUse = false
+        change(older) { wasInUse = $0.discard(path: path) }
+        guard wasInUse else { return }
+        counters.damagedFiles += 1
+        remove(path)
+        let metadata = [("path", path), ("action", "rebuilding it from the log")]
+        shard.trace(.warning, "file of message IDs is damaged", metadata)
+    }
+
+    /// Drops the files whose IDs have expired.
+    package func sweep(_ slot: GroupSlot) {
+        guard let older = self[slot] else { return }
+        let limit = groups.withTopic(slot) { $0.idsExpiredBefore }
+        guard older.files.hasExpired(before: limit) else { return }
+        change(older) { obsoletePaths += $0.expire(before: limit) }
+        guard older.files.isEmpty else { return }
+        topics[slot] = nil
+        // A start measures the window from the end of the segments, and would replay these IDs.
+        log.segments.flush(groups[slot].id)
+    }
+
+    /// Deletes obsolete files, and those of replicas that this node no longer has.
+    package func removeFiles() {
+        for id in inactiveFiles.keys.sorted() where !log.groups.isRegistered(id) {
+            obsoletePaths += inactiveFiles.removeValue(forKey: id)?.map(\.path) ?? []
+        }
+        guard !obsoletePaths.isEmpty else { return }
+        run(.remove(obsoletePaths)) { _ in }
+        obsoletePaths = []
+    }
+
+    private func fileSet(_ files: [IDFile], since: Timestamp, _ slot: GroupSlot) -> IDFileSet {
+        let (store, seed) = (log.superblock.storeID, groups.dedupBudget.seed)
+        return IDFileSet(files, since: since, store: store, group: groups[slot].id, seed: seed)
+    }
+
+    private func account(for files: IDFileSet, sign: Int) {
+        groups.dedupBudget.filterBytes += sign * files.filterBytes
+        disk.idFileBytes += sign * files.files.reduce(0) { $0 + $1.byteCount }
+        version += 1
+    }
+
+    // MARK: Jobs
+
+    /// Whether this is still the state of an active replica.
+    func isCurrent(_ older: OlderIDs) -> Bool { topics[older.slot] === older }
+
+    func scheduleLookup(_ older: OlderIDs) { scheduledLookups.append(older) }
+
+    /// Starts the lookups that this turn's publishes wait for.
+    package func startLookups() {
+        while let older = scheduledLookups.popLast() {
+            let (queries, through) = (older.takeQueries(), older.files.through)
+            guard isCurrent(older), !queries.isEmpty else { continue }
+            older.isLookingUp = true
+            run(.lookup(queries)) { [unowned self] result in
+                older.isLookingUp = false
+                guard isCurrent(older) else { return }
+                groups.markDirty(older.slot)
+                if case .damaged(let path) = result { didFindDamage(in: path, of: older) }
+                guard case .found(let records) = result else { return }
+                for (query, record) in zip(queries, records) {
+                    older.didLookUp(query.digest, found: record, through: through)
+                }
+                counters.lookups += UInt64(records.count)
+                counters.falseMatches += UInt64(records.count { $0 == nil })
+            }
+        }
+    }
+
+    func run(_ job: IDJob, completion: @escaping (IDJob.Result) -> Void) {
+        let token = shard.token()
+        completions[token] = completion
+        shard.emit(.runIDs(token: token, job))
+    }
+
+    /// Takes the host's result for a `.runIDs` effect.
+    package func jobCompleted(_ token: UInt64, _ result: IDJob.Result) {
+        completions.removeValue(forKey: token)?(result)
+    }
+
+    // MARK: Metrics
+
+    var metrics: [Metric] {
+        let files = topics.values.flatMap(\.files.files)
+        return [
+            .gauge(
+                "wiber_dedup_ids_in_memory",
+                "Message IDs that this node keeps in memory.",
+                groups.dedupBudget.recentCount
+            ),
+            .gauge(
+                "wiber_dedup_ids_on_disk",
+                "Message IDs that this node keeps in files.",
+                files.reduce(0) { $0 + $1.count }
+            ),
+            .gauge("wiber_dedup_file_bytes", "Size of the files of message IDs.", disk.idFileBytes),
+            .counter(
+                "wiber_dedup_disk_lookups_total",
+                "Message IDs that were looked up in files.",
+                counters.lookups
+            ),
+            .counter(
+                "wiber_dedup_false_matches_total",
+                "Lookups in files that found nothing. Raise dedup_memory to reduce them.",
+                counters.falseMatches
+            ),
+            .counter(
+                "wiber_dedup_damaged_files_total",
+                "Files of message IDs that were damaged, and were rebuilt from the log.",
+                counters.damagedFiles
+            ),
+        ]
+    }
+}

@@ -139,7 +139,10 @@ targets += folder(
         ),
         tests("WiberLogTests", ["TestDisk", "WiberBase", "WiberLog"]),
         tests("WiberTopicTests", ["WiberBase", "WiberTopic"]),
-        tests("WiberDedupTests"),
+        tests(
+            "WiberDedupTests",
+            ["WiberBase", "WiberDedup", "WiberLog", "WiberSim", "WiberTopic"]
+        ),
         tests("WiberMetaTests", ["WiberBase", "WiberMeta"]),
         tests("WiberConsumerTests", ["WiberBase", "WiberConsumer"]),
         tests("WiberBackupTests", ["WiberBackup", "WiberBase", "WiberTopic"]),

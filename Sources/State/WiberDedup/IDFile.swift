@@ -38,7 +38,9 @@ public struct IDFile: Equatable, Sendable {
     let level: Int
     /// The file has every ID with a timestamp in this range.
     public let times: ClosedRange<Timestamp>
-    /// The entry with the newest ID. The file is valid only for a log that has this entry.
+    /// The entry with the newest ID.
+    ///
+    /// The file is valid only for a log that has this entry.
     public let last: EntryID
     let spans: [IDSpan]
     /// The number of IDs.
@@ -64,7 +66,9 @@ public struct IDFile: Equatable, Sendable {
     /// The size of the file, in bytes, apart from a last page that only overflowing IDs need.
     public var byteCount: Int { offset(ofPage: pageCount) }
 
-    /// The number of pages that hashes map to. They are four fifths full on average.
+    /// The number of pages that hashes map to.
+    ///
+    /// They are four fifths full on average.
     var pageCount: Int { count * 5 / 4 / IDPage.capacity + 1 }
 
     func offset(ofPage page: Int) -> Int {

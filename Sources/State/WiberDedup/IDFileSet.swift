@@ -5,7 +5,9 @@ public import WiberTopic
 public struct IDFileSet {
     private struct Part {
         let file: IDFile
-        /// `nil` until the file has been read after a start. Any ID may then be in the file.
+        /// `nil` until the file has been read after a start.
+        ///
+        /// Any ID may then be in the file.
         var filter: IDFilter?
     }
 

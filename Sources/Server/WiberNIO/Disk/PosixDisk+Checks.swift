@@ -15,7 +15,9 @@ extension PosixDisk {
     ///
     /// Operators may delete the others.
     var dataFiles: [String] {
-        files.expected.filter { $0 != DataDirectory.lockName && !$0.hasPrefix("quarantine/") }
+        files.expected.filter {
+            $0 != DataDirectory.lockName && !$0.hasPrefix("quarantine/") && !$0.hasPrefix("ids/")
+        }
     }
 
     /// Returns an error if the directory is gone or read-only, or if a part of it is gone.

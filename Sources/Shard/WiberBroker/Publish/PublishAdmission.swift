@@ -87,12 +87,13 @@ final class PublishAdmission: TopicComponent {
             && (!group.configuration.isRestoring || meta.isCurrent)
     }
 
-    /// Admits a run, and leaves the outcomes in it. The caller has checked ``mayAdmit(_:)``.
+    /// Admits a run, and leaves the outcomes in it.
+    ///
+    /// The caller has checked ``mayAdmit(_:)``. `willAdmit` is called unless the run must wait.
     ///
     /// A run may need the subject index or the IDs on disk. If it `mayWait`, it is left untouched
     /// until they are available. Otherwise only the publishes that need them are refused.
     ///
-    /// - Parameter willAdmit: Called once it is certain that the run does not wait.
     /// - Returns: `false` if the run must wait. The topic is then marked as dirty later.
     func admit(
         _ run: inout PublishRun,

@@ -6,7 +6,9 @@ struct PublishOutcomes {
     /// The number of outcomes beyond which details are dropped, so that the reply fits a frame.
     private static let detailsMax = 1_024
 
-    /// Consecutive stored publishes share an element. A stamp is zero until the commit.
+    /// Consecutive stored publishes share an element.
+    ///
+    /// A stamp is zero until the commit.
     var runs: [ForwardRun] = []
     /// The entry that must be committed before the reply, or `nil` if every publish is refused.
     private(set) var fence: LogIndex?

@@ -84,7 +84,9 @@ struct PublishRules {
         }
     }
 
-    /// Parses an expected sequence. An invalid number becomes `UInt64.max`, which never matches.
+    /// Parses an expected sequence.
+    ///
+    /// An invalid number becomes `UInt64.max`, which never matches.
     private static func sequence(_ text: UnsafeRawBufferPointer) -> UInt64 {
         UInt64(String(decoding: text, as: UTF8.self)) ?? .max
     }

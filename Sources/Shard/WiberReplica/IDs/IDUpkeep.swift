@@ -14,7 +14,9 @@ package final class IDUpkeep {
     private let groups: GroupTable
     private let store: IDStore
 
-    /// A kind of work. One task of each kind runs at a time, and their steps take turns.
+    /// A kind of work.
+    ///
+    /// One task of each kind runs at a time, and their steps take turns.
     private enum Lane: Int, CaseIterable {
         /// Moves IDs from memory to a file.
         case spill
@@ -51,7 +53,9 @@ package final class IDUpkeep {
         }
     }
 
-    /// The most IDs in a new file. Each step of its pass scans all of them.
+    /// The most IDs in a new file.
+    ///
+    /// Each step of its pass scans all of them.
     private static let newFileCountMax = 512 << 10
     private static let filterBitsMax = 32
 

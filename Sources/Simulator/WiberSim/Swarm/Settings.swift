@@ -107,6 +107,9 @@ package struct Settings {
     /// Whether clients publish with event times and subscribe in event-time order.
     var hasEventTimes = false
 
+    /// The memory budgets of each node.
+    var memory = MemoryLimits()
+
     /// The retention limits of `short`, in messages, bytes and nanoseconds.
     static let shortMessages: UInt64 = 50
     static let shortBytes: UInt64 = 16 << 10
@@ -164,6 +167,8 @@ package struct Settings {
         }
         // In these seeds, ordinary requests exceed the budget of a turn, and must yield.
         if seed % 17 < 5 { limits.turnWork = 2_048 << Int(seed % 17) }
+        // In these seeds, only 8 to 64 message IDs fit into memory, and the others are in files.
+        if seed % 19 < 8 { memory.ids = 2_048 << Int(seed % 19 / 2) }
         limits.archiveWait = .milliseconds(seed % 7 * 300)
         limits.archivePause = .milliseconds(100)
         limits.archivePauseMax = .seconds(2)
@@ -267,6 +272,7 @@ package struct Settings {
         configuration.clock.driftMax = clock.driftMax
         configuration.hasArchive = archives
         configuration.cleanup = cleanup
+        configuration.memory = memory
         configuration.diskQuota = machine.diskQuota
         return configuration
     }

@@ -12,12 +12,16 @@ struct DedupTable {
     private static let pageSize = 1_024
 
     private let budget: DedupBudget
-    /// The entries. Every page but the last is full, and the first starts at ``head``.
+    /// The entries.
+    ///
+    /// Every page but the last is full, and the first starts at ``head``.
     private var pages: [[IDRecord]] = []
     private var head = 0
     private var numbers = FingerprintTable.Numbers(first: 0, count: 0)
     private var fingerprints = FingerprintTable()
-    /// The table has every ID from this time on. Older ones have expired or moved to disk.
+    /// The table has every ID from this time on.
+    ///
+    /// Older ones have expired or moved to disk.
     private(set) var since = Timestamp.zero
 
     init(budget: DedupBudget) { self.budget = budget }

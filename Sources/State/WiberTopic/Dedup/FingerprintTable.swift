@@ -15,7 +15,9 @@ struct FingerprintTable {
         }
     }
 
-    /// A table with linear probing. A slot has the fingerprint above the number, or is zero.
+    /// A table with linear probing.
+    ///
+    /// A slot has the fingerprint above the number, or is zero.
     private struct Part {
         var slots = [UInt64](repeating: 0, count: 8)
         var usedCount = 0

@@ -1,19 +1,32 @@
 import Testing
 import WiberBase
 
-@Suite("Runs of publishes (decision 47)")
+@Suite("Runs of publishes (decision 60)")
 struct PublishRunTests {
     /// Streaks of publishes, with the exceptions that must end a run.
     private static let publishes: [String] = {
         var random = RandomSource(seed: 1)
-        return (0..<300).map { number in
+        return (0..<450).map { number in
             let usual = ["s.a", "live", "s.\(number)", "twice", "nobody", "few"][number / 25 % 6]
             let odd = ["s.seen", "s..a", "$NRG.x", "s.b"].randomElement(using: &random) ?? ""
             let subject = number % 25 == 20 ? odd : usual
             let reply =
                 [5: "", 11: " in.seen", 13: " other", 23: " _R_.x"][number % 25] ?? " in.\(number)"
             let payload = String(repeating: "\(number % 7)", count: number % 25 == 9 ? 400 : 300)
-            return "PUB \(subject)\(reply) \(payload.count)\r\n\(payload)\r\n"
+            guard number >= 150 else {
+                return "PUB \(subject)\(reply) \(payload.count)\r\n\(payload)\r\n"
+            }
+            let unusual = [
+                "\r\nNats-Msg-Id: \(number - 1)", "\r\nNats-Expected-Last-Sequence: 1",
+                "\r\nNats-Expected-Stream: T", "\r\nNats-Expected-Stream: S", "\r\nNats-TTL: 1h",
+                "\r\nNats-Rollup: sub", "\r\nNats-Incr: 1", " 409 Gone",
+                "\r\nNats-Expected-Last-Subject-Sequence: 0",
+                "\r\nNats-Trace-Only: 1\r\nNats-Trace-Dest: x",
+            ]
+            let line = number % 3 == 0 ? unusual[number / 3 % unusual.count] : ""
+            let block = "NATS/1.0\(line)\r\nNats-Msg-Id: \(number)\r\n\r\n"
+            let sizes = "\(block.utf8.count) \(block.utf8.count + payload.count)"
+            return "HPUB \(subject)\(reply) \(sizes)\r\n\(block)\(payload)\r\n"
         }
     }()
 
@@ -58,6 +71,7 @@ struct PublishRunTests {
         #""metadata":{"wiber.dedup":"content"}"#,
         #""subject_transform":{"src":"s.*","dest":"t.$1"}"#,
         #""republish":{"src":"s.a","dest":"other"}"#,
+        #""allow_rollup_hdrs":true,"allow_msg_ttl":true"#,
     ])
     func `pipelined publishes have the same results as single ones`(settings: String) {
         let single = results(settings, isPipelined: false)
@@ -65,6 +79,30 @@ struct PublishRunTests {
         for (pipelined, expected) in zip(results(settings, isPipelined: true), single) {
             #expect(pipelined.difference(from: expected).isEmpty)
         }
+    }
+
+    @Test func `a delete marker between two publishes does not shift their acknowledgements`() {
+        let harness = NodeHarness.stream(
+            #""max_age":1000000000,"subject_delete_marker_ttl":60000000000"#
+        )
+        let client = harness.connect(to: 0)
+        harness.say(client, #"CONNECT {"verbose":false}"# + "\r\nSUB in.* 1")
+        harness.slowWrites = 30...40
+        for number in 1...300 {
+            harness.send(client, Array("PUB s.\(number) in.\(number) 1\r\nx\r\n".utf8))
+            harness.run(for: .milliseconds(5))
+        }
+        harness.run(for: .milliseconds(200))
+        let sequences = client.replies.compactMap { $0.number(of: "seq") }
+        var stored: [UInt64] = []
+        for chunk in harness.chunks("S", 0) {
+            chunk.forEachMessage { message in
+                if message.body.headers == nil { stored.append(message.sequence.rawValue) }
+                return true
+            }
+        }
+        #expect(sequences.count == 300 && sequences.last ?? 0 > 300)
+        #expect(sequences == stored)
     }
 
     @Test(arguments: 0..<3)

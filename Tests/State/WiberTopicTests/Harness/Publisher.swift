@@ -21,7 +21,7 @@ extension TopicState {
                     body.timeToLive = timeToLive
                     return admit(
                         body,
-                        digest: digest(of: body, digester),
+                        digest: configuration.dedupKey.digest(of: body, digester),
                         wall: Timestamp(wall),
                         conditions: conditions
                     )

@@ -65,7 +65,7 @@ struct Replica {
                     sequence: message.sequence,
                     time: message.time,
                     length: UInt64(message.length),
-                    digest: topic.digest(of: message.body, digester),
+                    digest: topic.configuration.dedupKey.digest(of: message.body, digester),
                     index: chunk.header.index,
                     subject: message.body.subject.map { String(decoding: $0, as: UTF8.self) }
                         ?? "t",

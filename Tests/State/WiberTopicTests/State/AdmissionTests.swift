@@ -75,20 +75,18 @@ struct AdmissionTests {
         #expect(topic.idCount == 0)
     }
 
-    @Test func `new IDs are refused once the memory budget is used up`() {
-        let budget = DedupBudget(limit: 2 * DedupTable.entrySize)
+    @Test func `only a topic with more than its share waits for the memory budget`() {
+        let budget = DedupBudget(limit: 16 * DedupBudget.bytesPerID)
         var one = TopicState(configuration: configuration(), budget: budget)
         var two = TopicState(configuration: configuration(), budget: budget)
-        _ = one.publish("a", id: "x", wall: 50)
         _ = two.publish("a", id: "x", wall: 50)
-        #expect(one.publish("b", id: "y", wall: 51) == .refused(.dedupMemoryFull))
-        #expect(one.publish("b", wall: 51) == .accepted(Sequence(2), Timestamp(51)))
-        #expect(
-            one.publish("c", id: "x", wall: 52) == .duplicate(of: Sequence(1), at: TopicState.open)
-        )
-        two.discardBuilder()
-        #expect(budget.used == DedupTable.entrySize)
-        #expect(one.publish("b", id: "y", wall: 53) == .accepted(Sequence(3), Timestamp(53)))
+        for number in 1...7 {
+            #expect(one.hasSpaceForIDs)
+            _ = one.publish("a", id: "\(number)", wall: 50)
+        }
+        #expect(!budget.hasSpace && !one.hasSpaceForIDs && two.hasSpaceForIDs)
+        one.discardBuilder()
+        #expect(budget.used == DedupBudget.bytesPerID && one.hasSpaceForIDs)
     }
 
     @Test func `a control chunk's timestamp does not pass those of open messages`() {

@@ -1,4 +1,5 @@
 #define _GNU_SOURCE
+#include <fcntl.h>
 #include <malloc.h>
 #include <signal.h>
 #include <sys/file.h>
@@ -27,6 +28,11 @@ int64_t wiber_clock_error_microseconds(void) {
 }
 
 int wiber_syncfs(int descriptor) { return syncfs(descriptor); }
+
+int wiber_write_back(int descriptor, int64_t offset, int64_t count) {
+    int flags = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+    return sync_file_range(descriptor, offset, count, flags);
+}
 
 int wiber_lock(int descriptor) { return flock(descriptor, LOCK_EX | LOCK_NB); }
 

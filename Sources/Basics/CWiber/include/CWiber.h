@@ -22,6 +22,12 @@ int64_t wiber_clock_error_microseconds(void);
 /// Syncs the whole file system that holds `descriptor`. Returns 0, or -1 with errno.
 int wiber_syncfs(int descriptor);
 
+/// Sends a range of a file to the device and waits, without a sync. Returns 0, or -1 with errno.
+int wiber_write_back(int descriptor, int64_t offset, int64_t count);
+
+/// Starts to load the memory at `address` into the processor's cache.
+static inline void wiber_prefetch(const void *address) { __builtin_prefetch(address); }
+
 /// Takes an exclusive lock without waiting. Returns 0, or -1 with errno (EWOULDBLOCK if held).
 int wiber_lock(int descriptor);
 

@@ -2,6 +2,8 @@
 public struct ChunkBuilder: Sendable {
     private var table: [UInt8] = []
     private var bodies: [UInt8] = []
+    /// The size of the last chunk's bodies, for which the next one reserves space.
+    private var lastByteCount = 0
     private var baseTime = Timestamp.zero
     private var hasEventTimes = false
     /// The number of messages added since the last chunk.
@@ -40,6 +42,7 @@ public struct ChunkBuilder: Sendable {
     @discardableResult
     public mutating func append(_ message: MessageBody, time: Timestamp) -> Int {
         let start = bodies.count
+        if count == 0 { bodies.reserveCapacity(lastByteCount) }
         message.encode(into: &bodies)
         hasIDs = hasIDs || message.hasID
         hasTimesToLive = hasTimesToLive || message.timeToLive != nil
@@ -97,6 +100,7 @@ public struct ChunkBuilder: Sendable {
         header.baseTime = baseTime
         let chunk = Chunk.finish(header, checked: table, bodies: bodies)
         table.removeAll(keepingCapacity: true)
+        lastByteCount = min(bodies.count, ChunkHeader.bodiesTarget)
         bodies.removeAll(keepingCapacity: bodies.count < 256 << 10)
         count = 0
         hasIDs = false

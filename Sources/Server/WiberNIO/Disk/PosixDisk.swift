@@ -18,6 +18,7 @@ public final class PosixDisk: Disk {
     public let root: String
     let files = OpenFiles()
     let calls = DiskCalls()
+    let cacheAllowance = Mutex(CacheAllowance())
     /// Whether a call waits for a free file descriptor instead of failing, as in a running node.
     let waitsForDescriptors = Atomic(false)
     /// The earliest time of the next check in ``checkAfterSync(_:_:)``, in nanoseconds.
@@ -119,13 +120,17 @@ public final class PosixDisk: Disk {
         _ bytes: UnsafeRawBufferPointer
     ) throws(DiskError) {
         let file = try open(path, flags: O_RDWR)
+        let isBulk = Self.isBulk(path, count: bytes.count)
+        let pieceBytes = isBulk ? Self.bulkPieceBytes : bytes.count
         var written = 0
         while written < bytes.count {
-            let rest = UnsafeRawBufferPointer(rebasing: bytes[written...])
+            let rest = UnsafeRawBufferPointer(rebasing: bytes[written...].prefix(pieceBytes))
             let result = calls.track("write", path) {
                 pwrite(file.descriptor, rest.baseAddress, rest.count, off_t(offset + written))
             }
             if result > 0 {
+                let start = offset + written
+                if isBulk { try writeBack(start..<(start + result), of: file, path) }
                 written += result
             } else if result == 0 || errno != EINTR {
                 throw failure("write", path, result == 0 ? EIO : errno)

@@ -48,6 +48,7 @@ final class Acceptor: @unchecked Sendable {
             .childChannelOption(.allowRemoteHalfClosure, value: origin == .client)
             .childChannelOption(.writeBufferWaterMark, value: SocketBuffers.clientWaterMark)
             .childChannelOption(.recvAllocator, value: SocketBuffers.receiveAllocator)
+            .childChannelOption(.maxMessagesPerRead, value: ReceiveBuffer.poolSize)
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture { try self.accept(channel, origin, host) }
             }

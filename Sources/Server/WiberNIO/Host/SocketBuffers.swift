@@ -18,8 +18,10 @@ final class SharedBuffer {
 /// 256 KiB after one burst. Reducing the pool to one buffer drops all but the first. Holding on to
 /// that first, small buffer keeps NIO from growing it.
 struct ReceiveBuffer {
-    /// NIO's default for reads per event, which is also the size of the pool.
-    fileprivate static let poolSize: UInt = 4
+    /// The reads per event, which is also the size of the pool.
+    ///
+    /// With more, a client's first publishes would wait for its later ones before they are synced.
+    static let poolSize: UInt = 2
     /// A buffer up to this size is not worth freeing, in bytes.
     private static let smallSize = 4 << 10
 

@@ -187,8 +187,12 @@ final class PublishAdmission: TopicComponent {
         let (older, hasSpace) = (ids[context.slot], hasSpaceForIDs(context.slot))
         if mayWait, !hasSpace || older?.isBusy == true { return false }
         let digester = shard.digester
-        for publish in run.publishes {
-            run.keys.append(PublishRun.Key(digest: kind.digest(of: publish.body, digester)))
+        groups.withTopic(context.slot) { topic in
+            for publish in run.publishes {
+                let digest = kind.digest(of: publish.body, digester)
+                if let digest { topic.prefetch(digest) }
+                run.keys.append(PublishRun.Key(digest: digest))
+            }
         }
         guard older != nil || !hasSpace else { return true }
         var isKnown = true

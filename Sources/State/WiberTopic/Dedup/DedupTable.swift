@@ -35,6 +35,8 @@ struct DedupTable {
         pages[(head + offset) / Self.pageSize][(head + offset) % Self.pageSize]
     }
 
+    func prefetch(_ digest: Digest128) { fingerprints.prefetch(digest.hash(seed: budget.seed)) }
+
     /// The newest entry with this digest.
     func record(of digest: Digest128) -> IDRecord? {
         var newest = -1

@@ -1,3 +1,5 @@
+import WiberBase
+
 /// A hash table from 64-bit hashes to entry numbers, which keeps 31 bits of each hash.
 ///
 /// Nothing is ever removed. The caller checks each number that it finds, and numbers that are no
@@ -69,6 +71,15 @@ struct FingerprintTable {
                 if (slot ^ wanted) >> 32 == 0 { visit(UInt32(truncatingIfNeeded: slot)) }
                 position = (position + 1) & (slots.count - 1)
             }
+        }
+    }
+
+    /// Prepares a search for a hash, or its insertion.
+    func prefetch(_ hash: UInt64) {
+        guard parts.count > 1 else { return }
+        parts[part(of: hash)].slots.withUnsafeBufferPointer { slots in
+            guard let start = slots.baseAddress else { return }
+            WiberBase.prefetch(start + (Int(hash >> 33) & (slots.count - 1)))
         }
     }
 

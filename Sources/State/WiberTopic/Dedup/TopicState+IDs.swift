@@ -22,6 +22,9 @@ extension TopicState {
         dedup.remembers(from: start, to: end) || spilledIDs.remembers(from: start, to: end)
     }
 
+    /// Speeds up the admission of a message with this digest, if that follows soon.
+    public func prefetch(_ digest: Digest128) { dedup.prefetch(digest) }
+
     /// The number of IDs in memory whose messages are in the log up to `index`.
     public func recentIDCount(through index: LogIndex) -> Int { dedup.count(through: index) }
 
@@ -60,7 +63,14 @@ extension TopicState {
         // A chunk that this leader finished had its IDs recorded at admission.
         guard dedup.last?.index ?? .zero < chunk.header.index else { return }
         let key = configuration.dedupKey
-        key.forEachRecord(in: chunk, since: dedup.since, digester) { dedup.insert($0) }
+        // Each record is inserted one step late, when its part of the table is in the cache.
+        var waiting: IDRecord?
+        key.forEachRecord(in: chunk, since: dedup.since, digester) { record in
+            dedup.prefetch(record.digest)
+            if let waiting { dedup.insert(waiting) }
+            waiting = record
+        }
+        if let waiting { dedup.insert(waiting) }
     }
 
     /// Whether an idle topic needs an entry that advances log time, so that its last ID expires.

@@ -52,8 +52,8 @@ public enum NATSServerStep {
 public enum NATSServerScanner {
     /// The maximum size of a line in bytes, enough for an INFO that lists many servers.
     public static let lineMax = 64 << 10
-    /// The maximum size of a message in bytes, which is nats-server's highest `max_payload`.
-    public static let messageMax = 64 << 20
+    /// The maximum size of a message in bytes, which fits a payload of 64 MiB in base64.
+    public static let messageMax = 96 << 20
 
     /// Scans the next operation of `bytes`, which must start at the first unconsumed byte.
     public static func next(in bytes: UnsafeRawBufferPointer) -> NATSServerStep {

@@ -2,7 +2,7 @@ public import WiberBase
 
 /// Asks a group's leader to append a command to its log; repeating the request is harmless.
 public struct CommandRequest: Sendable, Equatable {
-    /// The maximum size of a command, in bytes.
+    /// The maximum size of a command in bytes, unless the frame is sent in parts.
     public static let lengthMax = (2 << 20) + 4_096
 
     /// The request's ID, which is unique among the sender's requests, or 0 for no reply.

@@ -61,6 +61,10 @@ public enum Frame: Sendable, Equatable {
     case appliedRequest(request: UInt64, index: LogIndex)
     /// A piece of a read that one node relays to another for a client.
     case tunnel(TunnelFrame)
+    /// A part of a large frame.
+    case part(FramePart)
+    /// Acknowledges all parts up to this ``FramePart/position``.
+    case partsReceived(UInt64)
 }
 
 /// A heartbeat, which a node sends to each peer every 50 ms (docs/invariants.md, "Heartbeats").

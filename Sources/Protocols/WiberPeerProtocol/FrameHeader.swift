@@ -20,7 +20,7 @@ struct FrameHeader {
     static let bodyChecksumOffset = 12
     /// The offset of the header's checksum, which covers the bytes before it.
     static let checksumOffset = 16
-    /// The largest body, in bytes: an append of 2 MiB, one chunk more, and the logical clocks.
+    /// The largest body, in bytes; a frame with a large message is sent as ``FramePart``s.
     static let lengthMax = (4 << 20) + stampSize
 
     var length: UInt32
@@ -98,6 +98,8 @@ enum FrameKind: UInt8 {
     case originRequest = 32
     case originReply = 33
     case tunnel = 34
+    case part = 35
+    case partsReceived = 36
 
     /// Whether the frame belongs to the handshake, which precedes version negotiation.
     var isHandshake: Bool { self == .hello || self == .helloReply }

@@ -163,6 +163,8 @@ public struct FrameReader: Sendable {
         case .originReply: return .originReply(try OriginReply.decode(&reader))
         case .gatewayResponse: return .gatewayResponse(try GatewayResponse.decode(&reader))
         case .tunnel: return .tunnel(try TunnelFrame.decode(&reader))
+        case .part: return .part(try FramePart.decode(&reader))
+        case .partsReceived: return .partsReceived(try reader.integer())
         case .appliedRequest:
             return .appliedRequest(request: try reader.integer(), index: try reader.identifier())
         }

@@ -54,7 +54,7 @@ package enum FrameWalk {
             .readIndexReply, .createTopic, .topicReport, .repairRequest,
             .repairReply, .lostEntriesRequest, .interest, .routed, .routingBacklog,
             .originRequest, .originReply, .transferLeadership, .commandRequest, .commandReply,
-            .topicUse, .tunnel,
+            .topicUse, .tunnel, .part, .partsReceived,
             .catchUpOffer, .forwardRequests, .consumerCopies, .gatewayResponse, .appliedRequest:
             .other
         }

@@ -125,6 +125,8 @@ public enum FrameWriter {
         case .gatewayResponse: .gatewayResponse
         case .appliedRequest: .appliedRequest
         case .tunnel: .tunnel
+        case .part: .part
+        case .partsReceived: .partsReceived
         }
     }
 
@@ -175,6 +177,8 @@ public enum FrameWriter {
         case .originReply(let reply): reply.encode(into: &bytes)
         case .gatewayResponse(let response): response.encode(into: &bytes)
         case .tunnel(let frame): frame.encode(into: &bytes)
+        case .part(let part): part.encode(into: &bytes)
+        case .partsReceived(let position): bytes.appendInteger(position)
         case .appliedRequest(let request, let index):
             bytes.appendInteger(request)
             bytes.appendInteger(index.rawValue)

@@ -5,7 +5,7 @@ public import WiberBase
 /// Retention has deleted all earlier messages, so the snapshot carries no other state.
 public struct InstallSnapshot: Sendable, Equatable {
     /// The maximum size of the first chunk, in bytes.
-    public static let bytesMax = 3 << 20
+    public static let bytesMax = ChunkHeader.lengthMax
 
     /// The Raft group.
     public var group: GroupID

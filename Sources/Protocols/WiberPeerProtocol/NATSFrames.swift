@@ -63,7 +63,7 @@ public struct RoutedMessage {
     public static let queuesMax = 4_096
     /// The maximum total size of the queue group names, in bytes.
     public static let queueBytesMax = 512 << 10
-    /// The maximum size of the headers and the payload, in bytes, which leaves space for the names.
+    /// The maximum size of a JetStream response that contains no stored message, in bytes.
     public static let bodyBytesMax = 13 << 18
 
     /// The message as the client published it.

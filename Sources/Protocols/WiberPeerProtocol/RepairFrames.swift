@@ -51,7 +51,7 @@ public struct RepairRequest: Sendable, Equatable {
 
 /// The reply to a ``RepairRequest`` or a ``LostEntriesRequest``.
 public struct RepairReply: Sendable, Equatable {
-    /// The maximum size of the chunks in a reply, in bytes.
+    /// The maximum size of the chunks in a reply in bytes, unless the frame is sent in parts.
     public static let bytesMax = 3 << 20
 
     /// The ID of the request.

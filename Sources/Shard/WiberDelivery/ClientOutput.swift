@@ -14,6 +14,11 @@ package final class ClientOutput {
         outlet?.reach(of: subject, audience) ?? .none
     }
 
+    /// Returns whether a message of this size may be sent now; only a large one may have to wait.
+    package func hasSpace(for length: Int) -> Bool {
+        length <= MessageSize.large || outlet?.hasSpace(forLarge: length) != false
+    }
+
     /// Sends a message whose subject is `target`.
     package func send(
         headers: [UInt8]? = nil,

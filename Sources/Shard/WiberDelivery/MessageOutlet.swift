@@ -8,6 +8,8 @@ package import WiberConsumer
 package protocol MessageOutlet: AnyObject {
     /// Returns how well a subject's subscribers can be reached, on any node.
     func reach(of subject: [UInt8], _ audience: Audience) -> Reach
+    /// Returns whether `client_memory` and the peer links can take a large message of this size.
+    func hasSpace(forLarge length: Int) -> Bool
     /// Sends a message to the subscribers of `target`. They see the message's own subject.
     func send(_ message: NATSPublish, to target: UnsafeRawBufferPointer)
     /// Sends a consumer's message, and may reuse the lookup of `target` until ``endDeliveries()``.

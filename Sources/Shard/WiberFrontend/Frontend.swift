@@ -116,6 +116,12 @@ package final class Frontend {
             sessions.counters.clientBytesReceived += UInt64(bytes.count)
             nats.receive(bytes, from: client)
             client.charge(sessions.clientMemory, at: shard.now)
+            if sessions.large.areAllowed, !client.isHeld,
+                let size = client.inbox.withUnsafeBytes(NATSScanner.announcedSize),
+                size > MessageSize.large
+            {
+                sessions.large.expect(size, from: client.session)
+            }
             return true
         }
         guard sessions[connection] != nil else { return false }
@@ -264,6 +270,11 @@ package final class Frontend {
     package func endTurn() {
         nats.flush()
         shedClients()
+        sessions.large.admitWaiting { session in
+            let client = router.hub.clients[session.connection]
+            guard client.map({ !$0.isHeld && !$0.isStalled }) ?? session.isReading else { return }
+            shard.emit(.setReading(session.connection, true))
+        }
         sessions.clientMemory.deliveredBytes = 0
         sessions.clientMemory.discardedBytes = 0
         router.flushRoutes()
@@ -274,6 +285,11 @@ package final class Frontend {
         gate.sweep()
         guard nextSweep <= shard.now else { return }
         nextSweep = shard.now + shard.limits.clients.sweepInterval
+        for session in sessions.large.overdue {
+            let client = ("client", label(of: session.connection) ?? "")
+            shard.trace(.warning, "client disconnected: its large message is overdue", [client])
+            shed(session)
+        }
         nats.sweep()
         proxy.sweep()
         lines.sweep()
@@ -315,16 +331,18 @@ package final class Frontend {
         let victims = sessions.victims()
         let events = sessions.clientMemory.report(victims) { label(of: $0.connection) ?? "" }
         for event in events { shard.emit(.trace(event)) }
-        for session in victims {
-            if let client = router.hub.clients[session.connection] {
-                if client.shed() { router.close(client, .clientMemory) }
-            } else {
-                shard.emit(.write(session.connection, session.shed()))
-                shard.emit(.close(session.connection, reason: CloseReason.clientMemory.rawValue))
-            }
-            if session.account.hasBacklog { shard.emit(.abort(session.connection)) }
-            closeSession(session.connection, .clientMemory)
+        for session in victims { shed(session) }
+    }
+
+    private func shed(_ session: Session) {
+        if let client = router.hub.clients[session.connection] {
+            if client.shed() { router.close(client, .clientMemory) }
+        } else {
+            shard.emit(.write(session.connection, session.shed()))
+            shard.emit(.close(session.connection, reason: CloseReason.clientMemory.rawValue))
         }
+        if session.account.hasBacklog { shard.emit(.abort(session.connection)) }
+        closeSession(session.connection, .clientMemory)
     }
 
     // MARK: Topics

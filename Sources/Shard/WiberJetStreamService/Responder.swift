@@ -48,6 +48,16 @@ final class Responder {
         send(json, to: request.reply)
     }
 
+    /// Answers a request with the stored message that `body` writes, which has `length` bytes.
+    ///
+    /// A large message is refused while there is no memory for it.
+    func respond(to request: APIRequest, length: Int, _ body: (inout JSONWriter) -> Void) {
+        guard output.hasSpace(for: length / 3 * 4) else { return fail(request, .tooManyRequests) }
+        if length > MessageSize.large { work.charge(bytes: length) }
+        requestCount += 1
+        send(APIResponse.success(request.endpoint, body), to: request.reply)
+    }
+
     /// Answers a request with an error.
     func fail(_ request: APIRequest, _ error: APIError) {
         fail(request.endpoint, reply: request.reply, error)

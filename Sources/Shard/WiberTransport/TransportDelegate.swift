@@ -24,6 +24,8 @@ package protocol TransportDelegate: AnyObject {
     func peerTableGrew(to count: Int)
     /// The outgoing link has been reset, and its unsent frames are lost.
     func outgoingLinkReset(_ peerIndex: PeerIndex)
+    /// A large frame has left, so senders that waited for its flow or its memory can continue.
+    func largeFrameSent(to peerIndex: PeerIndex)
     /// The outgoing connection has closed, so requests on it will not be answered.
     func outgoingLinkEnded(_ node: NodeID)
     /// The incoming connection has ended, so replies on it are lost.

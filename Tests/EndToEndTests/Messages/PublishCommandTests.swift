@@ -57,8 +57,9 @@ extension EndToEnd {
             #expect(messages.map(\.data) == [nil, "a\nb\n", "", "x", "y"])
             #expect(messages.first?.dataBase64 == binary.base64EncodedString())
 
-            try Data(count: (1 << 20) + 1).write(to: file)
-            for (path, words) in [(file.path, "at most 1 MiB"), (file.path + "x", "No such file")] {
+            try Data(count: (64 << 20) + 1).write(to: file)
+            for (path, words) in [(file.path, "at most 64 MiB"), (file.path + "x", "No such file")]
+            {
                 let refused = try node.wiber("pub", "other", "--file", path)
                 #expect(refused.exit == .code(1) && refused.errors.contains(words))
             }

@@ -15,6 +15,7 @@ enum FrameSamples {
         .readIndexReply(ReadIndexReply(request: 17, group: GroupID(3), index: LogIndex(99))),
         .readIndexReply(ReadIndexReply(request: 17, group: GroupID(3), index: nil)),
         .createTopic([1, 2, 3]),
+        .part(FramePart(position: 70, length: 9, bytes: [1, 2, 3])), .partsReceived(70),
         .topicReport(report(replicas: 0)), .topicReport(report(replicas: 3)),
         .lostEntriesRequest(
             LostEntriesRequest(

@@ -19,7 +19,7 @@ struct ClientLimitsConfigurationTests {
     }
 
     @Test(arguments: [
-        ("client_memory: 1000", "at least 1MiB"), ("max_payload: 2MiB", "at most 1MiB"),
+        ("client_memory: 1000", "at least 1MiB"), ("max_payload: 65MiB", "at most 64MiB"),
         ("max_payload: 0", "expected a size"), ("max_connections: 0", "from 1 to"),
         ("max_pending: 5", "at least 1KiB"), ("ping_interval: 5", "with a unit"),
         ("ping_interval: 1ms", "from 100ms to 24h"), ("max_topics: -1", "from 1 to"),

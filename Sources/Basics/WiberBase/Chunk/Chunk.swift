@@ -14,6 +14,9 @@ public struct Chunk: Sendable {
     /// The entry's index and term.
     public var id: EntryID { header.id }
 
+    /// Whether the chunk holds a large message, and therefore no other.
+    public var isLarge: Bool { bytes.count > MessageSize.large }
+
     /// The time of the last message, or of the entry if it has no messages.
     public var lastTime: Timestamp { bytes.withUnsafeBytes { Self.lastTime(in: $0, header) } }
 

@@ -60,7 +60,7 @@ public struct ChunkHeader: Equatable, Sendable {
     /// The size of one row of the table, in bytes.
     public static let rowSize = 12
     /// The maximum size of a chunk in bytes, enough for the largest payload and its overhead.
-    public static let lengthMax = (1 << 20) + (128 << 10)
+    public static let lengthMax = MessageSize.highest + (128 << 10)
     /// The maximum number of messages in a chunk.
     public static let countMax = 4_096
     /// The maximum number of removals in a chunk.

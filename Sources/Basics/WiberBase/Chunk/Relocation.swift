@@ -30,6 +30,8 @@ public struct Relocation {
 
     static let rangeSize = 16
     static let stampSize = 24
+    /// The bytes that a relocation of one message needs beyond an ordinary chunk.
+    public static let overhead = rangeSize + stampSize
 
     private let chunk: Chunk
 
@@ -96,7 +98,7 @@ public struct Relocation {
             checked.appendInteger(UInt32(row.body.count))
             checked.appendInteger(UInt32(0))
             checked.appendInteger(CRC32C.checksum(row.body))
-            bodies += row.body
+            if bodies.isEmpty { bodies = row.body } else { bodies += row.body }
         }
         checked.appendInteger(range.lowerBound.rawValue)
         checked.appendInteger(range.upperBound.rawValue)

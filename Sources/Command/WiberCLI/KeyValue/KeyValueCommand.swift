@@ -8,9 +8,9 @@ struct KeyValueCommand: ParsableCommand {
         commandName: "kv",
         abstract: "Store, read and watch keys in key-value buckets.",
         discussion: """
-            A bucket maps keys to values of up to 1 MiB. Every write gets a revision, which a later \
-            write can name as its condition. These are JetStream buckets, so any NATS client can \
-            use them. Any node accepts these commands.
+            A bucket maps keys to values of up to max_payload. Every write gets a revision, which \
+            a later write can name as its condition. These are JetStream buckets, so any NATS \
+            client can use them. Any node accepts these commands.
 
             Examples:
               wiber kv add config --history 5

@@ -1,20 +1,22 @@
 import Glibc
 import WiberAdminClient
+import WiberBase
 
 /// Reads message payloads from a file or from standard input.
 enum PayloadFile {
-    /// The largest payload that a server accepts, in bytes.
-    private static let lengthMax = 1 << 20
-
     /// Reads a whole file, or standard input if `path` is `-`.
     ///
-    /// - Throws: ``ClientError/file(path:reason:)`` if it is unreadable or larger than 1 MiB.
+    /// - Throws: ``ClientError/file(path:reason:)`` if it is unreadable or larger than any
+    ///   `max_payload`.
     static func read(_ path: String) throws -> [UInt8] {
         let descriptor = path == "-" ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { throw unreadable(path) }
         defer { if path != "-" { close(descriptor) } }
         var bytes: [UInt8] = []
-        while try fill(&bytes, from: descriptor, path) { try checkLength(bytes.count, path) }
+        while try fill(&bytes, from: descriptor, path) {
+            guard bytes.count > MessageSize.highest else { continue }
+            throw failure(path, "A message holds at most 64 MiB. Split it into smaller messages.")
+        }
         return bytes
     }
 
@@ -30,10 +32,10 @@ enum PayloadFile {
             var lines = bytes.split(separator: 10, omittingEmptySubsequences: false)
             bytes = hasMore ? Array(lines.removeLast()) : []
             for line in lines.map({ $0.last == 13 ? $0.dropLast() : $0 }) where !line.isEmpty {
-                try checkLength(line.count, "-")
+                try checkLine(line.count)
                 try await body(Array(line))
             }
-            try checkLength(bytes.count, "-")
+            try checkLine(bytes.count)
         }
     }
 
@@ -52,9 +54,9 @@ enum PayloadFile {
         return count != 0
     }
 
-    private static func checkLength(_ length: Int, _ path: String) throws {
-        guard length > lengthMax else { return }
-        throw failure(path, "A message holds at most 1 MiB. Split it into smaller messages.")
+    private static func checkLine(_ length: Int) throws {
+        guard length > MessageSize.standard else { return }
+        throw failure("-", "A line holds at most 1 MiB. Use --file for a larger message.")
     }
 
     private static func unreadable(_ path: String) -> ClientError {

@@ -38,8 +38,8 @@ extension ObjectCommand {
             guard file != "-" || name != nil else {
                 throw ValidationError("Pass a file, or --name to store standard input.")
             }
-            guard (1...1 << 20).contains(chunkSize ?? 1) else {
-                throw ValidationError("Use a --chunk-size from 1 byte to 1MiB.")
+            guard (1...64 << 20).contains(chunkSize ?? 1) else {
+                throw ValidationError("Use a --chunk-size from 1 byte to 64MiB.")
             }
         }
 

@@ -21,7 +21,7 @@ final class LinkHandler: ChannelInboundHandler {
     private let security: LinkSecurity
     private let status: Monitor<Link.Status>
     private let connection: Connection
-    /// The start of an operation, which the scanner limits to 64 MiB.
+    /// The start of an operation, which the scanner limits to 96 MiB.
     private var partial = ByteBuffer()
     /// Consecutive messages of one subscription, which share one lock and one wake-up.
     private var batch: [Message] = []

@@ -12,6 +12,8 @@ final class Mailbox: Sendable {
         var items = CircularBuffer<Item>(initialCapacity: 2)
         var messages = 0
         var bytes = 0
+        /// The size of the one large message that ``bytes`` leaves out; 0 if there is none.
+        var largeBytes = 0
         var dropped = 0
         var end: WiberError?
 
@@ -31,11 +33,13 @@ final class Mailbox: Sendable {
             }
             if case .message(let message) = item {
                 messages -= 1
-                bytes -= message.size
+                if message.size == largeBytes { largeBytes = 0 } else { bytes -= message.size }
             }
             return item
         }
     }
+
+    private static let largeSize = 2 << 20
 
     private let state: Monitor<State>
     private let limits: Subscription.Buffer
@@ -55,7 +59,9 @@ final class Mailbox: Sendable {
         state.update { state in
             guard state.end == nil else { return }
             for message in messages {
-                let size = message.size
+                // One large message must not displace the messages around it.
+                let isExempt = state.largeBytes == 0 && message.size > Self.largeSize
+                let size = isExempt ? 0 : message.size
                 let fits = state.messages < limits.messages && state.bytes + size <= limits.bytes
                 guard fits || state.messages == 0 else {
                     state.dropped += 1
@@ -65,6 +71,7 @@ final class Mailbox: Sendable {
                 state.items.append(.message(message))
                 state.messages += 1
                 state.bytes += size
+                if isExempt { state.largeBytes = message.size }
             }
         }
     }

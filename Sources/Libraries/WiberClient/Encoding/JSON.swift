@@ -17,8 +17,8 @@ enum JSON: Sendable, Equatable {
     case array([JSON])
     case object([String: JSON])
 
-    /// The size of the largest text that is parsed, whose tree takes many times as much memory.
-    private static let sizeMax = 16 << 20
+    /// The size of the largest text that is parsed, which fits a message of 64 MiB in base64.
+    private static let sizeMax = 96 << 20
     /// Decoding takes time in proportion to the number of values times their depth.
     private static let (valuesMax, depthMax) = (500_000, 32)
 

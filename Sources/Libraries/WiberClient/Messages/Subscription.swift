@@ -29,7 +29,9 @@ public struct Subscription: AsyncSequence, Sendable {
 
         /// The maximum number of messages.
         public var messages: Int
-        /// The maximum size of the messages, in bytes; one message of any size always fits.
+        /// The maximum size of the messages, in bytes.
+        ///
+        /// One message of any size always fits, and one message of more than 2 MiB is not counted.
         public var bytes: Int
         /// The way to report an overflow, besides ``Subscription/droppedMessages``.
         public var overflow: Overflow

@@ -44,6 +44,7 @@ public struct HistoryWriter: Sendable {
         bytes.appendLiteral(",\"count\":")
         bytes.appendDecimal(count)
         bytes.appendLiteral(",\"messages\":[")
+        bytes.reserveCapacity(bytes.count + messages.bytes.count + 4)
         bytes += messages.bytes
         bytes.appendLiteral("]}\r\n")
     }

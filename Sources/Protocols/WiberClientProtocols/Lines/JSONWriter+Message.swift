@@ -28,7 +28,10 @@ extension JSONWriter {
                 json.string(id)
             }
             if let headers = message.body.headers { Self.write(headers, into: &json) }
-            if UTF8Check.isValid(message.body.payload) {
+            // Escapes could make a large payload six times as long.
+            if message.body.payload.count <= MessageSize.large,
+                UTF8Check.isValid(message.body.payload)
+            {
                 json.key("data")
                 json.string(message.body.payload)
             } else {

@@ -85,11 +85,11 @@ public struct PublishRequest {
 
 /// The size limits of the text protocol.
 public enum LineLimits {
-    /// The maximum size of a payload, in bytes (1 MiB).
-    public static let payloadLengthMax = 1 << 20
+    /// The maximum size of a payload with the default `max_payload`, in bytes (1 MiB).
+    public static let payloadLengthMax = MessageSize.standard
     /// The maximum size of a command and its arguments, in bytes (4 KiB).
     public static let controlLengthMax = 4_096
-    /// The maximum size of a line without its terminator, in bytes.
+    /// The maximum size of such a line without its terminator, in bytes.
     public static let lineLengthMax = payloadLengthMax + controlLengthMax
     /// The maximum size of a message ID, in bytes.
     public static let idLengthMax = 1_024

@@ -7,8 +7,8 @@ import WiberClient
 /// It carries the text protocol and the benchmarks. An event loop would add its own delay to the
 /// latencies that they measure (decision 55).
 package final class Connection {
-    /// The buffer stops growing above this size, which fits a fully escaped HISTORY reply.
-    private static let bufferLengthMax = 64 << 20
+    /// The buffer stops growing above this size, which fits the largest message with escapes.
+    private static let bufferLengthMax = 128 << 20
 
     /// How long to wait for a reply after the handshake, in seconds.
     ///

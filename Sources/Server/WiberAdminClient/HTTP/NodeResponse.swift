@@ -8,8 +8,8 @@ import NIOHTTP1
 package final class NodeResponse {
     /// The largest body that is read into memory, in bytes.
     ///
-    /// It fits an 8 MiB message in which JSON escapes every byte.
-    package static let bodyMax = 64 << 20
+    /// It fits a message of 64 MiB in base64.
+    package static let bodyMax = 96 << 20
 
     /// The HTTP status code.
     package let status: Int

@@ -2,7 +2,7 @@ import Glibc
 
 /// Publishes each input line as a message, as soon as the line is read.
 package struct BulkPublisher {
-    /// The longest line, in bytes: the payload limit.
+    /// The longest line, in bytes, which is the default `max_payload`.
     static let lineLengthMax = 1 << 20
 
     private let topic: String

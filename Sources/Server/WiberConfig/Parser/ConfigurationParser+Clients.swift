@@ -18,7 +18,7 @@ extension ConfigurationParser {
             limits.memoryBytes = size
         }
         let payloadRange = 1...ClientLimits.payloadBytesMax
-        if let size = size(fields, "max_payload", in: payloadRange, "at most 1MiB") {
+        if let size = size(fields, "max_payload", in: payloadRange, "at most 64MiB") {
             limits.payloadBytes = size
         }
         if let size = size(fields, "max_pending", in: (1 << 10)...Int.max, "at least 1KiB") {
@@ -67,7 +67,7 @@ extension ConfigurationParser {
         ]
         for (key, size) in parts where size < limits.payloadBytes {
             reader.warn(
-                fields[key],
+                fields[key] ?? fields["max_payload"],
                 "`\(key)` is so low that one large message can disconnect a client. Raise it, or"
                     + " lower `max_payload`."
             )

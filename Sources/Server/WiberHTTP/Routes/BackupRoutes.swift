@@ -123,7 +123,7 @@ struct BackupRoutes: Sendable {
                 )
             }
             defer { gate.leave() }
-            let most = Block.lengthMax + Block.headerSize
+            let most = min(Block.lengthMax + Block.headerSize, BodyBudget.limit(of: request))
             guard let body = try? await request.body.collect(upTo: most) else {
                 return Response.error(.badRequest, "The block exceeds \(most) bytes.")
             }

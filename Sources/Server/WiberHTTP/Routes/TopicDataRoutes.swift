@@ -13,8 +13,6 @@ import WiberShardContext
 /// These routes are in-process clients of the node, so they behave exactly as other clients
 /// do, also on a node without a replica of the topic.
 struct TopicDataRoutes: Sendable {
-    /// Fits a 1 MiB payload in which JSON escapes every byte, and its headers.
-    private static let bodyMax = 7 << 20
     private static let example = #"{"subject":"orders.eu","data":"hello","headers":{"A":["b"]}}"#
 
     let host: ShardHost
@@ -62,15 +60,23 @@ struct TopicDataRoutes: Sendable {
             }
         }
         router.post("/api/topics/:name/messages") { request, context in
+            let limit = try await host.inspect { $0.clientLimits.payloadBytes }
+            // JSON may escape every byte of a payload, and the headers need space too.
+            let most = min(
+                6 * max(limit, MessageSize.standard) + (1 << 20),
+                BodyBudget.limit(of: request)
+            )
             guard request.headers[.contentType]?.hasPrefix("application/json") == true,
-                let body = try? await request.body.collect(upTo: Self.bodyMax)
+                let body = try? await request.body.collect(upTo: most)
             else {
-                let text = "Send Content-Type: application/json and a message of at most 1 MiB."
+                let text =
+                    "Send Content-Type: application/json and a message within max_payload"
+                    + " (\(limit) bytes)."
                 return Response.error(.badRequest, text)
             }
             let name = context.name
             return try await host.withTopic(name) { _ in
-                try await publish(Data(body.readableBytesView), to: name)
+                try await publish(Data(body.readableBytesView), to: name, limit: limit)
             }
         }
     }
@@ -89,9 +95,8 @@ struct TopicDataRoutes: Sendable {
         ]
     }
 
-    private func publish(_ body: Data, to topic: String) async throws -> Response {
+    private func publish(_ body: Data, to topic: String, limit: Int) async throws -> Response {
         let (message, payload, headers): (Publish, [UInt8], Headers)
-        let limit = try await host.inspect { $0.clientLimits.payloadBytes }
         do {
             message = try AdminRoutes.decode(Publish.self, body, Self.example)
             payload = try Self.payload(of: message, limit: limit)

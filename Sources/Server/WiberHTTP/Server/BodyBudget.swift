@@ -1,5 +1,6 @@
 import HTTPTypes
 import Hummingbird
+import WiberBase
 import WiberNIO
 import WiberNode
 
@@ -9,8 +10,13 @@ struct BodyBudget: RouterMiddleware {
 
     /// Bodies up to this size are always accepted; the limit on connections bounds their total.
     static let smallSize = 64 << 10
-    /// The size that a body of unknown length is assumed to have; no route reads more.
-    private static let sizeMax = 8 << 20
+    /// The size that a body of unknown length is assumed to have; no route reads more of it.
+    private static let chunkedSizeMax = 8 << 20
+
+    /// The most bytes of a request's body that are counted, and that a route may therefore read.
+    static func limit(of request: Request) -> Int {
+        request.headers[.transferEncoding] == nil ? MessageSize.responseMax : chunkedSizeMax
+    }
 
     /// The answer while `client_memory` has no space for another large body.
     static var refusal: Response {
@@ -30,7 +36,7 @@ struct BodyBudget: RouterMiddleware {
     ) async throws -> Response {
         let announced = request.headers[.contentLength].flatMap { Int($0) } ?? 0
         let isChunked = request.headers[.transferEncoding] != nil
-        let size = isChunked ? Self.sizeMax : min(announced, Self.sizeMax)
+        let size = min(isChunked ? .max : announced, Self.limit(of: request))
         // The routes that are open to everyone read no large body.
         guard size > Self.smallSize, HTTPConnection.current?.isAdmitted == true else {
             return try await next(request, context)

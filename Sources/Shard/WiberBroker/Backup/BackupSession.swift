@@ -12,6 +12,10 @@ struct BackupSession {
     var lastUse: Instant
     /// Whether the read index is applied, and the replica is still loading its consumers.
     var awaitsConsumers = false
+    /// Whether the block that is being built or was last sent has a large message.
+    var hasLargeBlock = false
+    /// Whether the next message is large, and other backups hold too many such blocks.
+    var awaitsMemory = false
     /// The progress of the backup, or `nil` until the first block is sent.
     var cursor: Cursor?
 

@@ -21,6 +21,9 @@ package final class Backups {
     /// The maximum number of backups in progress.
     static let sessionsMax = 16
 
+    /// The maximum number of backups whose client may be reading a large message.
+    private static let largeBlocksMax = 2
+
     /// The time after which a backup that is not being read is ended.
     private static let idleTimeout = Instant.Span.seconds(60)
 
@@ -93,6 +96,7 @@ package final class Backups {
         }
         sessions[session]?.pendingToken = token
         sessions[session]?.lastUse = shard.now
+        sessions[session]?.hasLargeBlock = false
         advance(session)
     }
 
@@ -145,6 +149,11 @@ package final class Backups {
                     session,
                     "This node's disk is nearly full. Run the backup on another node."
                 )
+            } else if sessions[session]?.awaitsMemory == true {
+                sessions[session]?.lastUse = shard.now
+                guard hasSpaceForLargeBlock else { continue }
+                sessions[session]?.awaitsMemory = false
+                advance(session)
             } else if let backup = sessions[session],
                 shard.now.since(backup.lastUse) > Self.idleTimeout
             {
@@ -203,6 +212,7 @@ package final class Backups {
         if let chunks {
             let before = cursor.next
             cursor.isReading = false
+            guard chunks.allSatisfy({ reserve(for: $0, session, cursor) }) else { return }
             for chunk in chunks { cursor.add(chunk) }
             guard cursor.next > before else { return fail(session, Self.gapText) }
         }
@@ -212,6 +222,7 @@ package final class Backups {
             let before = cursor.next
             switch groups.locate(of: before, slot, relocations: cursor.contents.relocations) {
             case .chunk(let chunk):
+                guard reserve(for: chunk, session, cursor) else { return }
                 cursor.add(chunk)
                 guard cursor.next > before else {
                     return sendBlock(session, cursor)
@@ -227,6 +238,26 @@ package final class Backups {
         }
         guard cursor.isReading else { return sendBlock(session, cursor) }
         sessions[session]?.cursor = cursor
+    }
+
+    private var hasSpaceForLargeBlock: Bool {
+        sessions.values.count(where: \.hasLargeBlock) < Self.largeBlocksMax
+    }
+
+    /// Returns whether a backup may add a chunk, and otherwise leaves it to a later sweep.
+    private func reserve(
+        for chunk: Chunk,
+        _ session: UInt64,
+        _ cursor: BackupSession.Cursor
+    ) -> Bool {
+        guard chunk.isLarge, sessions[session]?.hasLargeBlock == false else { return true }
+        guard hasSpaceForLargeBlock else {
+            sessions[session]?.awaitsMemory = true
+            sessions[session]?.cursor = cursor
+            return false
+        }
+        sessions[session]?.hasLargeBlock = true
+        return true
     }
 
     /// Sends the collected messages to the client, or else the consumers, or else the final block.

@@ -32,7 +32,8 @@ extension Publisher {
             !shard.isStopping,
             // This limit is higher than the one for clients, because later batches could overtake a
             // refused one.
-            states[slot].outboxBytes + forward.bodies.count <= shard.limits.outboxBytesMax,
+            states[slot].outboxBytes + shard.limits.outboxCharge(forward.bodies.count)
+                <= shard.limits.outboxBytesMax,
             forward.count > 0, forward.count <= ChunkHeader.countMax
         else {
             return commits.sendForwardReply(to: node, forward.request, .notLeader, "", [])
@@ -76,7 +77,7 @@ extension Publisher {
             bodies: batch.bodies
         )
         body.isRequests = batch.isRequests
-        links.send(.forwardPublish(body), to: peerIndex)
+        links.send(.forwardPublish(body), to: peerIndex, in: .group(body.group))
     }
 
     /// Handles the leader's reply to a forwarded batch, and ignores a reply that comes too late.

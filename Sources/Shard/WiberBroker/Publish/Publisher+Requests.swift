@@ -103,7 +103,8 @@ extension Publisher {
     /// Adds a body to the outbox, or returns `false` if the outbox is full.
     private func enqueueUntracked(_ body: MessageBody, isRequest: Bool, _ slot: GroupSlot) -> Bool {
         let (state, length) = (states[slot], body.encodedLength)
-        guard state.outboxBytes + length <= shard.limits.outboxBytes else { return false }
+        guard state.outboxBytes + shard.limits.outboxCharge(length) <= shard.limits.outboxBytes
+        else { return false }
         let newest = openBatch(slot, forRequests: isRequest)
         state.outbox[newest].append(body, connection: Self.noConnection, ticket: 0)
         state.outboxBytes += length

@@ -133,7 +133,9 @@ package final class Publisher: TopicComponent {
             return clients.refuse(connection, .lost, groups[slot].lostText)
         }
         let length = body.encodedLength
-        guard states[slot].outboxBytes + length <= shard.limits.outboxBytes else {
+        guard
+            states[slot].outboxBytes + shard.limits.outboxCharge(length) <= shard.limits.outboxBytes
+        else {
             return clients.refuse(
                 connection,
                 .overloaded,
@@ -270,7 +272,7 @@ package final class Publisher: TopicComponent {
         // A publish that is sent to a silent leader can only end with an unknown outcome.
         guard let leader = group.leader, let peerIndex = peers.index(of: leader),
             peers[peerIndex].canReply,
-            peers[peerIndex].isWritable
+            peers[peerIndex].accepts(state.outbox.first?.byteCount ?? 0)
         else { return nil }
         guard state.outstandingForwards > 0 else { return peerIndex }
         guard state.forwardedBytes < shard.limits.forwardedBytes else { return nil }
@@ -302,7 +304,7 @@ package final class Publisher: TopicComponent {
         guard hasQueued(slot), states[slot].outstandingForwards > 0 || !admission.mayAdmit(slot)
         else { return }
         while let batch = states[slot].outbox.first,
-            shard.now.since(batch.since) > peers.leaderWait
+            shard.now.since(batch.since) > peers.leaderWait(forBytes: batch.byteCount)
         {
             popOutbox(slot)
             if !batch.isRequests { counters.refusedWithoutLeader += UInt64(batch.count) }

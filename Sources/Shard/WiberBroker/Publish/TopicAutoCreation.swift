@@ -79,7 +79,10 @@ package final class TopicAutoCreation {
         }
         var bytes: [UInt8] = []
         body.encode(into: &bytes)
-        guard (pendingTopics[name]?.byteCount ?? 0) + bytes.count <= shard.limits.outboxBytes else {
+        guard
+            (pendingTopics[name]?.byteCount ?? 0) + shard.limits.outboxCharge(bytes.count)
+                <= shard.limits.outboxBytes
+        else {
             return clients.fail(
                 connection,
                 ticket,

@@ -199,7 +199,7 @@ package final class CommandRouter {
             return accept(command, slot, .local(token: token))
         }
         guard let leader = groups[slot].leader, let peerIndex = peers.index(of: leader),
-            peers[peerIndex].openLink != nil, peers[peerIndex].isWritable,
+            peers[peerIndex].openLink != nil, peers[peerIndex].accepts(command.count),
             peers[peerIndex].incoming != nil  // The reply arrives on the incoming link.
         else { return }
         let request = shard.token()

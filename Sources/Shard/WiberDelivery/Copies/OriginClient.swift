@@ -58,7 +58,8 @@ final class OriginClient {
 
     /// Accounts for a reply that a copier keeps, or returns `false` if there is no memory for it.
     func hold(_ reply: OriginReply) -> Bool {
-        guard heldBytes + reply.messages.count <= Self.heldBytesMax else { return false }
+        let length = min(reply.messages.count, MessageSize.large)  // One large reply may exceed it.
+        guard heldBytes + length <= Self.heldBytesMax else { return false }
         heldBytes += reply.messages.count
         return true
     }

@@ -303,7 +303,11 @@ final class DirectGet: Job {
 
     /// Sends a message and returns its size in bytes, or returns `nil` if the client cannot take it.
     private func send(_ message: Message, _ slot: GroupSlot) -> Int? {
-        if request.batch != nil || message.length > Self.smallBytes, !isClientReady() { return nil }
+        if request.batch != nil || message.length > Self.smallBytes,
+            !isClientReady(for: message.length)
+        {
+            return nil
+        }
         let body = message.body
         position.pending -= min(1, position.pending)
         service.headers.removeAll(keepingCapacity: true)
@@ -334,11 +338,11 @@ final class DirectGet: Job {
     }
 
     /// Returns whether the client can take a message, and otherwise waits for it or gives it up.
-    private func isClientReady() -> Bool {
+    private func isClientReady(for length: Int) -> Bool {
         switch context.output.reach(of: reply) {
-        case .open: return true
+        case .open where context.output.hasSpace(for: length): return true
         case .none: finish(nil)
-        case .congested:
+        case .open, .congested:
             context.scheduler.waitUntilWritable(self)
             // A connection that is full only for this turn causes no event.
             let waited = (context.shard.now + Self.timeout).since(deadline)

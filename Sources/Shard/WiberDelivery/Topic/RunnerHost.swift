@@ -121,6 +121,10 @@ final class RunnerHost: DispatchHost {
         context.output.reach(of: subject, audience)
     }
 
+    func hasSpace(forLarge message: Message) -> Bool {
+        sendsHeadersOnly || context.output.hasSpace(for: message.length)
+    }
+
     func size(of message: Message, _ delivery: Delivery, notes: DeliveryNotes) -> Int {
         sent.bytes += message.body.headers?.count ?? 0
         return withOutgoing(message, delivery, notes: notes) { _ in }

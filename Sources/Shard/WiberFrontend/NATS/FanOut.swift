@@ -44,8 +44,10 @@ struct FanOut {
     }
 
     /// Keeps a single copy of each large part of the message, for several subscribers.
+    ///
+    /// A large message is shared even with one, so that no growing buffer copies it again.
     mutating func share(among receivers: Int, budget: Int, _ memory: ClientMemory) {
-        guard receivers > 1 else { return }
+        guard receivers > (byteCount > MessageSize.large ? 0 : 1) else { return }
         let lengthMin =
             copiedCount * receivers >= budget ? Self.wideSharedLengthMin : SharedBytes.lengthMin
         func shared(_ part: UnsafeRawBufferPointer?) -> SharedPayload? {

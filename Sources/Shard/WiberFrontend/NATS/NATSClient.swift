@@ -70,7 +70,8 @@ final class NATSClient {
     ///
     /// A client that still reads may exceed a low `max_pending` with the burst of one turn.
     func isSlow(_ limits: ClientLimits) -> Bool {
-        output.count > limits.pendingBytes && (unwritableSince != nil || output.count > 64 << 20)
+        output.pendingCount > limits.pendingBytes
+            && (unwritableSince != nil || output.pendingCount > 64 << 20)
     }
 
     /// Whether the client may receive a message that `sender` published.

@@ -386,7 +386,7 @@ final class NATSFrontend {
             let length = client.output.tail.count
             client.outputCapacity = min(length + length / 8, 1 << 20)
             client.output.drain(to: client.connection, shard.emit)
-        } else if client.output.count > shard.limits.clients.pendingBytes {
+        } else if client.output.pendingCount > shard.limits.clients.pendingBytes {
             return router.disconnectSlow(client, .pendingBytes)
         }
         client.output.compact()

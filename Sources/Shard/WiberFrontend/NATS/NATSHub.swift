@@ -57,6 +57,8 @@ struct NATSHub {
         /// The offset of the first undelivered message in the oldest waiting frame.
         var waitingOffset = 0
         var waitingBytes = 0
+        /// The part of ``waitingBytes`` that is in large frames.
+        var waitingLargeBytes = 0
         /// Whether this node has asked the other one to pause its publishers.
         var hasAskedForPause = false
         /// Whether the other node has asked this one to pause its publishers.

@@ -41,7 +41,7 @@ final class NATSOutlet: MessageOutlet {
         // As in nats-server, a wildcard subscriber does not start a push consumer. Otherwise a
         // client that watches all subjects would use up its messages.
         for id in ids where audience == .anyone || router.hub[id]?.interest.subject == subject {
-            switch reach(of: id) {
+            switch reach(of: id, subject) {
             case .open: return .open
             case .congested: best = .congested
             case .none: continue
@@ -50,12 +50,18 @@ final class NATSOutlet: MessageOutlet {
         return best
     }
 
+    func hasSpace(forLarge length: Int) -> Bool { sessions.large.hasSpace(forOutput: length) }
+
     func send(_ message: NATSPublish, to target: UnsafeRawBufferPointer) {
         router.routeOwn(message, by: target)
     }
 
     func deliver(_ message: NATSPublish, to target: [UInt8]) {
-        guard !run.append(message, to: target, router) else { return }
+        if message.payload.count > MessageSize.large {
+            run.end(router)
+        } else if run.append(message, to: target, router) {
+            return
+        }
         target.withUnsafeBytes { send(message, to: $0) }
     }
 
@@ -94,7 +100,7 @@ final class NATSOutlet: MessageOutlet {
 
     func flushInterest() { router.flushChanges() }
 
-    private func reach(of id: SubscriptionID) -> Reach {
+    private func reach(of id: SubscriptionID, _ subject: [UInt8]) -> Reach {
         switch router.hub[id]?.target {
         case .client(let client, _):
             guard !client.isClosing else { return .none }
@@ -104,7 +110,8 @@ final class NATSOutlet: MessageOutlet {
             return isFull ? .congested : .open
         case .node(let peerIndex):
             let reach = router.reach(ofPeer: peerIndex)
-            return reach == .good ? .open : reach == .none ? .none : .congested
+            let isHeld = router.peers[peerIndex].holds(subject.withUnsafeBytes(FrameFlow.init))
+            return reach == .good && !isHeld ? .open : reach == .none ? .none : .congested
         case .topic, nil: return .none
         }
     }

@@ -1,3 +1,4 @@
+import WiberBase
 import WiberShardContext
 
 /// A part of a message that several clients share.
@@ -30,11 +31,15 @@ struct NATSOutput {
     private var pieceBytes = 0
     /// The part of ``count`` that is in shared payloads.
     private(set) var sharedBytes = 0
+    /// The size of the longest large payload.
+    private var largestBytes = 0
     /// The end of the output, to which everything except shared payloads is appended.
     var tail: [UInt8] = []
 
     /// The size of the output, in bytes.
     var count: Int { pieceBytes + tail.count }
+    /// The size that counts towards `max_pending`, which one large message alone never exceeds.
+    var pendingCount: Int { count - largestBytes }
     var isEmpty: Bool { tail.isEmpty && pieces.isEmpty }
     /// The memory that the output uses besides shared payloads, in bytes.
     var ownBytes: Int { count - sharedBytes + pieces.count * 64 }
@@ -57,6 +62,7 @@ struct NATSOutput {
         pieces.append(.shared(payload))
         pieceBytes += tail.count + payload.contents.bytes.count
         sharedBytes += payload.contents.bytes.count
+        if bytes.count > MessageSize.large { largestBytes = max(largestBytes, bytes.count) }
         tail = []
     }
 

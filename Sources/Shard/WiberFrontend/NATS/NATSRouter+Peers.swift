@@ -111,7 +111,7 @@ extension NATSRouter {
                 if length + queue.count > RoutedMessage.queueBytesMax
                     || routed.queues.count >= RoutedMessage.queuesMax
                 {
-                    append(routed, to: peerIndex, pausesSource: false)
+                    append(routed, to: peerIndex, from: sender, pausesSource: false)
                     routed.isPlain = false
                     routed.queues = []
                     length = 0
@@ -120,7 +120,7 @@ extension NATSRouter {
                 length += queue.count
             }
             let pausesSource = sender != nil && length < Self.longNamesBytes
-            append(routed, to: peerIndex, pausesSource: pausesSource)
+            append(routed, to: peerIndex, from: sender, pausesSource: pausesSource)
             hub.routes[peerIndex].isPlain = false
             hub.routes[peerIndex].queues.removeAll()
             if reach(ofPeer: peerIndex) == .congested {
@@ -164,16 +164,49 @@ extension NATSRouter {
         }
     }
 
-    private func append(_ routed: RoutedMessage, to peerIndex: PeerIndex, pausesSource: Bool) {
+    private func append(
+        _ routed: RoutedMessage,
+        to peerIndex: PeerIndex,
+        from sender: NATSClient?,
+        pausesSource: Bool
+    ) {
         let length = routed.encodedLength
+        func flow() -> FrameFlow {
+            sender.map { .client($0.connection) }
+                ?? FrameFlow(to: routed.target ?? routed.message.subject)
+        }
+        if length > shard.limits.wholeFrameBytes || peers[peerIndex].holds(flow()) {
+            sendAlone(routed, to: peerIndex, in: flow())
+            if let sender, peers[peerIndex].holds(flow()) { stall(sender) }
+            return
+        }
         guard peers[peerIndex].reach > .frozen,
             pausesSource || hub.routes[peerIndex].overflow.queueUnpaused(bytes: length)
         else { return dropRouted(for: peerIndex) }
-        if hub.routes[peerIndex].out.count + length > Self.routedFrameBytes {
+        if hub.routes[peerIndex].out.count + length
+            > min(Self.routedFrameBytes, shard.limits.wholeFrameBytes)
+        {
             flushRoute(peerIndex)
         }
         shard.work.charge(bytes: 2 * length)
         routed.encode(into: &hub.routes[peerIndex].out)
+        sessions.counters.natsRouted += 1
+    }
+
+    /// Sends a large message, or one that must follow it, in a frame of its own.
+    private func sendAlone(_ routed: RoutedMessage, to peerIndex: PeerIndex, in flow: FrameFlow) {
+        let peer = peers[peerIndex]
+        // Publishers pause at the limit, but those that are already being read can add as much.
+        let limit = shard.limits.largeFrameBytes * (peer.health == .alive ? 3 : 1)
+        guard peer.reach > .frozen, peer.largeFrameBytes < limit else {
+            return dropRouted(for: peerIndex)
+        }
+        flushChanges()
+        flushRoute(peerIndex)
+        shard.work.charge(bytes: 2 * routed.encodedLength)
+        var bytes: [UInt8] = []
+        routed.encode(into: &bytes)
+        links.send(.routed(bytes), to: peerIndex, in: flow)
         sessions.counters.natsRouted += 1
     }
 
@@ -191,11 +224,16 @@ extension NATSRouter {
     /// Delivers a frame of messages from another node, or queues it if this turn is full.
     package func receiveRouted(_ messages: [UInt8], from node: NodeID) {
         guard let peerIndex = peers.index(of: node) else { return }
-        guard hub.routes[peerIndex].waitingBytes < Self.waitingBytesMax else {
+        // Large messages that wait must not displace the messages that follow them.
+        let largeBytes = min(hub.routes[peerIndex].waitingLargeBytes, shard.limits.largeFrameBytes)
+        guard hub.routes[peerIndex].waitingBytes - largeBytes < Self.waitingBytesMax else {
             return dropRouted(for: peerIndex, "dropping core messages from a node: too many wait")
         }
         hub.routes[peerIndex].waiting.append(messages)
         hub.routes[peerIndex].waitingBytes += messages.count
+        if messages.count > MessageSize.large {
+            hub.routes[peerIndex].waitingLargeBytes += messages.count
+        }
         shard.work.perform(.routing) { deliverWaiting(of: peerIndex, until: shard.work.budget) }
     }
 
@@ -217,6 +255,7 @@ extension NATSRouter {
             guard end == messages.count else { return }
             hub.routes[peerIndex].waitingOffset = 0
             hub.routes[peerIndex].waitingBytes -= end
+            if end > MessageSize.large { hub.routes[peerIndex].waitingLargeBytes -= end }
             hub.routes[peerIndex].waiting.popFirst()
         }
     }
@@ -294,6 +333,11 @@ extension NATSRouter {
         let stalled = hub.stalled
         hub.stalled = []
         for client in stalled {
+            let flow = FrameFlow.client(client.connection)
+            if peers.contains(where: { $0.health == .alive && $0.holds(flow) }) {
+                hub.stalled.append(client)  // Its next message would wait behind its large one.
+                continue
+            }
             client.isStalled = false
             guard !client.isClosing, !client.isHeld else { continue }
             shard.emit(.setReading(client.connection, true))

@@ -21,7 +21,7 @@ final class ClientAccount {
     private(set) var usage = ClientUsage()
     /// Output that the host could not write to the socket yet, in bytes.
     private var backlog = (own: 0, shared: 0)
-    private var requestCount: UInt64 = 0
+    private(set) var requestCount: UInt64 = 0
     private var inputSince = Instant.zero
     private var outputSince = Instant.zero
 

@@ -19,7 +19,7 @@ package final class ClientMemory {
     var discardedBytes = 0
     private var ownBytes = 0
     private var historyBytes = 0
-    private var publishBytes = 0
+    private(set) var publishBytes = 0
     private var httpBytes = 0
     /// Payloads that several clients wait for count once in the shard, and once in the host.
     private var sharedBytes = 0

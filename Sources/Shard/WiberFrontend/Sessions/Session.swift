@@ -173,6 +173,10 @@ extension [UInt8] {
         guard count > 0 else { return 0 }
         let longest = LineLimits.lineLengthMax + (68 << 10)
         let powerOfTwo = 1 << (Int.bitWidth - (count - 1).leadingZeroBitCount)
-        return count <= longest ? Swift.min(powerOfTwo, longest) : powerOfTwo
+        guard count > longest else { return Swift.min(powerOfTwo, longest) }
+        // A large `max_payload` is usually a power of two, which its command must not double.
+        guard count > MessageSize.large else { return powerOfTwo }
+        let slack = longest - MessageSize.standard
+        return (count <= powerOfTwo / 2 + slack ? powerOfTwo / 2 : powerOfTwo) + slack
     }
 }

@@ -10,6 +10,7 @@ package final class SessionTable {
 
     private var sessions: [ConnectionID: Session] = [:]
     package let clientMemory: ClientMemory
+    let large: LargeMessages
     let counters = ClientCounters()
     let accessLog: AccessLog
     let input: InputScheduler
@@ -23,6 +24,7 @@ package final class SessionTable {
         input = InputScheduler(shard.work)
         policy = shard.configuration.access
         clientMemory = ClientMemory(limit: shard.limits.clients.memoryBytes)
+        large = LargeMessages(shard, lower.transport.peers, clientMemory)
     }
 
     subscript(connection: ConnectionID) -> Session? { sessions[connection] }
@@ -70,7 +72,7 @@ package final class SessionTable {
     }
 
     func remove(_ connection: ConnectionID) {
-        sessions[connection] = nil
+        if let session = sessions.removeValue(forKey: connection) { large.remove(session) }
         clients.close(connection)
     }
 
@@ -149,6 +151,6 @@ package final class SessionTable {
                 counters.readingPauses
             ),
             .gauge("wiber_client_connections", "Open client connections.", sessions.count),
-        ] + clientMemory.metrics + accessLog.metrics
+        ] + clientMemory.metrics + large.metrics + accessLog.metrics
     }
 }

@@ -18,8 +18,10 @@ final class LineFrontend {
     private let requests: LineRequests
 
     /// The inbox size at which reading pauses, in bytes; the longest line always fits.
-    private static let inboxMax =
-        2 * (LineLimits.payloadLengthMax + LineLimits.controlLengthMax)
+    private var inboxMax: Int {
+        let payload = max(shard.limits.clients.payloadBytes, MessageSize.standard)
+        return payload + MessageSize.standard + 2 * LineLimits.controlLengthMax
+    }
 
     init(
         _ lower: FrontendDependencies,
@@ -56,7 +58,14 @@ final class LineFrontend {
                 return
             }
         }
-        defer { meter.charge(session) }
+        defer {
+            meter.charge(session)
+            // A line does not announce its length.
+            if session.inbox.count > MessageSize.large, session.isReading, sessions.large.areAllowed
+            {
+                sessions.large.expect(shard.limits.clients.payloadBytes, from: session)
+            }
+        }
         if session.inbox.isEmpty, session.isReading {
             let used = parse(connection, bytes)
             guard used < bytes.count else { return }
@@ -76,7 +85,7 @@ final class LineFrontend {
         if used > 0 { inbox = Array(inbox[used...]) }
         sessions[connection]?.inbox = inbox
         // Bound the input that accumulates behind a waiting request.
-        if inbox.count > Self.inboxMax { setReading(connection, false) }
+        if inbox.count > inboxMax { setReading(connection, false) }
     }
 
     /// Handles the complete lines in `bytes`, and returns the number of bytes consumed.
@@ -172,7 +181,7 @@ final class LineFrontend {
         if session.channel.replies.requestCount == 0 {
             return !session.isReading || !session.inbox.isEmpty
         }
-        return !session.isReading && session.inbox.count <= Self.inboxMax
+        return !session.isReading && session.inbox.count <= inboxMax
     }
 
     private func sendOutput(_ connection: ConnectionID) {

@@ -315,7 +315,9 @@ package final class ReadProxy {
         var searched = read.inbox.count  // The earlier bytes contain no newline.
         read.inbox.append(contentsOf: bytes)
         // A HISTORY reply is one line with at most 8 MiB of messages, or twice that when escaped.
-        guard read.inbox.count <= 4 * shard.limits.historyBytes else {
+        // Escapes can also double the line of one large message.
+        guard read.inbox.count <= max(4 * shard.limits.historyBytes, 2 * ChunkHeader.lengthMax)
+        else {
             reads[connection] = nil
             shard.emit(.close(connection, reason: "a proxied line is too long"))
             clients.fail(

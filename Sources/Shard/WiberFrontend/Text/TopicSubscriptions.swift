@@ -157,6 +157,7 @@ package final class TopicSubscriptions: TopicComponent {
             next = groups.withTopic(slot) { $0.firstKept(from: next) }
             guard next < end else { break }
             switch groups.locate(of: next, slot) {
+            case .chunk(let chunk) where mustWait(for: chunk, slot): (budget, isWaiting) = (0, true)
             case .chunk(let chunk):
                 budget -= write(chunk, for: subscription, to: connection, slot, &next)
             case .plan(let plan):
@@ -180,6 +181,15 @@ package final class TopicSubscriptions: TopicComponent {
         if next < end, !isWaiting, sessions[connection]?.subscriptions[index].readToken == nil {
             groups.markDirty(slot)
         }
+    }
+
+    /// Whether a large message must wait for memory, in which case the topic is retried later.
+    private func mustWait(for chunk: Chunk, _ slot: GroupSlot) -> Bool {
+        guard chunk.isLarge, !sessions.large.hasSpace(forOutput: chunk.bytes.count) else {
+            return false
+        }
+        groups.retryLater(slot)
+        return true
     }
 
     /// Writes the messages of a chunk from `next` on, and advances `next`.
@@ -315,6 +325,9 @@ package final class TopicSubscriptions: TopicComponent {
         else { return resumeAfterRead(connection) }
         var next = current.next
         sessions[connection]?.subscriptions[index].readToken = nil
+        if chunks.contains(where: { mustWait(for: $0, slot) }) {
+            return moveToBack(index, of: connection)
+        }
         let before = next
         for chunk in chunks where chunk.header.nextSequence > next {
             guard chunk.header.count > 0 else { continue }

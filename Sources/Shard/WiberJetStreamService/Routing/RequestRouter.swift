@@ -26,6 +26,8 @@ package final class RequestRouter {
 
     /// The maximum size of the requests that wait until the topic list is confirmed, in bytes.
     private static let lookupBytesMax = 16 << 20
+    /// The longest request in bytes, whatever `max_payload` allows, because one turn parses it.
+    private static let requestBytesMax = MessageSize.standard
 
     private let domain: [UInt8]
     private var lookupBytes = 0
@@ -69,6 +71,10 @@ package final class RequestRouter {
         let endpoint = subject.endpoint
         if let headers = message.headers, APILevel.isRequiredAbove(headers) {
             responder.refuse(message, endpoint, .apiLevelRequired, or: .apiLevelRequired)
+            return endpoint
+        }
+        guard message.payload.count <= Self.requestBytesMax else {
+            responder.refuse(message, endpoint, .requestTooLarge, or: .badRequest("Bad Request"))
             return endpoint
         }
         // From here on, the headers are those that `submit` adds.
@@ -118,7 +124,7 @@ package final class RequestRouter {
         let endpoint = subject.withUnsafeBytes { JetStreamSubject($0)?.endpoint }
         guard subject.count <= NATSLimits.controlLineMax, endpoint?.isDataPath == false,
             endpoint != .directGet,
-            payload.count <= shard.limits.clients.payloadBytes
+            payload.count <= min(shard.limits.clients.payloadBytes, Self.requestBytesMax)
         else { return shard.refuse(token, "Invalid topic or consumer name, or request too long.") }
         guard let reply = gateway.begin(token) else { return }
         StoredRequest(subject: subject, reply: reply, payload: payload).withMessage { message in
@@ -218,4 +224,12 @@ package final class RequestRouter {
             )
         ]
     }
+}
+
+extension APIError {
+    fileprivate static let requestTooLarge = APIError(
+        400,
+        10_003,
+        "bad request: a JetStream request has at most 1 MiB. Shorten it."
+    )
 }

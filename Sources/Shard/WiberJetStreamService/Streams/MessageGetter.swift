@@ -107,17 +107,17 @@ final class MessageGetter {
     }
 
     private func respond(_ job: Job, _ chunk: Chunk, _ sequence: Sequence, _ slot: GroupSlot) {
-        var response: [UInt8]?
+        var isFound = false
         chunk.forEachMessage(from: sequence) { message in
             guard message.sequence == sequence else { return false }
             var message = message
             if job.query.omitsHeaders { message.body.headers = nil }
-            response = APIResponse.success(job.request.endpoint) { json in
+            isFound = true
+            responder.respond(to: job.request, length: message.length) { json in
                 StreamResponse.write(message, ownSubject: groups[slot].ownSubject, into: &json)
             }
             return false
         }
-        guard let response else { return responder.fail(job.request, .messageNotFound) }
-        responder.respond(to: job.request, json: response)
+        if !isFound { responder.fail(job.request, .messageNotFound) }
     }
 }

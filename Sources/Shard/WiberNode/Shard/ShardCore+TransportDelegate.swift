@@ -28,7 +28,8 @@ extension ShardCore: TransportDelegate {
 
     package func received(_ frame: Frame, from node: NodeID) {
         switch frame {
-        case .hello, .helloReply: break
+        case .hello, .helloReply, .part: break
+        case .partsReceived(let end): transport.links.receivePartsReceived(end, from: node)
         case .goodbye:
             transport.links.receiveGoodbye(from: node)
             frontend.announcer.nodesChanged()
@@ -78,6 +79,13 @@ extension ShardCore: TransportDelegate {
         replicas.consensus.dropHeldReplications(to: peerIndex)
         repair.catchUp.dropOffers(to: peerIndex)
         frontend.announcer.nodesChanged()
+    }
+
+    package func largeFrameSent(to peerIndex: PeerIndex) {
+        consumers.connectionBecameWritable()
+        replicas.consensus.resumeReplication(to: peerIndex)
+        broker.publisher.retryQueued()
+        frontend.router.resumeStalled()
     }
 
     package func outgoingLinkEnded(_ node: NodeID) {

@@ -54,7 +54,7 @@ package final class SnapshotTransfer {
     package func send(_ slot: GroupSlot, to node: NodeID) {
         let node = node.node
         guard let peerIndex = peers.index(of: node), peers[peerIndex].openLink != nil,
-            peers[peerIndex].isWritable,
+            peers[peerIndex].isWritable, !peers[peerIndex].isRepairing(groups[slot].id),
             shard.now.since(sentAt[peerIndex]?[groups[slot].id] ?? .zero)
                 >= shard.limits.snapshotPause,
             let raft = groups[slot].raft,

@@ -37,7 +37,7 @@ extension RaftDriver {
         }
         if case .append(var request) = message,
             diverges(group, request, chunks)
-                || log.groups.isOverrun && group != .meta && log.segments.hurry(group)
+                || log.groups.isOverrun(group) && group != .meta && log.segments.hurry(group)
         {
             // Drop the entries, but keep the append as a sign of life from the leader. The leader
             // resends unacknowledged entries after its next timeout.
@@ -171,6 +171,11 @@ extension RaftDriver {
         if delegate?.offersSegments(for: replication, in: slot) == true {
             return reportNotSent(slot, replication)
         }
+        if let peerIndex = peers.index(of: replication.node),
+            peers[peerIndex].holds(.group(groups[slot].id))
+        {
+            return hold(replication, slot, for: peerIndex)
+        }
         let budget = min(replication.byteBudget, 1 << 20)
         let plan = log.groups.plan(groups[slot].id, from: replication.first, byteBudget: budget)
         guard let plan else { return reportNotSent(slot, replication) }
@@ -199,17 +204,15 @@ extension RaftDriver {
         guard let peerIndex = peers.index(of: replication.node), peers[peerIndex].openLink != nil,
             let last = chunks.last
         else { return reportNotSent(slot, replication) }
-        guard peers[peerIndex].isWritable else {
-            heldReplications[peerIndex, default: [:]][groups[slot].id] = replication
-            return
-        }
+        let bytes = chunks.reduce(0) { $0 + $1.bytes.count }
+        guard peers[peerIndex].accepts(bytes), !peers[peerIndex].holds(.group(groups[slot].id))
+        else { return hold(replication, slot, for: peerIndex) }
         var request = replication.request
         request.entries = chunks.map { chunk in
             AppendedEntry(term: chunk.header.term, kind: EntryKind(chunk))
         }
         let message = encodeEnvelope(.append(request), slot, to: replication.node)
         links.sendRaft(groups[slot].id, message, chunks, to: peerIndex)
-        let bytes = chunks.reduce(0) { $0 + $1.bytes.count }
         counters.appendsSent += 1
         step(
             slot,
@@ -220,6 +223,22 @@ extension RaftDriver {
                 term: request.term
             )
         )
+    }
+
+    private func hold(_ replication: Replication, _ slot: GroupSlot, for peerIndex: PeerIndex) {
+        heldReplications[peerIndex, default: [:]][groups[slot].id] = replication
+    }
+
+    /// What a group knows of the other nodes; only a deadline looks at large frames.
+    func liveness(for input: Input, _ slot: GroupSlot) -> Liveness {
+        guard case .deadline = input else { return peers.liveness }
+        var liveness = peers.liveness
+        let id = groups[slot].id
+        liveness.isTransferring = peers.indices.contains { index in
+            peers[index].isTransferring
+                && (peers[index].holds(.group(id)) || heldReplications[index]?[id] != nil)
+        }
+        return liveness
     }
 
     /// Tells Raft that no entries were sent, so that it can try again.

@@ -87,7 +87,10 @@ package final class RaftDriver {
         if let watcher {
             step(slot, input, &effects, watchedBy: watcher)
         } else {
-            setDeadline(slot, groups[slot].step(input, shard.now, peers.liveness, &effects))
+            setDeadline(
+                slot,
+                groups[slot].step(input, shard.now, liveness(for: input, slot), &effects)
+            )
         }
         // Waiters must fail first, because the effects may replace their entries.
         if !groups[slot].isLeader { delegate?.didStepWithoutLeading(slot) }
@@ -135,7 +138,7 @@ package final class RaftDriver {
     ) {
         let group = groups[slot]
         let before = group.raft
-        setDeadline(slot, group.step(input, shard.now, peers.liveness, &effects))
+        setDeadline(slot, group.step(input, shard.now, liveness(for: input, slot), &effects))
         guard let before, let after = group.raft else { return }
         watcher(
             RaftStep(

@@ -1,17 +1,16 @@
 public import WiberBase
-import WiberClientProtocols
 
 /// The limits on clients, which a running node can reload.
 public struct ClientLimits: Equatable, Sendable {
     /// The highest value that ``payloadBytes`` may have.
-    public static let payloadBytesMax = LineLimits.payloadLengthMax
+    public static let payloadBytesMax = MessageSize.highest
     /// The highest value that ``connections`` may have.
     public static let connectionsMax = 1_000_000
 
     /// Bytes that the node holds for all clients together (`client_memory`).
     public var memoryBytes = 256 << 20
     /// Bytes of one message, with its headers (`max_payload`).
-    public var payloadBytes = ClientLimits.payloadBytesMax
+    public var payloadBytes = MessageSize.standard
     /// Connections of clients (`max_connections`).
     ///
     /// The node also opens no connection on behalf of a client beyond this number.
@@ -35,7 +34,8 @@ public struct ClientLimits: Equatable, Sendable {
     package internal(set) var natsSubscriptionsPerConnection = 2_000_000
     /// How long a client may leave its output unread before it is disconnected.
     package internal(set) var slowReader = Instant.Span.seconds(10)
-    /// How long a client may take to finish a line that it has begun.
+    /// How long a client may take to finish a line that it has begun, or a large message while
+    /// others wait for its memory.
     package internal(set) var halfLine = Instant.Span.seconds(60)
 
     /// Creates the default limits.

@@ -21,6 +21,15 @@ public struct NodeLimits: Sendable {
     package var forwardedBytes: Int { outboxBytes / 4 }
     /// Like ``outboxBytes``, but including the publishes that other nodes have forwarded.
     package var outboxBytesMax: Int { outboxBytes * 4 }
+
+    /// The bytes that `length` new bytes count towards the limit of an outbox.
+    ///
+    /// A large message counts only in part, so that it fits whatever `max_payload` was when it was
+    /// first stored. A `max_payload` above the default makes space for four more such messages.
+    package func outboxCharge(_ length: Int) -> Int {
+        min(length, MessageSize.large) - 4 * max(0, clients.payloadBytes - MessageSize.standard)
+    }
+
     /// How long a publish waits for a leader before it is refused
     /// (docs/invariants.md, "Forwarding").
     public var leaderWait = Instant.Span.seconds(2)
@@ -113,6 +122,15 @@ public struct NodeLimits: Sendable {
 
     /// How long a node's disk may be full or stalled before pending moves to it are redirected.
     public var stuckAfter = Instant.Span.seconds(30)
+
+    /// The size of a frame's contents above which it is sent in parts, in bytes.
+    package var wholeFrameBytes = MessageSize.large
+    /// The size of one part, in bytes.
+    package var partBytes = 256 << 10
+    /// Bytes of parts that a peer may not have acknowledged, and that other frames can wait behind.
+    package var partWindowBytes = 4 << 20
+    /// Bytes of large frames that wait for one peer, at which their senders must pause.
+    package var largeFrameBytes = 128 << 20
 
     /// The time between two heartbeats to a node.
     public var heartbeatInterval = Instant.Span.milliseconds(50)

@@ -13,6 +13,9 @@ final class IncomingLink {
     /// The node ID in the sender's verified certificate; `nil` without TLS.
     var certifiedName: String?
     var reader = FrameReader(firstFrameMax: IncomingLink.helloLengthMax)
+    var parts = FrameAssembler()
+    /// When the first part of the current large frame arrived.
+    var partsSince = Instant.zero
     /// Whether the connection is closing, so that its remaining bytes are ignored.
     var isRefused = false
 

@@ -1,3 +1,5 @@
+package import WiberBase
+
 extension Peer {
     /// How well core messages reach a node, from worst to best (decision 31).
     package enum Reach: Comparable {
@@ -35,4 +37,21 @@ extension Peer {
     ///
     /// The reply comes on the connection that the other node opened.
     package var canReply: Bool { reach >= .congested && incoming != nil }
+
+    /// Whether a sender that can wait may queue a frame with contents of this size now.
+    package func accepts(_ length: Int) -> Bool { isWritable && large.hasSpace(for: length) }
+
+    /// Whether the next frame of a flow would wait behind a large one.
+    package func holds(_ flow: @autoclosure () -> FrameFlow) -> Bool {
+        !large.isEmpty && large.holds(flow())
+    }
+
+    /// Whether a large snapshot or repair reply for a group is on its way to the node.
+    package func isRepairing(_ group: GroupID) -> Bool { large.repairs(group) }
+
+    /// Whether large frames wait for the node, and it is taking their parts.
+    package var isTransferring: Bool { !large.isEmpty && large.isMoving }
+
+    /// The memory that large frames for the node hold, in bytes.
+    package var largeFrameBytes: Int { large.byteCount }
 }

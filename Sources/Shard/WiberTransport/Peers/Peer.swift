@@ -61,6 +61,7 @@ package final class Peer {
     package internal(set) var saidGoodbye = false
     /// The encoded frames to send at the end of the turn.
     package internal(set) var out: [UInt8] = []
+    let large: LargeFrames
     /// The sequence number of the last frame sent.
     var frameSequence: UInt32 = 0
     /// Whether the host's buffer for the outgoing link is below its limit.
@@ -101,11 +102,12 @@ package final class Peer {
     /// The shortest round trip on the current link, which measures distance regardless of load.
     package internal(set) var shortestTrip: Instant.Span?
 
-    init(id: NodeID, address: NodeAddress, since: Timestamp, wireVersion: UInt8) {
+    init(id: NodeID, address: NodeAddress, _ shard: ShardContext) {
         self.id = id
         self.address = address
-        healthSince = since
-        self.wireVersion = wireVersion
+        healthSince = shard.time.wall
+        wireVersion = shard.configuration.wire.lowest
+        large = LargeFrames(shard)
     }
 
     /// The connection of the outgoing link; `nil` unless the link is open.

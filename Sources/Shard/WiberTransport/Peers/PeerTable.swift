@@ -18,6 +18,8 @@ package final class PeerTable {
     package internal(set) var liveness = Liveness()
     /// The nodes whose last heartbeat reported a lack of disk space, by index.
     private var shortages: [PeerIndex: Heartbeat.Space] = [:]
+    /// The longest time that a large frame has recently taken, and when that was measured.
+    private var transfer = (span: Instant.Span.seconds(0), at: Instant.zero)
 
     init(_ shard: ShardContext) {
         self.shard = shard
@@ -50,8 +52,7 @@ package final class PeerTable {
                 Peer(
                     id: NodeID(UInt64(index + 1)),
                     address: address,
-                    since: shard.time.wall,
-                    wireVersion: shard.configuration.wire.lowest
+                    shard
                 )
             )
         }
@@ -80,8 +81,7 @@ package final class PeerTable {
                     httpPort: 0,
                     listen: ""
                 ),
-                since: shard.time.wall,
-                wireVersion: shard.configuration.wire.lowest
+                shard
             )
             peer.isPresent = false
             peers.append(peer)
@@ -160,9 +160,32 @@ package final class PeerTable {
     /// How long a request waits for a leader, adapted to slow disks and links.
     package var leaderWait: Instant.Span { adapted(shard.limits.leaderWait) }
 
+    /// How long a batch of publishes waits, which is longer for large ones that commit one by one.
+    package func leaderWait(forBytes length: Int) -> Instant.Span {
+        leaderWait.scaled(by: length > MessageSize.large ? 4 : 1)
+    }
+
     /// Extends a timeout while disks or links are slow (docs/invariants.md, "Slow is not dead").
     package func adapted(_ wait: Instant.Span) -> Instant.Span {
-        Swift.max(shard.diskPace.extended(wait, at: shard.now), longestRoundTrip.scaled(by: 6))
+        let base = Swift.max(
+            shard.diskPace.extended(wait, at: shard.now),
+            longestRoundTrip.scaled(by: 6)
+        )
+        return Instant.Span(nanoseconds: base.nanoseconds + 2 * transferTime.nanoseconds)
+    }
+
+    /// Records how long a large frame to or from any node has taken so far.
+    func noteTransfer(lasting span: Instant.Span) {
+        if span >= transferTime { transfer = (Swift.min(span, .seconds(60)), shard.now) }
+    }
+
+    private var transferTime: Instant.Span {
+        shard.now.since(transfer.at) < .seconds(10) ? transfer.span : .seconds(0)
+    }
+
+    /// Whether no live node has so many large frames waiting that another must not be added.
+    package var haveSpaceForLargeFrame: Bool {
+        peers.allSatisfy { $0.health != .alive || $0.large.hasSpace(for: .max) }
     }
 
     /// The round-trip time to the most distant live node, without any time spent in queues.

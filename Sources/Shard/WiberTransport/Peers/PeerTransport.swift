@@ -1,5 +1,5 @@
 package import WiberBase
-package import WiberPeerProtocol
+import WiberPeerProtocol
 package import WiberShardContext
 
 /// Opens and closes the links between nodes, and sends and receives their frames.
@@ -9,8 +9,8 @@ package import WiberShardContext
 ///
 /// Peers are identified by their index in the ``PeerTable``.
 package final class PeerTransport {
-    private let shard: ShardContext
-    private let peers: PeerTable
+    let shard: ShardContext
+    let peers: PeerTable
     unowned var delegate: (any TransportDelegate)?
 
     private static let handshakeTimeout = Instant.Span.seconds(5)
@@ -25,10 +25,11 @@ package final class PeerTransport {
     private var outgoingReaders: [ConnectionID: FrameReader] = [:]
     /// A lower bound on the time of the next dial.
     package private(set) var nextDial = Instant.zero
-    private var counters = Counters()
+    var counters = Counters()
 
-    private struct Counters {
+    struct Counters {
         var framesSent: UInt64 = 0
+        var largeFramesSent: UInt64 = 0
         var bytesSent: UInt64 = 0
         var linksOpened: UInt64 = 0
         var badFrames: UInt64 = 0
@@ -79,6 +80,7 @@ package final class PeerTransport {
         }
         peers[index].link = .handshake(connection, since: shard.now)
         peers[index].out.removeAll(keepingCapacity: true)
+        peers[index].large.removeAll()
         if let hello = delegate?.hello(to: index) { send(.hello(hello), to: index) }
     }
 
@@ -119,6 +121,7 @@ package final class PeerTransport {
             [("node", peers[index].address.name), ("same_incarnation", "\(isSameIncarnation)")]
         )
         peers.heardFrom(peers[index].id)
+        acknowledgeParts(of: index)  // The last acknowledgement may have ended with the old link.
     }
 
     /// The index of the peer that this node has dialed on a connection; `nil` for any other.
@@ -143,6 +146,7 @@ package final class PeerTransport {
     private func resetLink(_ connection: ConnectionID, _ index: PeerIndex) {
         peers[index].link = .idle
         peers[index].out.removeAll()
+        peers[index].large.removeAll()
         peers[index].isWritable = true
         peers[index].shortestTrip = nil
         nodeOfOutgoing[connection] = nil
@@ -279,67 +283,6 @@ package final class PeerTransport {
         }
     }
 
-    // MARK: Sending
-
-    /// Queues a frame for the end of the turn, or drops it if the link is idle.
-    package func send(_ frame: Frame, to index: PeerIndex) {
-        guard peers[index].linkConnection != nil else { return }
-        let fits = FrameWriter.write(
-            frame,
-            sequence: peers[index].frameSequence &+ 1,
-            version: peers[index].wireVersion,
-            stamp: shard.clock.tick(),
-            into: &peers[index].out
-        )
-        guard fits else {
-            // Every sender bounds its frames. If one fails to, a lost frame is better than a crash.
-            countBadFrame()
-            let node = ("node", peers[index].address.name)
-            return shard.trace(.warning, "frame dropped: it is too long for a peer link", [node])
-        }
-        peers[index].frameSequence &+= 1
-        counters.framesSent += 1
-    }
-
-    /// Queues a Raft message with its chunks.
-    ///
-    /// The caller must check that the link is open.
-    package func sendRaft(
-        _ group: GroupID,
-        _ message: [UInt8],
-        _ chunks: [Chunk],
-        to index: PeerIndex
-    ) {
-        peers[index].frameSequence &+= 1
-        FrameWriter.writeRaft(
-            group: group,
-            message: message,
-            chunks: chunks,
-            sequence: peers[index].frameSequence,
-            version: peers[index].wireVersion,
-            stamp: shard.clock.tick(),
-            into: &peers[index].out
-        )
-        counters.framesSent += 1
-    }
-
-    /// Sends a frame on every open link.
-    package func broadcast(_ frame: Frame) {
-        for index in peers.indices where peers[index].openLink != nil {
-            send(frame, to: index)
-        }
-    }
-
-    /// Emits the queued frames, with one write for each peer.
-    package func flush() {
-        for index in peers.indices where !peers[index].out.isEmpty {
-            guard let connection = peers[index].linkConnection else { continue }
-            counters.bytesSent += UInt64(peers[index].out.count)
-            shard.emit(.write(connection, peers[index].out))
-            peers[index].out = []
-        }
-    }
-
     // MARK: Receiving
 
     /// Takes bytes from a connection to or from another node, and ignores any other connection.
@@ -393,7 +336,25 @@ package final class PeerTransport {
         if case .helloReply = frame { return drop(connection, "a reply without a HELLO") }
         peers.heardFrom(node)
         shard.clock.merge(received: link.reader.stamp)
+        if case .part(let part) = frame { return receive(part, from: node, link, connection) }
         delegate?.received(frame, from: node)
+    }
+
+    private func receive(
+        _ part: FramePart,
+        from node: NodeID,
+        _ link: IncomingLink,
+        _ connection: ConnectionID
+    ) {
+        if link.parts.byteCount == 0 { link.partsSince = shard.now }
+        peers.noteTransfer(lasting: shard.now.since(link.partsSince))
+        do throws(CodecError) {
+            let whole = try link.parts.add(part, version: link.reader.version)
+            if let index = peers.index(of: node) { acknowledgeParts(of: index) }
+            if let whole { delegate?.received(whole, from: node) }
+        } catch {
+            drop(connection, "corrupt frame: \(error)")
+        }
     }
 
     /// Reads the reply to HELLO, and ignores everything after it.
@@ -420,6 +381,16 @@ package final class PeerTransport {
     var metrics: [Metric] {
         [
             .counter("wiber_peer_frames_sent_total", "Frames sent to peers.", counters.framesSent),
+            .counter(
+                "wiber_peer_large_frames_total",
+                "Frames sent to peers in parts, because they hold a large message.",
+                counters.largeFramesSent
+            ),
+            .gauge(
+                "wiber_peer_large_frame_bytes",
+                "Bytes of large frames that wait to be sent to peers.",
+                peers.reduce(0) { $0 + $1.largeFrameBytes }
+            ),
             .counter(
                 "wiber_peer_bytes_sent_total",
                 "Bytes sent to other nodes.",

@@ -148,6 +148,11 @@ package struct Settings {
         // Derive these from the seed without a random draw, so that other random choices stay the
         // same.
         compresses = seed.isMultiple(of: 2)
+        if seed % 7 == 3 {
+            // Ordinary frames then take the path of large messages.
+            (limits.wholeFrameBytes, limits.partBytes) = (512, 256)
+            limits.partWindowBytes = 16 << 10
+        }
         archives = seed % 3 == 1
         forcesBootstrap = scenario == .wipes ? !seed.isMultiple(of: 3) : seed % 11 == 3
         usesReference = seed.isMultiple(of: 8)

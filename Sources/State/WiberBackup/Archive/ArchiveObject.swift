@@ -16,8 +16,8 @@ public import WiberTopic
 ///
 /// A sequence in `first...last` without a message was deleted before the object was written.
 public struct ArchiveObject: Equatable, Sendable {
-    /// The maximum size of an object, in bytes.
-    public static let lengthMax = 32 << 20
+    /// The maximum size of an object, in bytes, whose last message may be the largest.
+    public static let lengthMax = (32 << 20) + MessageSize.highest
 
     /// The object's range and rank.
     public let name: ArchiveName
@@ -140,8 +140,13 @@ public struct ArchiveObjectBuilder: Sendable {
 
     /// Ends the object and returns its bytes.
     public mutating func finish() -> [UInt8] {
-        if block.count > 0 { bytes += writer.block(.messages, block.finish()) }
+        if block.count > 0 {
+            let messages = writer.block(.messages, block.finish())
+            bytes.reserveCapacity(bytes.count + messages.count + 256)  // With the end block.
+            bytes += messages
+        }
         let end = EndBlock(last: last, nextSequence: name.last.next, totals: totals)
-        return bytes + writer.block(.end, end.payload)
+        bytes += writer.block(.end, end.payload)
+        return bytes
     }
 }

@@ -16,7 +16,9 @@ public enum BlockKind: UInt16, Sendable {
     case consumers = 6
 
     /// The maximum payload length, in bytes.
-    var lengthMax: Int { self == .contents ? 32 << 20 : Block.lengthMax }
+    var lengthMax: Int {
+        self == .messages ? Block.lengthMax : self == .contents ? 32 << 20 : MessageSize.large
+    }
 }
 
 /// The checksummed unit of which backups and archive objects consist.
@@ -40,8 +42,8 @@ public enum BlockKind: UInt16, Sendable {
 public struct Block: Equatable, Sendable {
     /// The size of the header before the payload, in bytes.
     public static let headerSize = 24
-    /// The maximum payload length of all blocks except `contents`, in bytes.
-    public static let lengthMax = 2 << 20
+    /// The maximum payload length of any block in bytes, which only a large message reaches.
+    public static let lengthMax = ChunkHeader.lengthMax + MessageBlock.target + (4 << 10)
     static let magic: UInt32 = 0x314b_4257
     static let version: UInt16 = 3
 

@@ -95,7 +95,10 @@ public struct MessageBlock: Equatable, Sendable {
 
 /// Builds the payloads of a topic's consecutive `messages` blocks.
 public struct MessageBlockBuilder: Sendable {
-    private var rows: [UInt8] = []
+    private static let headSize = 12
+
+    /// The current block's payload, whose head is filled in at the end.
+    private var rows = [UInt8](repeating: 0, count: headSize)
     private var after = Sequence.zero
     private var last = Sequence.zero
     /// The number of messages in the current block.
@@ -106,12 +109,13 @@ public struct MessageBlockBuilder: Sendable {
 
     /// Whether the block has reached its target size or its maximum count.
     public var isFull: Bool {
-        rows.count >= MessageBlock.target || count >= MessageBlock.countMax
+        rows.count - Self.headSize >= MessageBlock.target || count >= MessageBlock.countMax
     }
 
     /// Adds a message, whose sequence and timestamp must follow those of the previous one.
     ///
-    /// - Returns: `false`, without a change, if the message does not fit the current block.
+    /// - Returns: `false`, without a change, if the message does not fit the current block. A block
+    ///   that is not ``isFull`` takes any message.
     public mutating func append(
         _ sequence: Sequence,
         _ time: Timestamp,
@@ -120,7 +124,9 @@ public struct MessageBlockBuilder: Sendable {
     ) -> Bool {
         let length = body.encodedLength
         let size = rows.count + MessageBlock.rowSize + length
-        guard count < MessageBlock.countMax, size <= Block.lengthMax - 12 else { return false }
+        guard !isFull || count < MessageBlock.countMax && size <= MessageSize.large else {
+            return false
+        }
         rows.appendInteger(sequence.rawValue)
         rows.appendInteger(time.rawValue)
         rows.appendInteger(lamport)
@@ -141,12 +147,10 @@ public struct MessageBlockBuilder: Sendable {
     /// - Precondition: The block has at least one message.
     public mutating func finish() -> [UInt8] {
         invariant(count > 0, "a block without messages")
-        var payload: [UInt8] = []
-        payload.reserveCapacity(rows.count + 12)
-        payload.appendInteger(after.rawValue)
-        payload.appendInteger(UInt32(count))
-        payload += rows
-        rows = []
+        rows.setInteger(after.rawValue, at: 0)
+        rows.setInteger(UInt32(count), at: 8)
+        let payload = rows
+        rows = [UInt8](repeating: 0, count: Self.headSize)
         count = 0
         after = last
         return payload

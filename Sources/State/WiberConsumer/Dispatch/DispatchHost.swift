@@ -31,6 +31,8 @@ public protocol DispatchHost: AnyObject {
 
     /// Returns how well a subject's subscribers can be reached.
     func reach(of subject: [UInt8], _ audience: Audience) -> Reach
+    /// Returns whether the node has memory for the delivery of a large message now.
+    func hasSpace(forLarge message: Message) -> Bool
     /// Returns the size of a delivery's subject, ack subject, headers and payload, in bytes.
     func size(of message: Message, _ delivery: Delivery, notes: DeliveryNotes) -> Int
     /// Delivers a message, and returns its ``size(of:_:notes:)``.

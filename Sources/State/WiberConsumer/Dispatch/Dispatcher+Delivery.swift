@@ -303,6 +303,10 @@ extension Dispatcher {
             pass.stop = .throttled(until: until)
             return
         }
+        if message.length > MessageSize.large, !host.hasSpace(forLarge: message) {
+            pass.stop = .congested
+            return
+        }
         if pass.demand > 0, open?.stage != .reserved {
             return reserve(message, at: position, &pass)
         }

@@ -6,7 +6,7 @@ import WiberBase
 /// rewrite them in place with the same length.
 struct BlockWriter: Sendable {
     private let blockLength: Int
-    private var pending: [UInt8] = []
+    private var pending: ArraySlice<UInt8> = []
     private var table = BlockTable()
     /// The file offset of the next output.
     var end: Int { table.blocksEnd }
@@ -18,20 +18,28 @@ struct BlockWriter: Sendable {
     /// Encodes the segment's header.
     mutating func begin(_ header: [UInt8]) -> [UInt8] { encode(header[...], mayCompress: false) }
 
+    /// Whether complete blocks are left for the next ``add(_:)``.
+    var hasBacklog: Bool { pending.count >= blockLength }
+
     /// Buffers a chunk, and returns the blocks that are now complete.
+    ///
+    /// Compression runs on the shard's thread, so a large chunk takes several calls.
     mutating func add(_ bytes: [UInt8]) -> [UInt8] {
-        pending += bytes
+        if pending.isEmpty { pending = bytes[...] } else if !bytes.isEmpty { pending += bytes }
         var blocks: [UInt8] = []
-        var start = 0
-        while pending.count - start >= blockLength {
-            blocks += encode(pending[start..<start + blockLength], mayCompress: true)
-            start += blockLength
+        var budget = pending.count > MessageSize.large + blockLength ? Block.lengthMax : .max
+        while hasBacklog, budget > 0 {
+            blocks += encode(pending.prefix(blockLength), mayCompress: true)
+            pending.removeFirst(blockLength)
+            budget -= blockLength
         }
-        pending.removeFirst(start)
+        if !hasBacklog { pending = Array(pending)[...] }  // Release the chunk.
         return blocks
     }
 
     /// Returns the rest of the file: the last block, the segment's footer and the block table.
+    ///
+    /// - Precondition: There is no backlog.
     mutating func finish(_ footer: [UInt8]) -> [UInt8] {
         var blocks = pending.isEmpty ? [] : encode(pending[...], mayCompress: true)
         pending = []

@@ -98,17 +98,10 @@ enum DiskStep: Sendable {
         on disk: any Disk
     ) throws(DiskError) {
         var piece = batch.head
-        piece.reserveCapacity(min(batch.paddedLength, pieceTarget + ChunkHeader.lengthMax))
-        var written = 0
-        for chunk in batch.chunks {
-            piece += chunk.bytes
-            guard piece.count >= pieceTarget else { continue }
-            try disk.write(path, at: offset + written, piece)
-            written += piece.count
-            piece.removeAll(keepingCapacity: true)
-        }
+        piece.reserveCapacity(min(batch.paddedLength, pieceTarget + MessageSize.large))
+        let end = try write(batch.chunks, after: &piece, to: path, at: offset, on: disk)
         piece.append(contentsOf: repeatElement(0, count: batch.paddedLength - batch.length))
-        try disk.write(path, at: offset + written, piece)
+        try disk.write(path, at: end, piece)
     }
 
     private static func write(
@@ -119,15 +112,31 @@ enum DiskStep: Sendable {
     ) throws(DiskError) {
         var piece: [UInt8] = []
         let length = chunks.reduce(0) { $0 + $1.bytes.count }
-        piece.reserveCapacity(min(length, pieceTarget + ChunkHeader.lengthMax))
-        var written = 0
+        piece.reserveCapacity(min(length, pieceTarget + MessageSize.large))
+        let end = try write(chunks, after: &piece, to: path, at: offset, on: disk)
+        if !piece.isEmpty { try disk.write(path, at: end, piece) }
+    }
+
+    /// Gathers chunks in `piece` and writes it whenever it is full; a large chunk is not copied.
+    ///
+    /// - Returns: The offset for the bytes that remain in `piece`.
+    private static func write(
+        _ chunks: [Chunk],
+        after piece: inout [UInt8],
+        to path: String,
+        at start: Int,
+        on disk: any Disk
+    ) throws(DiskError) -> Int {
+        var offset = start
         for chunk in chunks {
-            piece += chunk.bytes
-            guard piece.count >= pieceTarget else { continue }
-            try disk.write(path, at: offset + written, piece)
-            written += piece.count
+            if !chunk.isLarge { piece += chunk.bytes }
+            guard piece.count >= pieceTarget || chunk.isLarge else { continue }
+            for bytes in [piece, chunk.isLarge ? chunk.bytes : []] where !bytes.isEmpty {
+                try disk.write(path, at: offset, bytes)
+                offset += bytes.count
+            }
             piece.removeAll(keepingCapacity: true)
         }
-        if !piece.isEmpty { try disk.write(path, at: offset + written, piece) }
+        return offset
     }
 }

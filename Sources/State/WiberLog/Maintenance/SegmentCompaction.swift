@@ -37,6 +37,10 @@ struct SegmentCompaction: Sendable {
     /// The temporary path of the new file.
     var unfinishedPath: String? { segment.map { $0.path + SegmentName.unfinished } }
 
+    var hasAllEntries: Bool { next > source.trailer.lastIndex }
+    /// Whether a large chunk is not compressed completely yet.
+    var hasBacklog: Bool { blocks?.hasBacklog == true }
+
     /// The size of the new file, including queued writes.
     var byteCount: Int { closed?.size ?? blocks?.end ?? segment?.end ?? 0 }
 
@@ -59,17 +63,29 @@ struct SegmentCompaction: Sendable {
     }
 
     mutating func add(_ chunk: Chunk, sparseInterval: Int) {
-        guard let path = unfinishedPath, let end = segment?.end else { return }
-        let offset = blocks?.end ?? end
-        let bytes = blocks?.add(chunk.bytes) ?? chunk.bytes
-        if !bytes.isEmpty { steps.append(.write(path: path, offset: offset, bytes: bytes)) }
+        guard segment != nil else { return }
+        write(chunk.bytes)
         segment?.add(chunk.header, sparseInterval: sparseInterval)
         next = chunk.header.index.next
     }
 
-    /// Queues the footer, and the rename to the final name.
+    /// Queues the next blocks of a large chunk, and closes the file if they were the last.
+    mutating func continueBacklog(directory: String) {
+        write([])
+        close(directory: directory)
+    }
+
+    private mutating func write(_ contents: [UInt8]) {
+        guard let path = unfinishedPath, let end = segment?.end else { return }
+        let offset = blocks?.end ?? end
+        let bytes = blocks?.add(contents) ?? contents
+        if !bytes.isEmpty { steps.append(.write(path: path, offset: offset, bytes: bytes)) }
+    }
+
+    /// Queues the footer and the rename to the final name, once all entries are queued.
     mutating func close(directory: String) {
-        guard let segment, let path = unfinishedPath, let (footer, trailer) = segment.footer()
+        guard hasAllEntries, !hasBacklog, let segment, let path = unfinishedPath,
+            let (footer, trailer) = segment.footer()
         else { return }
         let offset = blocks?.end ?? segment.end
         let bytes = blocks?.finish(footer) ?? footer

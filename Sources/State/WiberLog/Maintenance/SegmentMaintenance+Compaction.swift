@@ -37,7 +37,7 @@ extension SegmentMaintenance {
     /// Plans the compaction's next read, or returns `nil` if it needs no entries now.
     public func compactionPlan(byteBudget: Int) -> ReadPlan? {
         guard let compaction = segments.compaction, compaction.closed == nil,
-            compaction.steps.isEmpty,
+            compaction.steps.isEmpty, !compaction.hasBacklog,
             isCurrent(compaction),
             var plan = logs.plan(
                 logs.groups[compaction.slot].id,
@@ -51,7 +51,7 @@ extension SegmentMaintenance {
 
     /// The index of the next entry that the compaction needs, if any.
     public var compactionNext: LogIndex? {
-        segments.compaction.flatMap { $0.closed == nil && isCurrent($0) ? $0.next : nil }
+        segments.compaction.flatMap { !$0.hasAllEntries && isCurrent($0) ? $0.next : nil }
     }
 
     /// Adds the segment's next entries to the compaction, and skips entries outside its range.
@@ -59,7 +59,7 @@ extension SegmentMaintenance {
     /// - Parameter chunks: Verified entries, in the form in which they will be written.
     /// - Returns: The number of entries taken, or 0 if they do not belong to this log.
     public func appendCompacted(_ chunks: [Chunk]) -> Int {
-        guard var work = segments.compaction, work.closed == nil, isCurrent(work) else { return 0 }
+        guard var work = segments.compaction, !work.hasAllEntries, isCurrent(work) else { return 0 }
         let log = logs.groups[work.slot]
         var count = 0
         for chunk in chunks where chunk.header.index == work.next {
@@ -74,15 +74,15 @@ extension SegmentMaintenance {
             }
             work.add(chunk, sparseInterval: logs.options.sparseInterval)
             count += 1
-            guard work.next <= work.source.trailer.lastIndex else {
-                work.close(directory: log.directory)
-                break
-            }
+            if work.hasAllEntries { break }
         }
-        if let closed = work.closed, !closed.trailer.isCompacted(from: work.source.trailer) {
+        if work.hasAllEntries, let (_, trailer) = work.segment?.footer(),
+            !trailer.isCompacted(from: work.source.trailer)
+        {
             segments.cancelCompaction()
             return 0
         }
+        work.close(directory: log.directory)
         segments.compaction = work
         return count
     }

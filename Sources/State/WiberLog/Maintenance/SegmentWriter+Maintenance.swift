@@ -13,6 +13,12 @@ extension SegmentWriter {
 
     /// Takes the compaction's pending writes for the flush thread.
     func takeCompactionStep() -> (steps: [DiskStep], step: CompactionStep?) {
+        if let slot = compaction?.slot, compaction?.steps.isEmpty == true,
+            compaction?.hasBacklog == true
+        {
+            let directory = logs.groups[slot].directory
+            compaction?.continueBacklog(directory: directory)
+        }
         guard let work = compaction, !work.steps.isEmpty, let path = work.unfinishedPath else {
             return ([], nil)
         }

@@ -13,6 +13,8 @@ public final class GroupLogs {
     var due: [LogSlot] = []
     var removed = RemovedSlots()
     var unflushedBytes = 0
+    /// The groups that have appended a large chunk, and may not have flushed it yet.
+    var largeSlots: [LogSlot] = []
     var retainedBytes = 0
     var retained = RingBuffer<(slot: LogSlot, through: LogIndex)>()
 
@@ -26,8 +28,13 @@ public final class GroupLogs {
     /// Whether unflushed entries exceed the memory budget, so that publishers must slow down.
     public var isOverBudget: Bool { unflushedBytes > options.memoryBudget }
 
-    /// Whether unflushed entries exceed four budgets, so that even replication must pause.
-    public var isOverrun: Bool { unflushedBytes > 4 * options.memoryBudget }
+    /// Whether unflushed entries exceed four budgets, so that even a group's replication must pause.
+    public func isOverrun(_ group: GroupID) -> Bool {
+        guard unflushedBytes > 4 * options.memoryBudget, let slot = slots[group] else {
+            return false
+        }
+        return backlog(seenBy: slot) > 4 * options.memoryBudget
+    }
 
     /// Whether the memory budget is exhausted and this group has used up its share of it.
     ///
@@ -37,8 +44,16 @@ public final class GroupLogs {
         guard isOverBudget, let slot = slots[group] else { return false }
         // Startup rewrites all unflushed entries as one batch, whose size is limited.
         guard unflushedBytes <= 16 * options.memoryBudget else { return true }
-        return groups[slot].unflushedBytes >= options.memoryBudget
-            / max(1, groups.count - removed.count)
+        let share = options.memoryBudget / max(1, groups.count - removed.count)
+        return groups[slot].unflushedBytes >= share && backlog(seenBy: slot) > options.memoryBudget
+    }
+
+    /// The unflushed bytes that slow a group down.
+    ///
+    /// One large chunk can fill the budget, so such chunks slow only the groups that have one.
+    private func backlog(seenBy slot: LogSlot) -> Int {
+        guard !largeSlots.contains(slot) else { return unflushedBytes }
+        return largeSlots.reduce(unflushedBytes) { $0 - groups[$1].unflushedBytes }
     }
 
     /// The limit on one group's uncommitted entries, in bytes.
@@ -63,6 +78,9 @@ public final class GroupLogs {
     }
 
     func evict() {
+        if !largeSlots.isEmpty {
+            largeSlots = largeSlots.filter { groups[$0].unflushedBytes > MessageSize.large }
+        }
         // The list also has the flushes of trimmed and removed logs, which retain no bytes.
         while max(retainedBytes, retained.count * 64) > options.retainedBytes {
             guard let (slot, through) = retained.popFirst() else { break }

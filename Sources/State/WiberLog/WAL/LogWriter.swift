@@ -97,6 +97,7 @@ public final class LogWriter {
             queuedBytes += chunk.bytes.count
             appendedBytes &+= UInt64(chunk.bytes.count)
             logs.unflushedBytes += chunk.bytes.count
+            if chunk.isLarge, !logs.largeSlots.contains(slot) { logs.largeSlots.append(slot) }
         }
         queuedTotal += UInt64(chunks.count)
     }

@@ -146,10 +146,15 @@ struct WriteAheadLog: Sendable {
 
     /// Reserves the number of a file that is about to be created.
     ///
-    /// The file is larger than `size` if waiting entries need that.
+    /// The file is larger than `size` if waiting entries need that. Files are never deleted, so
+    /// large ones have only four sizes for each doubling, which similar messages can share.
     mutating func newFile(size: Int) -> WALFile {
         lastNumber += 1
-        return WALFile(number: lastNumber, size: max(size, wantedSize))
+        guard wantedSize > max(size, 4 * MessageSize.large) else {
+            return WALFile(number: lastNumber, size: max(size, wantedSize))
+        }
+        let step = 1 << (Int.bitWidth - wantedSize.leadingZeroBitCount - 3)
+        return WALFile(number: lastNumber, size: (wantedSize + step - 1) / step * step)
     }
 
     /// Releases the number of a file whose creation was abandoned.

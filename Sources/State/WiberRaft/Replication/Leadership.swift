@@ -114,6 +114,7 @@ extension Raft {
             leadership.quorumDeadline = min(expiry, now + limit)
             return
         }
+        if liveness.isTransferring { leadership.progressed = now }
         let stalled =
             leadership.progressed + election.stalls.timeout(atLeast: options.stallTimeout, at: now)
         if now >= stalled, hasQuorumOfFastDisks(liveness) {

@@ -16,6 +16,8 @@ public struct Liveness: Sendable {
     private var entries: [Entry] = []
     /// The last time at which a write to this node's own disk was overdue.
     public var ownDiskStalledAt: Instant?
+    /// Whether the group's appends wait for a large frame that is making progress (decision 58).
+    public var isTransferring = false
 
     /// Creates a table in which no node has been heard from.
     public init() {}

@@ -3,9 +3,9 @@ import WiberSubject
 
 /// Admission on the leader, which assigns a sequence and a timestamp before the message is logged.
 extension TopicState {
-    /// The largest body that fits a chunk by itself, in bytes.
+    /// The largest body that fits a chunk by itself, even in a relocation, in bytes.
     public static let bodyLengthMax =
-        ChunkHeader.lengthMax - ChunkHeader.size - ChunkHeader.rowSize
+        ChunkHeader.lengthMax - ChunkHeader.size - ChunkHeader.rowSize - Relocation.overhead
 
     /// Whether the open chunk has no messages.
     public var isBuilderEmpty: Bool { openChunk.isEmpty }

@@ -62,7 +62,7 @@ struct ChunkBuilderTests {
         }
         #expect(builder.count == ChunkHeader.countMax)
         let chunk = builder.finish(ChunkHeader())
-        #expect(chunk.bytes.count <= ChunkHeader.lengthMax)
+        #expect(chunk.bytes.count <= MessageSize.large)
         chunk.bytes.withUnsafeBytes { raw in
             #expect(throws: Never.self) { _ = try Chunk.verify(raw) }
         }

@@ -31,7 +31,7 @@ extension Hostile {
         }
 
         @Test(arguments: [
-            "\u{0}\u{1}\u{2}\r\n", "MSG a 0 -1\r\n", "MSG a 0 67108865\r\n", "MSG a 0\r\n",
+            "\u{0}\u{1}\u{2}\r\n", "MSG a 0 -1\r\n", "MSG a 0 100663297\r\n", "MSG a 0\r\n",
             "MSG a 0 99999999999999999999\r\n", "HMSG a 0 9 3\r\nabc\r\n", "MSG a 0 1\r\nabc\r\n",
             "INFO {\r\n", "INFO {\"a\":1e}\r\n", "INFO {\"\\ud800\":\"\\u12\"}\r\n",
         ])

@@ -66,6 +66,8 @@ final class FakeHost: DispatchHost {
         reaches[String(decoding: subject, as: UTF8.self)] ?? .open
     }
 
+    func hasSpace(forLarge message: Message) -> Bool { true }
+
     func size(of message: Message, _ delivery: Delivery, notes: DeliveryNotes) -> Int {
         messageSize
     }

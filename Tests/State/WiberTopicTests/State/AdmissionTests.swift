@@ -65,7 +65,9 @@ struct AdmissionTests {
         let longest = String(text.dropLast())
         #expect(topic.publish(longest, wall: 50) == .accepted(Sequence(1), Timestamp(50)))
         #expect(!topic.fits(length: 1, wall: Timestamp(50)))
-        #expect(Int(topic.finished(at: 1).header.length) == ChunkHeader.lengthMax)
+        #expect(
+            Int(topic.finished(at: 1).header.length) == ChunkHeader.lengthMax - Relocation.overhead
+        )
     }
 
     @Test func `an ID that overflows its length field is refused`() {

@@ -139,6 +139,8 @@ final class ChunkCache: Job {
 
     private func readAhead(after extent: Extent, _ slot: GroupSlot) {
         extent.hasReadAhead = true
+        // The next message is probably large too, and would evict this one.
+        guard extent.byteCount <= MessageSize.large else { return }
         let next = groups.withTopic(slot) { $0.firstKept(from: extent.sequences.upperBound) }
         guard extents.use(extent.group, next, now: shard.now) == nil,
             !reads.contains(where: { $0.group == extent.group && $0.start == next }),

@@ -86,7 +86,7 @@ struct ServerOptionsTests {
             "n.conf:2: Wiber does not support the key `jetstream.cipher`"
         ),
         ("jetstream { domain: a.b }", "Invalid `jetstream.domain`: use 1 to 255"),
-        ("max_payload: 8MB", "Invalid `max_payload`: expected a whole number from 1 to 1048576"),
+        ("max_payload: 65MB", "Invalid `max_payload`: expected a whole number from 1 to 67108864"),
         ("max_pending: 9999999999PB", "Invalid `max_pending`"),
         ("ping_interval: -1", "Invalid `ping_interval`"), ("port: [1]", "Invalid `port`"),
     ])

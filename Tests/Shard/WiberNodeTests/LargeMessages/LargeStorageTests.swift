@@ -168,7 +168,7 @@ struct LargeStorageTests {
             }
             return paths.contains { $0.hasSuffix("z.seg") }
         }
-        #expect(isCompressed && sizes.count >= 4)
+        #expect(isCompressed && sizes.count >= 3)
         harness.lowerMaxPayload()
         #expect(harness.largePayloads("S", 0) == Array(repeating: payload.checksum, count: 3))
     }

@@ -141,7 +141,7 @@ package final class Publisher: TopicComponent {
             let room = shard.limits.outboxBytes - states[slot].outboxBytes
             if groups[slot].isLost {
                 clients.refuse(connection, .lost, groups[slot].lostText)
-            } else if first.body.encodedLength > room {
+            } else if shard.limits.outboxCharge(first.body.encodedLength) > room {
                 let text =
                     "Topic \(groups[slot].configuration.name) has \(states[slot].outboxBytes)"
                     + " bytes waiting for its leader. The message was not stored. Try again at a"
@@ -304,7 +304,7 @@ package final class Publisher: TopicComponent {
         // A publish that is sent to a silent leader can only end with an unknown outcome.
         guard let leader = group.leader, let peerIndex = peers.index(of: leader),
             peers[peerIndex].canReply,
-            peers[peerIndex].isWritable
+            peers[peerIndex].accepts(state.outbox.first?.byteCount ?? 0)
         else { return nil }
         guard state.outstandingForwards > 0 else { return peerIndex }
         guard state.forwardedBytes < shard.limits.forwardedBytes else { return nil }
@@ -336,7 +336,7 @@ package final class Publisher: TopicComponent {
         guard hasQueued(slot), states[slot].outstandingForwards > 0 || !admission.mayAdmit(slot)
         else { return }
         while let batch = states[slot].outbox.first,
-            shard.now.since(batch.since) > peers.leaderWait
+            shard.now.since(batch.since) > peers.leaderWait(forBytes: batch.byteCount)
         {
             popOutbox(slot)
             if !batch.isRequests { counters.refusedWithoutLeader += UInt64(batch.count) }

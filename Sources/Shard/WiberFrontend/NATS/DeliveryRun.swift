@@ -85,6 +85,8 @@ struct OwnSender {
         by target: UnsafeRawBufferPointer?,
         to only: SubscriptionID?
     ) {
+        // The router shares a large message, so that no growing buffer copies it again.
+        let only = message.payload.count > MessageSize.large ? nil : only
         if run?.id != only {
             endRun()
             run = only.flatMap { DeliveryRun($0, from: nil, router) }

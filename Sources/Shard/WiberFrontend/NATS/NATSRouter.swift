@@ -143,7 +143,7 @@ package final class NATSRouter {
                 client.session.permit?.checksDeliveries != true
             else { return nil }
         }
-        return matches.plain.count < 2 ? .max : SharedBytes.lengthMin - 1
+        return matches.plain.count < 2 ? MessageSize.large : SharedBytes.lengthMin - 1
     }
 
     /// Returns the topic that captures a subject, if nothing else matches it.

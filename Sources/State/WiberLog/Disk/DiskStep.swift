@@ -36,6 +36,8 @@ enum DiskStep: Sendable {
 
     /// The approximate limit on the bytes in one `write` call.
     static let pieceTarget = 4 << 20
+    /// The size above which a chunk gets a `write` call of its own, because a copy costs more.
+    private static let copiedBytesMax = 256 << 10
 
     func run(on disk: any Disk) throws(DiskError) {
         switch self {
@@ -98,17 +100,10 @@ enum DiskStep: Sendable {
         on disk: any Disk
     ) throws(DiskError) {
         var piece = batch.head
-        piece.reserveCapacity(min(batch.paddedLength, pieceTarget + ChunkHeader.lengthMax))
-        var written = 0
-        for chunk in batch.chunks {
-            piece += chunk.bytes
-            guard piece.count >= pieceTarget else { continue }
-            try disk.write(path, at: offset + written, piece)
-            written += piece.count
-            piece.removeAll(keepingCapacity: true)
-        }
+        piece.reserveCapacity(min(batch.paddedLength, pieceTarget + copiedBytesMax))
+        let end = try write(batch.chunks, after: &piece, to: path, at: offset, on: disk)
         piece.append(contentsOf: repeatElement(0, count: batch.paddedLength - batch.length))
-        try disk.write(path, at: offset + written, piece)
+        try disk.write(path, at: end, piece)
     }
 
     private static func write(
@@ -119,15 +114,32 @@ enum DiskStep: Sendable {
     ) throws(DiskError) {
         var piece: [UInt8] = []
         let length = chunks.reduce(0) { $0 + $1.bytes.count }
-        piece.reserveCapacity(min(length, pieceTarget + ChunkHeader.lengthMax))
-        var written = 0
+        piece.reserveCapacity(min(length, pieceTarget + copiedBytesMax))
+        let end = try write(chunks, after: &piece, to: path, at: offset, on: disk)
+        if !piece.isEmpty { try disk.write(path, at: end, piece) }
+    }
+
+    /// Gathers chunks in `piece` and writes it whenever it is full; a long chunk is not copied.
+    ///
+    /// - Returns: The offset for the bytes that remain in `piece`.
+    private static func write(
+        _ chunks: [Chunk],
+        after piece: inout [UInt8],
+        to path: String,
+        at start: Int,
+        on disk: any Disk
+    ) throws(DiskError) -> Int {
+        var offset = start
         for chunk in chunks {
-            piece += chunk.bytes
-            guard piece.count >= pieceTarget else { continue }
-            try disk.write(path, at: offset + written, piece)
-            written += piece.count
+            let isCopied = chunk.bytes.count <= copiedBytesMax
+            if isCopied { piece += chunk.bytes }
+            guard piece.count >= pieceTarget || !isCopied else { continue }
+            for bytes in [piece, isCopied ? [] : chunk.bytes] where !bytes.isEmpty {
+                try disk.write(path, at: offset, bytes)
+                offset += bytes.count
+            }
             piece.removeAll(keepingCapacity: true)
         }
-        if !piece.isEmpty { try disk.write(path, at: offset + written, piece) }
+        return offset
     }
 }

@@ -16,11 +16,14 @@ final class HTTPConnection: Sendable {
     private let names = Mutex<[CertificateName]>([])
     private let admitted = Atomic(false)
     private let ending = Atomic(false)
+    /// Yields when the channel's writability changes, and ends when the channel closes.
+    private let writability = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
 
     init(_ channel: any Channel) {
         self.channel = channel
         ip = channel.remoteAddress?.ipAddress ?? "unknown"
         address = "\(HostPort(host: ip, port: channel.remoteAddress?.port ?? 0))"
+        channel.closeFuture.whenComplete { [writability] _ in writability.continuation.finish() }
     }
 
     /// The names in the client's verified certificate.
@@ -46,8 +49,13 @@ final class HTTPConnection: Sendable {
     /// A write can return while its bytes are still on their way to the event loop.
     func waitUntilWritable() async throws {
         try await channel.eventLoop.submit {}.get()
-        while channel.isActive, !channel.isWritable { try await Task.sleep(for: .milliseconds(5)) }
+        var changes = writability.stream.makeAsyncIterator()
+        while channel.isActive, !channel.isWritable {
+            guard await changes.next() != nil else { return try Task.checkCancellation() }
+        }
     }
+
+    func writabilityChanged() { writability.continuation.yield() }
 
     func report(_ event: AdmissionHandler.Event) {
         channel.triggerUserOutboundEvent(event, promise: nil)

@@ -101,6 +101,11 @@ final class HTTPConnections: Sendable {
             context.fireChannelRead(data)
         }
 
+        func channelWritabilityChanged(context: ChannelHandlerContext) {
+            connection.writabilityChanged()
+            context.fireChannelWritabilityChanged()
+        }
+
         func flush(context: ChannelHandlerContext) {
             connections.set(connection, isBusy: false)
             context.flush()

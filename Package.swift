@@ -503,8 +503,8 @@ targets += folder(
         tests(
             "WiberCLITests",
             [
-                "WiberAdminClient", "WiberBase", "WiberCLI", "WiberConfig", "WiberNode",
-                "WiberShardContext",
+                "WiberAdminClient", "WiberBase", "WiberCLI", "WiberClientProtocols", "WiberConfig",
+                "WiberJSON", "WiberNode", "WiberShardContext", "ArgumentParser",
             ]
         ),
     ]

@@ -69,14 +69,13 @@ struct TopicDetails {
         (topic, fields) = try (TopicReport(json: json), Fields(json: json))
     }
 
-    func print() {
-        DetailSection.print(
-            [
-                DetailSection.lines("Configuration", configuration),
-                DetailSection.lines("Limits", limits), DetailSection.lines("State", state),
-                ["Replicas"] + replicas.lines,
-            ] + (fields.origins ?? []).map(\.section)
-        )
+    /// The lines of each section.
+    var sections: [[String]] {
+        [
+            DetailSection.lines("Configuration", configuration),
+            DetailSection.lines("Limits", limits), DetailSection.lines("State", state),
+            ["Replicas"] + replicas.lines,
+        ] + (fields.origins ?? []).map(\.section)
     }
 
     private var configuration: [Row] {

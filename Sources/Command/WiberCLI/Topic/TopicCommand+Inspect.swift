@@ -73,7 +73,7 @@ extension ClientOptions {
             let reply = try line.request("STATS \(found.name)")
             switch output {
             case .json: Terminal.say(reply)
-            case .text: try TopicDetails(json: reply).print()
+            case .text: DetailSection.print(try TopicDetails(json: reply).sections)
             }
         }
     }

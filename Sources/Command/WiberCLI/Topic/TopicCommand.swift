@@ -55,13 +55,9 @@ struct TopicCommand: ParsableCommand {
         @OptionGroup var client: ClientOptions
 
         func run() async throws {
-            var body = limits.body.merging(origins.body) { $1 }
-            body["name"] = topic.text
-            if let replicas { body["replicas"] = replicas }
-            if let dedup {
-                body["dedup", default: [:]] = ((body["dedup"] as? [String: Any]) ?? [:])
-                    .merging(["by": dedup]) { $1 }
-            }
+            let body = limits.body(
+                adding: ["name": topic.text, "replicas": replicas, "dedup.by": dedup]
+            ).merging(origins.body) { $1 }
             try await client.post("/api/topics", body) { line in
                 if let note = origins.note { return "Created topic \(topic)." + note }
                 return await "Created topic \(topic)." + limits.captureNote(for: topic, line)
@@ -101,13 +97,13 @@ struct TopicCommand: ParsableCommand {
         @OptionGroup var client: ClientOptions
 
         func validate() throws {
-            guard !limits.body.isEmpty else {
+            guard !limits.body().isEmpty else {
                 throw ValidationError("Nothing to change. Pass a setting, such as --max-age 7d.")
             }
         }
 
         func run() async throws {
-            try await client.post("/api/topics/\(topic.inPath)", limits.body, method: "PATCH") {
+            try await client.post("/api/topics/\(topic.inPath)", limits.body(), method: "PATCH") {
                 line in
                 await "Updated topic \(topic)." + limits.captureNote(for: topic, line)
             }

@@ -94,44 +94,47 @@ struct TopicLimits: ParsableArguments {
         return " It captures: " + Terminal.safe(captured.joined(separator: ", "))
     }
 
-    /// The settings in the form that the HTTP API accepts.
-    var body: [String: Any] {
-        var body: [String: Any] = [:]
-        if let description { body["description"] = description }
-        if let requestedSubjects { body["subjects"] = requestedSubjects }
-        var retention: [String: Any] = [:]
-        if let policy = self.retention {
+    /// The value of each option, by the path of its row in `TopicSetting.all`.
+    var settings: [String: Any?] {
+        [
+            "description": description,
+            "subjects": requestedSubjects,
             // The `nats` CLI has other names for a work queue.
-            retention["policy"] =
-                ["work", "workq", "workqueue"].contains(policy) ? "work-queue" : policy
+            "retention.policy": retention.map {
+                ["work", "workq", "workqueue"].contains($0) ? "work-queue" : $0
+            },
+            "retention.max_age": Self.limit(maxAge),
+            "retention.max_bytes": Self.limit(maxBytes),
+            "retention.max_messages": Self.limit(maxMessages),
+            "retention.max_per_subject": Self.limit(maxPerSubject),
+            "dedup.window": dedupWindow,
+            "delete_after_idle": Self.limit(deleteAfterIdle),
+            "rollup": rollup,
+            "message_ttl": messageTTL,
+            "default_ttl": Self.limit(defaultTTL),
+            "keep_from": Self.limit(keepFrom),
+            "placement.tags": tag.isEmpty ? nil : tag == ["none"] ? [] : tag,
+            "placement.spread": spread.map { $0 == "none" ? NSNull() : $0 as Any },
+            "quota.bytes": Self.limit(quotaBytes),
+            "quota.messages": Self.limit(quotaMessages),
+            "compression": compression,
+            "archive": archive,
+        ]
+    }
+
+    /// The settings that were passed, and `others`, in the form that the HTTP API accepts.
+    func body(adding others: [String: Any?] = [:]) -> [String: Any] {
+        var body: [String: Any] = [:]
+        for case (let path, let value?) in settings.merging(others, uniquingKeysWith: { $1 }) {
+            let keys = path.components(separatedBy: ".")
+            let block = body[keys[0]] as? [String: Any] ?? [:]
+            body[keys[0]] = keys.count == 1 ? value : block.merging([keys[1]: value]) { $1 }
         }
-        for (key, value) in [
-            ("max_age", maxAge), ("max_bytes", maxBytes), ("max_messages", maxMessages),
-            ("max_per_subject", maxPerSubject),
-        ] {
-            if let value { retention[key] = Self.value(value) }
-        }
-        if !retention.isEmpty { body["retention"] = retention }
-        if let rollup { body["rollup"] = rollup }
-        if let messageTTL { body["message_ttl"] = messageTTL }
-        if let defaultTTL { body["default_ttl"] = Self.value(defaultTTL) }
-        if let keepFrom { body["keep_from"] = Self.value(keepFrom) }
-        if let dedupWindow { body["dedup"] = ["window": dedupWindow] }
-        if let compression { body["compression"] = compression }
-        if let archive { body["archive"] = archive }
-        if let deleteAfterIdle { body["delete_after_idle"] = Self.value(deleteAfterIdle) }
-        var placement: [String: Any] = [:]
-        if !tag.isEmpty { placement["tags"] = tag == ["none"] ? [] : tag }
-        if let spread { placement["spread"] = spread == "none" ? NSNull() : spread as Any }
-        if !placement.isEmpty { body["placement"] = placement }
-        var quota: [String: Any] = [:]
-        if let quotaBytes { quota["bytes"] = Self.value(quotaBytes) }
-        if let quotaMessages { quota["messages"] = Self.value(quotaMessages) }
-        if !quota.isEmpty { body["quota"] = quota }
         return body
     }
 
-    private static func value(_ text: String) -> Any {
+    private static func limit(_ text: String?) -> Any? {
+        guard let text else { return nil }
         // The `nats` CLI writes "unlimited" as -1.
         if text == "none" || text == "-1" { return NSNull() }
         return Int(text) ?? text

@@ -15,10 +15,7 @@ struct TypeSizeTests {
     /// Each may grow by 10% at most.
     ///
     /// Do not raise a figure or add a type. Put new state into a new type.
-    static let recordedSizes: [String: Limit] = [
-        "Machine": (165, 51),
-        "World": (1_730, 23),
-    ]
+    static let recordedSizes: [String: Limit] = ["Machine": (165, 51)]
 
     static func limit(for name: String) -> Limit {
         var limit = defaultLimit

@@ -113,7 +113,7 @@ final class GuideObserver {
             entry($0 + 1, on: nodeIndex)
         }
         if let leader = node.leader, node.role == .follower,
-            !world.machines[leader].isUp || world.isBlocked(from: leader, to: nodeIndex)
+            !world.machines[leader].isUp || world.network.isBlocked(from: leader, to: nodeIndex)
         {
             node.silentSince = machine.heard[leader].map(timeline.time)
         }

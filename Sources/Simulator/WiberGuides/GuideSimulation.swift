@@ -235,9 +235,10 @@ final class GuideSimulation: WorldObserver {
     /// Cuts every link between a node of `side` and a node of `others`.
     func cut(_ side: [Int], from others: [Int]) {
         for one in side {
-            for other in others where other != one && !world.isBlocked(from: one, to: other) {
-                world.block(from: one, to: other)
-                world.block(from: other, to: one)
+            for other in others where other != one && !world.network.isBlocked(from: one, to: other)
+            {
+                world.network.block(from: one, to: other)
+                world.network.block(from: other, to: one)
             }
         }
         recordCuts()
@@ -247,11 +248,11 @@ final class GuideSimulation: WorldObserver {
     /// Heals every link between a node of `side` and a node of `others`.
     func heal(_ side: [Int], with others: [Int]) {
         for one in side {
-            for other in others where world.isBlocked(from: one, to: other) {
+            for other in others where world.network.isBlocked(from: one, to: other) {
                 // The viewer showed the frames on a cut link as lost, so they must not arrive.
-                world.dropConnections(between: [one, other])
-                world.unblock(from: one, to: other)
-                world.unblock(from: other, to: one)
+                world.network.dropConnections(between: [one, other])
+                world.network.unblock(from: one, to: other)
+                world.network.unblock(from: other, to: one)
             }
         }
         recordCuts()
@@ -261,7 +262,9 @@ final class GuideSimulation: WorldObserver {
 
     private func recordCuts() {
         let pairs = nodeIndexes.flatMap { one in
-            nodeIndexes.filter { $0 > one && world.isBlocked(from: one, to: $0) }.map { [one, $0] }
+            nodeIndexes.filter { $0 > one && world.network.isBlocked(from: one, to: $0) }.map {
+                [one, $0]
+            }
         }
         timeline.add(to: .cuts, at: world.now) { json in
             json.array("links", pairs) { json, pair in

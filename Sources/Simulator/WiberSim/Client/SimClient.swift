@@ -105,12 +105,12 @@ final class SimClient {
         epoch += 1
         rest = []
         lastStored = [:]
-        link = world.connect(self, to: machineIndex)
+        link = world.network.connect(self, to: machineIndex)
         if speaksNATS { sendNATSHandshake(world) }
     }
 
     func disconnect(_ world: World) {
-        if let link { world.close(link) }
+        if let link { world.network.close(link) }
         lostConnection(world)
     }
 
@@ -202,7 +202,7 @@ final class SimClient {
 
     func send(_ text: String, _ world: World) {
         guard let link, !link.isClosed[0] else { return }
-        world.send(.bytes(Array(text.utf8)), on: link, from: 0)
+        world.network.send(.bytes(Array(text.utf8)), on: link, from: 0)
     }
 
     // MARK: Receiving

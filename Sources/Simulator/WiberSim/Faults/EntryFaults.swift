@@ -45,9 +45,9 @@ struct EntryFaults {
         let links = world.machines.indices.filter { $0 != machineIndex }.flatMap {
             [($0, machineIndex), (machineIndex, $0)]
         }
-        for (from, to) in links { world.block(from: from, to: to) }
+        for (from, to) in links { world.network.block(from: from, to: to) }
         world.after(fault.length + 1_500_000_000) { world in
-            for (from, to) in links { world.unblock(from: from, to: to) }
+            for (from, to) in links { world.network.unblock(from: from, to: to) }
         }
         let client = SimClient(name: "lone\(fault.number)", seed: random.next())
         client.isIdle = true

@@ -135,15 +135,17 @@ struct FaultInjector {
             disks.liftQuota(machineIndex)
         }
         for from in world.machines.indices {
-            for to in world.machines.indices where world.isBlocked(from: from, to: to) {
-                while world.isBlocked(from: from, to: to) { world.unblock(from: from, to: to) }
+            for to in world.machines.indices where world.network.isBlocked(from: from, to: to) {
+                while world.network.isBlocked(from: from, to: to) {
+                    world.network.unblock(from: from, to: to)
+                }
             }
         }
-        for link in world.links {
+        for link in world.network.links {
             link.stalledUntil = 0
-            for side in 0...1 { world.releaseHeld(link, side) }
+            for side in 0...1 { world.network.releaseHeld(link, side) }
             // A real peer link never loses frames without closing, so reset the lossy ones.
-            if world.settings.network.losesFrames, link.isPeerLink { world.reset(link) }
+            if world.settings.network.losesFrames, link.isPeerLink { world.network.reset(link) }
         }
     }
 }

@@ -45,12 +45,12 @@ struct FounderFaults {
         }
         let others = world.machines.map(\.index).filter { $0 != late.index }
         let pairs = others.flatMap { [($0, late.index), (late.index, $0)] }
-        for (from, to) in pairs { world.block(from: from, to: to) }
+        for (from, to) in pairs { world.network.block(from: from, to: to) }
         world.after(world.random.draw(100_000_000...400_000_000)) { world in
             FounderFaults(world: world).meet(late, until: world.now + 2_000_000_000)
         }
         world.after(5_000_000_000) { world in
-            for (from, to) in pairs { world.unblock(from: from, to: to) }
+            for (from, to) in pairs { world.network.unblock(from: from, to: to) }
         }
     }
 
@@ -71,11 +71,11 @@ struct FounderFaults {
         let pairs = others.flatMap { other in
             together.flatMap { [(other.index, $0.index), ($0.index, other.index)] }
         }
-        for (from, to) in pairs { world.block(from: from, to: to) }
+        for (from, to) in pairs { world.network.block(from: from, to: to) }
         for one in together where one !== late {
             for (from, to) in [(one.index, late.index), (late.index, one.index)] {
-                world.unblock(from: from, to: to)
-                world.after(2_500_000_000) { $0.block(from: from, to: to) }
+                world.network.unblock(from: from, to: to)
+                world.after(2_500_000_000) { $0.network.block(from: from, to: to) }
             }
         }
         founder.isDamaged = true
@@ -83,7 +83,7 @@ struct FounderFaults {
         wipe(founder)
         world.after(10_000_000) { world in world.start(founder.index) }
         world.after(2_500_000_000) { world in
-            for (from, to) in pairs { world.unblock(from: from, to: to) }
+            for (from, to) in pairs { world.network.unblock(from: from, to: to) }
         }
     }
 }

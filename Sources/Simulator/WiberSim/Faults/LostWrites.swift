@@ -69,9 +69,9 @@ struct LostWrites {
     }
 
     private func partition(for nanoseconds: UInt64, then action: @escaping () -> Void) {
-        for (from, to) in links { world.block(from: from, to: to) }
+        for (from, to) in links { world.network.block(from: from, to: to) }
         world.after(nanoseconds) { world in
-            for (from, to) in links { world.unblock(from: from, to: to) }
+            for (from, to) in links { world.network.unblock(from: from, to: to) }
             action()
         }
     }

@@ -39,25 +39,28 @@ struct NetworkFaults {
             .rotEverywhere, .rotAlone, .crashLoop, .lostTail:
             for other in others { pairs += [(machineIndex, other), (other, machineIndex)] }
         }
-        for (from, to) in pairs { world.block(from: from, to: to) }
+        for (from, to) in pairs { world.network.block(from: from, to: to) }
         world.after(fault.length) { world in
-            for (from, to) in pairs { world.unblock(from: from, to: to) }
+            for (from, to) in pairs { world.network.unblock(from: from, to: to) }
         }
     }
 
     func resetSome(_ machineIndex: Int, _ random: inout RandomSource) {
         let all = random.chance(perMille: 500)
-        for link in world.links where link.ends.contains(where: { $0.node == machineIndex }) {
-            if all || random.chance(perMille: 300) { world.reset(link) }
+        for link in world.network.links where link.ends.contains(where: { $0.node == machineIndex })
+        {
+            if all || random.chance(perMille: 300) { world.network.reset(link) }
         }
     }
 
     func stallSome(_ machineIndex: Int, _ fault: Fault, _ random: inout RandomSource) {
-        let touched = world.links.filter { link in link.ends.contains { $0.node == machineIndex } }
+        let touched = world.network.links.filter { link in
+            link.ends.contains { $0.node == machineIndex }
+        }
         for link in touched where random.chance(perMille: 500) {
             link.stalledUntil = world.now + fault.length
             world.at(link.stalledUntil) { world in
-                for side in 0...1 { world.releaseHeld(link, side) }
+                for side in 0...1 { world.network.releaseHeld(link, side) }
             }
         }
     }

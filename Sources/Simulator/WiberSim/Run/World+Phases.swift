@@ -79,8 +79,8 @@ extension World {
         else { return }
         let others = members.map(\.index).filter { !quorum.contains($0) }
         for machineIndex in others {
-            block(from: machineIndex, to: deaf)
-            block(from: deaf, to: machineIndex)
+            network.block(from: machineIndex, to: deaf)
+            network.block(from: deaf, to: machineIndex)
             machines[machineIndex].downFaults = 0
             start(machineIndex)
         }
@@ -119,8 +119,8 @@ extension World {
             )
         }
         for machineIndex in others {
-            unblock(from: machineIndex, to: deaf)
-            unblock(from: deaf, to: machineIndex)
+            network.unblock(from: machineIndex, to: deaf)
+            network.unblock(from: deaf, to: machineIndex)
         }
     }
 

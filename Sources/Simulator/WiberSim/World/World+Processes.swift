@@ -50,7 +50,7 @@ extension World {
         attachReference(machineIndex)
         trace.note(.start, machineIndex, UInt64(machine.epoch), 0, now)
         trace.record("started", node: machine.name, [], now)
-        resetLinks(of: machineIndex)
+        network.resetLinks(of: machineIndex)
         scheduleTurn(machineIndex)
     }
 
@@ -78,7 +78,7 @@ extension World {
             return after(500_000_000) { world in world.start(machineIndex) }
         }
         machine.refusal = "\(error)"
-        resetLinks(of: machineIndex)
+        network.resetLinks(of: machineIndex)
         trace.record("refused to start", node: machine.name, [("why", "\(error)")], now)
         if case .level = error, machine.levels.max < checker.level {
             machine.disk.processEnded()
@@ -113,7 +113,7 @@ extension World {
         interruptJobs(machine)
         machine.processEnded()
         machine.disk.processEnded()
-        resetLinks(of: machineIndex)
+        network.resetLinks(of: machineIndex)
         restartLater(machineIndex)
     }
 
@@ -174,7 +174,7 @@ extension World {
         interruptJobs(machine)
         machine.processEnded()
         machine.disk.processEnded()
-        resetLinks(of: machineIndex)
+        network.resetLinks(of: machineIndex)
         if checker.isLeftBehind(machine, reason) { return upgradeLater(machine) }
         checker.require(
             machine.isDamaged,
@@ -187,7 +187,7 @@ extension World {
         trace.record("stopped", node: machines[machineIndex].name, [], now)
         machines[machineIndex].processEnded()
         machines[machineIndex].disk.processEnded()
-        resetLinks(of: machineIndex)
+        network.resetLinks(of: machineIndex)
         restartLater(machineIndex)
     }
 

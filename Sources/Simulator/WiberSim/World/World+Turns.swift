@@ -74,19 +74,19 @@ extension World {
         case .write(let connection, let bytes):
             trace.note(.write, machineIndex, connection.rawValue, UInt64(bytes.count), now)
             trace.note(bytes)
-            write(machineIndex, connection, bytes)
+            network.write(machineIndex, connection, bytes)
         case .writeShared(let connection, let payload):
             trace.note(.write, machineIndex, connection.rawValue, UInt64(payload.bytes.count), now)
             trace.note(payload.bytes)
-            write(machineIndex, connection, payload.bytes)
+            network.write(machineIndex, connection, payload.bytes)
         case .close(let connection, let reason):
             trace.note(.close, machineIndex, connection.rawValue, 0, now)
             trace.note(reason)
-            close(machineIndex, connection)
+            network.close(machineIndex, connection)
         case .abort: break  // The simulated host has no backlog to discard.
         case .dial(let connection, _, _, let port):
             trace.note(.dial, machineIndex, connection.rawValue, UInt64(port), now)
-            dial(machineIndex, connection, port)
+            network.dial(machineIndex, connection, port)
         case .setReading(let connection, let isReading):
             trace.note(.reading, machineIndex, connection.rawValue, isReading ? 1 : 0, now)
         case .adminDone(let token, let outcome):

@@ -17,9 +17,7 @@ package final class World {
     /// True time, in nanoseconds since the start.
     package private(set) var now: UInt64 = 1_000_000_000
     package var machines: [Machine] = []
-    var links: [Link] = []
-    /// The number of partitions that block each direction, at index `from * machines.count + to`.
-    var blocks: [Int] = []
+    package private(set) lazy var network = SimNetwork(self)
     var clients: [SimClient] = []
     let checker = SafetyChecker()
     var references = ReferenceNodes()
@@ -55,9 +53,7 @@ package final class World {
         self.trace = trace
         archiveRandom = RandomSource(seed: settings.seed &* 31 &+ 5)
         random = RandomSource(seed: settings.seed &* 0x9e37_79b9 &+ 17)
-        let count = settings.nodes + settings.spares
-        blocks = Array(repeating: 0, count: count * count)
-        for machineIndex in 0..<count {
+        for machineIndex in 0..<settings.nodes + settings.spares {
             let machine = Machine(index: machineIndex, seed: random.next())
             machine.clock = settings.clock.clock(of: machineIndex)
             if machineIndex >= settings.nodes {

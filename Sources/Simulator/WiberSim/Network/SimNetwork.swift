@@ -6,10 +6,22 @@ import WiberShardContext
 /// The simulated network: ordered connections with delays, stalls and resets.
 ///
 /// As with TCP, a partition holds bytes back and does not drop them.
-extension World {
+package final class SimNetwork {
+    private unowned let world: World
+    private let plan: Settings.Network
+    private(set) var links: [Link] = []
+    /// The number of partitions that block each direction, by sender and then by receiver.
+    private var blocks: [[Int]]
+
+    init(_ world: World) {
+        self.world = world
+        plan = world.settings.network
+        blocks = world.machines.map { _ in world.machines.map { _ in 0 } }
+    }
+
     /// Connects a client to a node, or returns `nil` if the node is down or paused.
     func connect(_ client: SimClient, to machineIndex: Int) -> Link? {
-        let machine = machines[machineIndex]
+        let machine = world.machines[machineIndex]
         guard machine.core != nil, !machine.isPaused else { return nil }
         let connection = machine.accept()
         let link = Link(
@@ -18,15 +30,15 @@ extension World {
             isPeerLink: false
         )
         add(link)
-        handle(machineIndex, .clientOpened(connection, address: client.name))
+        world.handle(machineIndex, .clientOpened(connection, address: client.name))
         return link
     }
 
-    func add(_ link: Link) {
+    private func add(_ link: Link) {
         links.append(link)
         for (side, end) in link.ends.enumerated() {
             guard case .node(let machineIndex, _, let connection) = end else { continue }
-            machines[machineIndex].links[connection.rawValue] = (link, side)
+            world.machines[machineIndex].links[connection.rawValue] = (link, side)
         }
     }
 
@@ -35,21 +47,21 @@ extension World {
         guard let from = link.ends[side].node, let to = link.ends[1 - side].node else {
             return false
         }
-        return blocks[from * machines.count + to] > 0
+        return isBlocked(from: from, to: to)
     }
 
-    package func isBlocked(from: Int, to: Int) -> Bool { blocks[from * machines.count + to] > 0 }
+    package func isBlocked(from: Int, to: Int) -> Bool { blocks[from][to] > 0 }
 
     /// Blocks one direction between two machines.
     ///
     /// Blocks are counted, because partitions may overlap.
-    package func block(from: Int, to: Int) { blocks[from * machines.count + to] += 1 }
+    package func block(from: Int, to: Int) { blocks[from][to] += 1 }
 
     package func unblock(from: Int, to: Int) {
         // The network was already healed.
-        guard blocks[from * machines.count + to] > 0 else { return }
-        blocks[from * machines.count + to] -= 1
-        guard blocks[from * machines.count + to] == 0 else { return }
+        guard blocks[from][to] > 0 else { return }
+        blocks[from][to] -= 1
+        guard blocks[from][to] == 0 else { return }
         for link in links {
             for side in 0...1
             where link.ends[side].node == from && link.ends[1 - side].node == to {
@@ -59,7 +71,7 @@ extension World {
     }
 
     func releaseHeld(_ link: Link, _ side: Int) {
-        while link.held[side] > 0, !isBlocked(link, from: side), link.stalledUntil <= now {
+        while link.held[side] > 0, !isBlocked(link, from: side), link.stalledUntil <= world.now {
             link.held[side] -= 1
             deliver(link, side)
         }
@@ -69,12 +81,14 @@ extension World {
 
     func dial(_ machineIndex: Int, _ connection: ConnectionID, _ port: Int) {
         let target = port % 1_000
-        guard target < machines.count else { return }
-        onMachine(machineIndex, after: random.draw(50_000...500_000)) { world, machine in
+        guard target < world.machines.count else { return }
+        world.onMachine(machineIndex, after: world.random.draw(50_000...500_000)) {
+            world,
+            machine in
             let other = world.machines[target]
             let isCut =
-                world.isBlocked(from: machineIndex, to: target)
-                || world.isBlocked(from: target, to: machineIndex)
+                self.isBlocked(from: machineIndex, to: target)
+                || self.isBlocked(from: target, to: machineIndex)
             guard other.core != nil, !isCut, !other.isPaused else {
                 let isSilent = other.isSilent || isCut || other.isPaused
                 let reason = isSilent ? "timed out" : "refused"
@@ -89,23 +103,23 @@ extension World {
                 acceptor: .node(target, epoch: other.epoch, accepted),
                 isPeerLink: true
             )
-            world.add(link)
+            self.add(link)
             world.handle(target, .peerAccepted(accepted, address: machine.name))
-            world.send(.opened, on: link, from: 1)
+            self.send(.opened, on: link, from: 1)
         }
     }
 
     // MARK: Bytes
 
     func write(_ machineIndex: Int, _ connection: ConnectionID, _ bytes: [UInt8]) {
-        guard let (link, side) = machines[machineIndex].links[connection.rawValue],
+        guard let (link, side) = world.machines[machineIndex].links[connection.rawValue],
             !link.isClosed[side]
         else { return }
         guard link.isPeerLink, side == 0 else { return send(.bytes(bytes), on: link, from: side) }
         if let target = link.ends[1].node {
-            checker.sent(bytes, by: machines[machineIndex], to: target, self)
+            world.checker.sent(bytes, by: world.machines[machineIndex], to: target, world)
         }
-        if settings.network.losesFrames, !areFaultsOver {
+        if plan.losesFrames, !world.areFaultsOver {
             for piece in mangle(bytes) { send(.bytes(piece), on: link, from: side) }
         } else {
             send(.bytes(bytes), on: link, from: side)
@@ -115,16 +129,15 @@ extension World {
     /// Drops, duplicates and reorders heartbeat and Raft frames, which must tolerate a lossy
     /// transport.
     private func mangle(_ bytes: [UInt8]) -> [[UInt8]] {
-        let plan = settings.network
         var pieces: [[UInt8]] = []
         bytes.withUnsafeBytes { raw in
             FrameWalk.forEach(in: raw) { kind, frame, _ in
                 let piece = Array(raw[frame])
                 guard kind == .heartbeat || kind == .raft else { return pieces.append(piece) }
-                if random.chance(perMille: plan.loss) { return }
+                if world.random.chance(perMille: plan.loss) { return }
                 pieces.append(piece)
-                if random.chance(perMille: plan.duplication) { pieces.append(piece) }
-                if pieces.count > 1, random.chance(perMille: plan.reordering) {
+                if world.random.chance(perMille: plan.duplication) { pieces.append(piece) }
+                if pieces.count > 1, world.random.chance(perMille: plan.reordering) {
                     pieces.swapAt(pieces.count - 1, pieces.count - 2)
                 }
             }
@@ -133,26 +146,27 @@ extension World {
     }
 
     func send(_ item: Link.Item, on link: Link, from side: Int) {
-        var delay = random.draw(settings.network.delay)
-        if random.chance(perMille: settings.network.spikes) {
-            delay += random.draw(settings.network.spike)
+        var delay = world.random.draw(plan.delay)
+        if world.random.chance(perMille: plan.spikes) {
+            delay += world.random.draw(plan.spike)
         }
         if link.isPeerLink, let from = link.ends[side].node {
-            delay += settings.network.outboundDelays[from] ?? 0
+            delay += plan.outboundDelays[from] ?? 0
         }
-        let arrival = max(link.arrivals[side], now + delay)
+        let arrival = max(link.arrivals[side], world.now + delay)
         link.arrivals[side] = arrival
         link.inFlight[side].append(item)
-        if let observer, link.isPeerLink, side == 0, case .bytes(let bytes) = item,
+        if let observer = world.observer, link.isPeerLink, side == 0, case .bytes(let bytes) = item,
             let from = link.ends[0].node, let to = link.ends[1].node
         {
             observer.sent(bytes, from: from, to: to, arriving: arrival)
         }
-        at(arrival) { world in world.arrive(link, from: side) }
+        world.at(arrival) { _ in self.arrive(link, from: side) }
     }
 
     private func arrive(_ link: Link, from side: Int) {
-        guard !isBlocked(link, from: side), link.held[side] == 0, link.stalledUntil <= now else {
+        guard !isBlocked(link, from: side), link.held[side] == 0, link.stalledUntil <= world.now
+        else {
             link.held[side] += 1
             return
         }
@@ -166,11 +180,11 @@ extension World {
         switch link.ends[other] {
         case .client(let client, let epoch): deliver(item, to: client, epoch, link)
         case .node(let machineIndex, let epoch, let connection):
-            guard machines[machineIndex].epoch == epoch else { return }
+            guard world.machines[machineIndex].epoch == epoch else { return }
             if case .end = item { link.isClosed[other] = true }
-            if machines[machineIndex].isPaused {
-                machines[machineIndex].waiting.append { world in
-                    world.deliver(item, to: machineIndex, epoch, connection, link, side)
+            if world.machines[machineIndex].isPaused {
+                world.machines[machineIndex].waiting.append { _ in
+                    self.deliver(item, to: machineIndex, epoch, connection, link, side)
                 }
             } else {
                 deliver(item, to: machineIndex, epoch, connection, link, side)
@@ -187,16 +201,16 @@ extension World {
         _ link: Link,
         _ side: Int
     ) {
-        let machine = machines[machineIndex]
+        let machine = world.machines[machineIndex]
         guard machine.core != nil, machine.epoch == epoch else { return }
         switch item {
-        case .opened: handle(machineIndex, .dialed(connection))
+        case .opened: world.handle(machineIndex, .dialed(connection))
         case .bytes(let bytes):
-            if link.isPeerLink, let from = link.ends[side].node { machine.heard[from] = now }
-            receive(machineIndex, connection, bytes)
+            if link.isPeerLink, let from = link.ends[side].node { machine.heard[from] = world.now }
+            world.receive(machineIndex, connection, bytes)
         case .end(let wasReset):
             machine.links[connection.rawValue] = nil
-            handle(machineIndex, .closed(connection, wasReset: wasReset))
+            world.handle(machineIndex, .closed(connection, wasReset: wasReset))
         }
     }
 
@@ -204,23 +218,25 @@ extension World {
         guard client.epoch == epoch else { return }
         switch item {
         case .opened: break
-        case .bytes(let bytes): client.receive(bytes, self)
+        case .bytes(let bytes): client.receive(bytes, world)
         case .end:
             // The node must see a reset too, or a session's subscriptions would outlast the run.
             link.isClosed = [true, client.session == nil || link.isClosed[1]]
-            client.lostConnection(self)
+            client.lostConnection(world)
         }
     }
 
     // MARK: Closing
 
     func close(_ machineIndex: Int, _ connection: ConnectionID) {
-        guard let (link, side) = machines[machineIndex].links[connection.rawValue],
+        guard let (link, side) = world.machines[machineIndex].links[connection.rawValue],
             !link.isClosed[side]
         else { return }
         link.isClosed[side] = true
         send(.end(wasReset: false), on: link, from: side)
-        onMachine(machineIndex, after: random.draw(10_000...100_000)) { world, machine in
+        world.onMachine(machineIndex, after: world.random.draw(10_000...100_000)) {
+            world,
+            machine in
             machine.links[connection.rawValue] = nil
             world.handle(machineIndex, .closed(connection, wasReset: false))
         }
@@ -238,7 +254,7 @@ extension World {
     /// After a power cut, this is called only when the machine is back. Until then, the other ends
     /// notice nothing.
     func resetLinks(of machineIndex: Int) {
-        let epoch = machines[machineIndex].epoch
+        let epoch = world.machines[machineIndex].epoch
         for link in links {
             for side in 0...1 {
                 guard case .node(machineIndex, let old, _) = link.ends[side], old != epoch,
@@ -265,11 +281,11 @@ extension World {
         for link in links where Set(link.ends.compactMap(\.node)) == pair {
             link.isClosed = [true, true]
             for case .node(let nodeIndex, let epoch, let connection) in link.ends {
-                let machine = machines[nodeIndex]
+                let machine = world.machines[nodeIndex]
                 guard machine.epoch == epoch,
                     machine.links.removeValue(forKey: connection.rawValue) != nil
                 else { continue }
-                handle(nodeIndex, .closed(connection, wasReset: true))
+                world.handle(nodeIndex, .closed(connection, wasReset: true))
             }
         }
     }

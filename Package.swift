@@ -274,8 +274,8 @@ targets += folder(
                 "TestDisk", "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker",
                 "WiberClientProtocols", "WiberCluster", "WiberConsumer", "WiberFrontend",
                 "WiberJetStream", "WiberLog", "WiberMeta", "WiberNode", "WiberPeerProtocol",
-                "WiberRaft", "WiberRepair", "WiberReplica", "WiberShardContext", "WiberStorage",
-                "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport",
+                "WiberRaft", "WiberRepair", "WiberReplica", "WiberShardContext", "WiberSim",
+                "WiberStorage", "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport",
             ]
         ),
     ]

@@ -4,7 +4,7 @@
 ///
 /// The actions are stored in a slab, so that the heap moves only small trivial values. A run adds
 /// millions of them.
-struct EventQueue<Action> {
+package struct EventQueue<Action> {
     private struct Item {
         let at: UInt64
         let order: UInt64
@@ -18,12 +18,12 @@ struct EventQueue<Action> {
     private var free: [Int] = []
     private var added: UInt64 = 0
 
-    /// When the first action is due, in nanoseconds.
-    var nextTime: UInt64? { heap.first?.at }
-    /// The number of scheduled actions.
-    var count: Int { heap.count }
+    package init() {}
 
-    mutating func add(_ action: Action, at time: UInt64) {
+    /// When the first action is due, in nanoseconds.
+    package var nextTime: UInt64? { heap.first?.at }
+
+    package mutating func add(_ action: Action, at time: UInt64) {
         let slot = free.popLast() ?? actions.count
         if slot == actions.count { actions.append(action) } else { actions[slot] = action }
         heap.append(Item(at: time, order: added, slot: slot))
@@ -31,7 +31,7 @@ struct EventQueue<Action> {
         siftUp()
     }
 
-    mutating func popFirst() -> (at: UInt64, action: Action)? {
+    package mutating func popFirst() -> (at: UInt64, action: Action)? {
         guard let first = heap.first, let action = actions[first.slot] else { return nil }
         actions[first.slot] = nil
         free.append(first.slot)

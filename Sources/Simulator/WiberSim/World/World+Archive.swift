@@ -1,30 +1,34 @@
 import WiberBackup
 import WiberBase
 import WiberNode
-import WiberShardContext
+package import WiberShardContext
 
 /// A simulated archive that never loses data, but is slow and sometimes fails or hangs.
 ///
 /// SAFETY: the simulator runs in one thread.
-final class SimArchive: ArchiveStore, @unchecked Sendable {
-    private(set) var objects: [String: [String: [UInt8]]] = [:]
+package final class SimArchive: ArchiveStore, @unchecked Sendable {
+    /// The objects by folder and name.
+    package var objects: [String: [String: [UInt8]]] = [:]
     /// All jobs hang until this true time.
     var hungUntil: UInt64 = 0
     /// All jobs fail until this true time.
     var failsUntil: UInt64 = 0
-    var isFailing = false
+    package var isFailing = false
 
-    func list(_ folder: String) throws(ArchiveError) -> [String] {
+    package init() {}
+
+    package func list(_ folder: String) throws(ArchiveError) -> [String] {
         try check("list \(folder)")
         return (objects[folder] ?? [:]).keys.sorted()
     }
 
-    func put(_ folder: String, _ name: String, _ bytes: [UInt8]) throws(ArchiveError) {
+    package func put(_ folder: String, _ name: String, _ bytes: [UInt8]) throws(ArchiveError) {
         try check("store \(name)")
         objects[folder, default: [:]][name] = bytes
     }
 
-    func read(_ folder: String, _ name: String, limit: Int) throws(ArchiveError) -> [UInt8] {
+    package func read(_ folder: String, _ name: String, limit: Int) throws(ArchiveError) -> [UInt8]
+    {
         try check("read \(name)")
         guard let bytes = objects[folder]?[name], bytes.count <= limit else {
             throw .failed(what: "read \(name)", reason: "no such object")

@@ -1,5 +1,6 @@
 import Testing
 import WiberBase
+import WiberSim
 
 @testable import WiberNode
 @testable import WiberShardContext
@@ -65,13 +66,13 @@ struct ArchiveTests {
         let harness = harness()
         publish(harness, 300)
         #expect(harness.run { harness.firstSequence("news", 0) == 251 })
-        harness.archive.isHung = true
+        harness.isArchiveHung = true
         publish(harness, 100)
         let reply = harness.ask(node: 1, "HISTORY news 1 10").first ?? ""
         #expect(reply.hasPrefix("ERR STORAGE The archive is not responding"), "\(reply)")
         #expect(harness.history(1, from: 300, limit: 3) == [300, 301, 302])
         #expect(harness.firstSequence("news", 0) == 251)
-        harness.archive.isHung = false
+        harness.isArchiveHung = false
         #expect(harness.run { harness.firstSequence("news", 0) == 351 })
         #expect(harness.history(1, from: 1, limit: 2) == [1, 2])
     }
@@ -88,11 +89,11 @@ struct ArchiveTests {
     @Test(arguments: 1...6 as ClosedRange<UInt64>)
     func `a message that is removed during an export is not in the archive`(seed: UInt64) throws {
         let harness = harness(seed: seed)
-        harness.archive.isHung = true
+        harness.isArchiveHung = true
         publish(harness, 200)
         #expect(harness.run { metric(harness, "exports_pending") == 1 })
         #expect(harness.administer(at: 1, .remove(topic: "news", Sequence(70))) == .done)
-        harness.archive.isHung = false
+        harness.isArchiveHung = false
         #expect(harness.run { (0..<3).allSatisfy { harness.firstSequence("news", $0) ?? 0 > 149 } })
         let kept = try harness.archive.sequences(below: harness.firstSequence("news", 0) ?? 0)
         #expect(!kept.contains(70))
@@ -105,12 +106,12 @@ struct ArchiveTests {
     @Test(arguments: 1...6 as ClosedRange<UInt64>)
     func `a leader that dies during an export leaves no gap`(seed: UInt64) throws {
         let harness = harness(seed: seed)
-        harness.archive.isHung = true
+        harness.isArchiveHung = true
         publish(harness, 200)
         #expect(harness.run { metric(harness, "exports_pending") == 1 })
         let leader = try #require(harness.leader("news"))
         harness.kill(leader)
-        harness.archive.isHung = false
+        harness.isArchiveHung = false
         let other = (leader + 1) % 3
         #expect(harness.run { harness.firstSequence("news", other) == 151 })
         harness.start(leader)

@@ -3,6 +3,7 @@ import Testing
 import WiberAuth
 import WiberBase
 import WiberLog
+import WiberSim
 import WiberTopic
 
 @testable import WiberNode
@@ -55,7 +56,9 @@ final class NodeHarness {
     }
 
     var options: Options
-    let archive = MemoryArchive()
+    let archive = SimArchive()
+    /// Whether archive jobs are blocked.
+    var isArchiveHung = false
     var random: RandomSource
     private(set) var now = Instant(nanoseconds: 1_000_000_000)
     private(set) var machines: [Machine] = []
@@ -107,7 +110,7 @@ final class NodeHarness {
     // MARK: Time
 
     func after(_ span: Instant.Span, _ action: @escaping Action) {
-        events.add(action, at: now + span)
+        events.add(action, at: (now + span).nanoseconds)
     }
 
     /// A random duration, from a range in microseconds.
@@ -117,7 +120,7 @@ final class NodeHarness {
 
     func run(for span: Instant.Span) {
         let end = now + span
-        while let next = events.nextTime, next <= end { runNext() }
+        while let next = events.nextTime, next <= end.nanoseconds { runNext() }
         now = end
     }
 
@@ -125,7 +128,7 @@ final class NodeHarness {
     func run(within span: Instant.Span = .seconds(20), until condition: () -> Bool) -> Bool {
         let end = now + span
         while !condition() {
-            guard let next = events.nextTime, next <= end else {
+            guard let next = events.nextTime, next <= end.nanoseconds else {
                 now = end
                 return condition()
             }
@@ -136,7 +139,7 @@ final class NodeHarness {
 
     private func runNext() {
         guard let (time, action) = events.popFirst() else { return }
-        now = max(now, time)
+        now = max(now, Instant(nanoseconds: time))
         action(self)
     }
 

@@ -1,43 +1,12 @@
 import WiberBackup
 import WiberBase
+import WiberSim
 import WiberTopic
 
 @testable import WiberNode
 @testable import WiberShardContext
 
-/// An archive store in memory.
-///
-/// SAFETY: the harness runs on one thread.
-final class MemoryArchive: ArchiveStore, @unchecked Sendable {
-    var objects: [String: [String: [UInt8]]] = [:]
-    var isFailing = false
-    /// Whether jobs are blocked.
-    var isHung = false
-    /// Called before each put.
-    var willPut: () -> Void = {}
-
-    func list(_ folder: String) throws(ArchiveError) -> [String] {
-        try check()
-        return (objects[folder] ?? [:]).keys.sorted()
-    }
-
-    func put(_ folder: String, _ name: String, _ bytes: [UInt8]) throws(ArchiveError) {
-        try check()
-        objects[folder, default: [:]][name] = bytes
-    }
-
-    func read(_ folder: String, _ name: String, limit: Int) throws(ArchiveError) -> [UInt8] {
-        try check()
-        guard let bytes = objects[folder]?[name] else {
-            throw .failed(what: "read \(name)", reason: "it is not there")
-        }
-        return bytes
-    }
-
-    private func check() throws(ArchiveError) {
-        if isFailing { throw .failed(what: "work", reason: "injected failure") }
-    }
-
+extension SimArchive {
     var names: [String] { objects.values.flatMap(\.keys).sorted() }
 
     /// The archived sequences, each once, from the objects that a reader would choose.
@@ -62,8 +31,7 @@ final class MemoryArchive: ArchiveStore, @unchecked Sendable {
 extension NodeHarness {
     func runArchive(_ nodeIndex: Int, _ token: UInt64, _ job: ArchiveJob) {
         onMachine(nodeIndex, after: microseconds(500...5_000)) { harness, _ in
-            guard !harness.archive.isHung else { return harness.runArchive(nodeIndex, token, job) }
-            if job.isWriting { harness.archive.willPut() }
+            guard !harness.isArchiveHung else { return harness.runArchive(nodeIndex, token, job) }
             let result = Result { () throws(ArchiveError) in try job.run(on: harness.archive) }
             harness.handle(nodeIndex, .archiveCompleted(token: token, result))
         }

@@ -281,8 +281,8 @@ targets += folder(
                 "TestDisk", "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker",
                 "WiberClientProtocols", "WiberCluster", "WiberConsumer", "WiberFrontend",
                 "WiberJetStream", "WiberLog", "WiberMeta", "WiberNode", "WiberPeerProtocol",
-                "WiberRaft", "WiberRepair", "WiberReplica", "WiberShardContext", "WiberStorage",
-                "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport",
+                "WiberRaft", "WiberRepair", "WiberReplica", "WiberShardContext", "WiberSim",
+                "WiberStorage", "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport",
             ]
         ),
     ]
@@ -512,8 +512,8 @@ targets += folder(
         tests(
             "WiberCLITests",
             [
-                "WiberAdminClient", "WiberBase", "WiberCLI", "WiberConfig", "WiberNode",
-                "WiberShardContext",
+                "WiberAdminClient", "WiberBase", "WiberCLI", "WiberClientProtocols", "WiberConfig",
+                "WiberJSON", "WiberNode", "WiberShardContext", "ArgumentParser",
             ]
         ),
     ]

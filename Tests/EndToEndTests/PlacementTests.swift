@@ -136,7 +136,12 @@ extension EndToEnd {
             // `QuotaTests` checks the upper bound, which depends on the machine's load here.
             #expect(held > quota / 2, "\(held) bytes")
             let metrics = try HTTP.get("/metrics", port: node.httpPort).text
-            #expect(metrics.contains("wiber_disk_quota_bytes 536870912"))
+            #expect(metrics.contains(#"wiber_budget_limit{budget="disk_quota"} 402653184"#))
+            try eventually("the status names the node and the setting") {
+                let status = try wiber("cluster status", at: node).output
+                return status.contains("Node n1 has exhausted disk_quota.")
+                    && status.contains("Degraded: ") && status.contains("an exhausted budget.")
+            }
             #expect(try client.history("load", from: 1, limit: 1).messages.count == 1)
             let purged = try wiber("topic purge load --yes", at: node)
             #expect(purged.isSuccess, "\(purged.errors)")

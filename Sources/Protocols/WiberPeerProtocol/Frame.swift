@@ -117,6 +117,8 @@ public struct Heartbeat: Sendable, Equatable {
     public var clusterTime = Timestamp.zero
     /// The sender's certificate that expires first; `nil` if it uses no TLS.
     public var certificate: CertificateExpiry?
+    /// The budgets that the sender reports as exhausted.
+    public var exhaustedBudgets = BudgetSet()
     /// Creates a heartbeat.
     public init(
         incarnation: UInt64,

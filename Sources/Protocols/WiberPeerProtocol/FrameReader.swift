@@ -197,6 +197,7 @@ public struct FrameReader: Sendable {
         }
         heartbeat.space = space
         if flags & 2 != 0 { heartbeat.certificate = try CertificateExpiry(from: &reader) }
+        if flags & 4 != 0 { heartbeat.exhaustedBudgets = BudgetSet(rawValue: try reader.integer()) }
         return heartbeat
     }
 

@@ -189,7 +189,11 @@ public enum FrameWriter {
         bytes.appendInteger(heartbeat.incarnation)
         bytes.appendInteger(heartbeat.sentAt)
         bytes.appendInteger(heartbeat.wall.rawValue)
-        bytes.append((heartbeat.isDiskStalled ? 1 : 0) | (heartbeat.certificate == nil ? 0 : 2))
+        let budgets = heartbeat.exhaustedBudgets
+        var flags: UInt8 = heartbeat.isDiskStalled ? 1 : 0
+        if heartbeat.certificate != nil { flags |= 2 }
+        if !budgets.isEmpty { flags |= 4 }
+        bytes.append(flags)
         bytes.append(heartbeat.formation.rawValue)
         bytes.appendInteger(heartbeat.level.rawValue)
         bytes.appendInteger(heartbeat.echo)
@@ -198,6 +202,7 @@ public enum FrameWriter {
         bytes.appendInteger(heartbeat.clusterTime.rawValue)
         bytes.append(heartbeat.space.rawValue)
         heartbeat.certificate?.encode(into: &bytes)
+        if !budgets.isEmpty { bytes.appendInteger(budgets.rawValue) }
     }
 
     private static func write(_ stamp: LogicalTime, _ bytes: inout [UInt8]) {

@@ -208,6 +208,16 @@ package final class ConsumerService: InterestOracle, TopicComponent {
     /// An estimate of the memory that all consumers use, in bytes.
     package var memoryBytes: Int { context.memoryBytes }
 
+    /// The use of `consumer_memory`.
+    package var budgetUse: BudgetUse {
+        BudgetUse(
+            .consumerMemory,
+            used: context.memoryBytes,
+            limit: context.shard.configuration.memory.consumers,
+            isExhausted: !context.hasMemory
+        )
+    }
+
     package var metrics: [Metric] {
         let counters = context.counters
         return [
@@ -240,16 +250,6 @@ package final class ConsumerService: InterestOracle, TopicComponent {
                 "wiber_consumer_checkpoints_total",
                 "Checkpoints of consumer state written by this node.",
                 counters.checkpoints
-            ),
-            .gauge(
-                "wiber_consumer_bytes",
-                "Memory used by consumers, in bytes.",
-                context.memoryBytes
-            ),
-            .gauge(
-                "wiber_consumer_bytes_limit",
-                "Maximum memory for consumers, in bytes.",
-                context.shard.configuration.memory.consumers
             ),
             .gauge(
                 "wiber_consumer_cache_bytes",

@@ -5,6 +5,7 @@ import WiberClientProtocols
 package import WiberCluster
 package import WiberDelivery
 package import WiberJetStreamService
+import WiberPeerProtocol
 package import WiberRepair
 package import WiberReplica
 package import WiberShardContext
@@ -202,11 +203,7 @@ package final class Frontend {
         shard.emit(.write(connection, announcer.refusalOfClient()))
         shard.emit(.close(connection, reason: "max_connections is reached"))
         sessions.counters.connectionsRefused += 1
-        // Log only at powers of two, so that a connection flood cannot flood the log.
-        guard sessions.counters.connectionsRefused.nonzeroBitCount == 1 else { return }
-        let total = ("refused_so_far", "\(sessions.counters.connectionsRefused)")
-        let limit = ("max_connections", "\(shard.limits.clients.connections)")
-        shard.trace(.warning, "connection refused: max_connections is reached", [limit, total])
+        shard.budgets.noteRefusal(by: .connections)
     }
 
     private func closeSession(_ connection: ConnectionID, _ reason: CloseReason? = nil) {

@@ -24,4 +24,11 @@ struct NodeDependencies {
     let copies: CopyService
     let jetStream: JetStreamService
     let frontend: Frontend
+
+    /// A measurement of every budget, from the components that enforce them.
+    var budgetUses: [BudgetUse] {
+        let single = [consumers.budgetUse, cluster.placement.budgetUse]
+        return replicas.groups.budgetUses + single + frontend.sessions.budgetUses
+            + storage.disk.budgetUses
+    }
 }

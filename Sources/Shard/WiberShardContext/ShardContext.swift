@@ -12,6 +12,7 @@ package final class ShardContext {
     package let digester: Digester
     package let clock: NodeClock
     package let work: WorkMeter
+    package let budgets = BudgetMonitor()
     /// The monotonic time at which the shard was created.
     package let startedAt: Instant
     /// The `server_id` that clients see, which is the fingerprint of the store ID.

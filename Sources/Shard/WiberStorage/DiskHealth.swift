@@ -1,5 +1,6 @@
 import WiberBase
 import WiberLog
+import WiberPeerProtocol
 package import WiberShardContext
 
 /// Tracks whether the disk is full, near its quota or hung.
@@ -71,12 +72,12 @@ package final class DiskHealth {
     /// Records that a job or a limit blocks writes to `path`.
     package func jobBlocked(_ job: DiskJob, _ path: String) {
         if job == .flush { log.store.writer.flushMetFullDisk() }
-        if fullDisk == nil || job == .hung { shard.trace(.error, job.alarm, [("file", path)]) }
+        shard.budgets.noteRefusal(by: job.budget)
         guard fullDisk == nil else {
             fullDisk?.waiting.insert(job)
             return
         }
-        fullDisk = FullDisk(path: path, since: shard.now, waiting: [job])
+        fullDisk = FullDisk(path: path, waiting: [job])
         delegate?.diskBecameFull()
     }
 
@@ -88,9 +89,6 @@ package final class DiskHealth {
         fullDisk = disk.waiting.isEmpty ? nil : disk
         delegate?.blockedDiskJobSucceeded()
         guard fullDisk == nil else { return }
-        let seconds = shard.now.since(disk.since).nanoseconds / 1_000_000_000
-        let text: StaticString = job == .hung ? "disk responds again" : "disk space available again"
-        shard.trace(.info, text, [("after_seconds", "\(seconds)")])
         delegate?.diskRecovered()
     }
 
@@ -164,13 +162,27 @@ package final class DiskHealth {
     /// The part of a quota that is reserved for writes in progress, in bytes.
     private static func quotaMargin(_ quota: UInt64) -> UInt64 { min(128 << 20, quota / 4) }
 
+    /// The use of the quota and of the file system, and whether the disk responds.
+    package var budgetUses: [BudgetUse] {
+        func use(_ budget: Budget, _ used: UInt64, of limit: UInt64?) -> BudgetUse {
+            let isExhausted = fullDisk?.waiting.contains { $0.budget == budget } ?? false
+            var use = BudgetUse(budget, used: used, limit: limit, isExhausted: isExhausted)
+            if budget == .diskSpace || budget == .diskResponse { use.file = fullDisk?.path }
+            return use
+        }
+        let threshold = shard.configuration.diskQuota.map { $0 - Self.quotaMargin($0) }
+        let size = diskSpace?.size
+        let used = diskSpace.map { $0.size - min($0.size, $0.free) } ?? 0
+        return [
+            use(.diskQuota, usage.bytes, of: threshold),
+            use(.diskReserve, used, of: size.map { $0 - min($0, diskReserve) }),
+            use(.diskSpace, used, of: size),
+            use(.diskResponse, 0, of: nil),
+        ]
+    }
+
     var metrics: [Metric] {
         [
-            .gauge(
-                "wiber_disk_full",
-                "1 while publishes are refused because the disk is full, nearly full or hung.",
-                fullDisk == nil ? 0 : 1
-            ),
             .gauge(
                 "wiber_disk_free_bytes",
                 "Free space on the file system of the data directory, in bytes.",
@@ -186,23 +198,18 @@ package final class DiskHealth {
                 "Space that is set aside for deletions on a full disk, in bytes.",
                 emergency.held
             ),
-            .gauge(
-                "wiber_disk_quota_bytes",
-                "Maximum size of the data directory, in bytes. 0 means no limit.",
-                shard.configuration.diskQuota ?? 0
-            ),
         ]
     }
 }
 
 extension DiskJob {
-    /// The log line when this makes the node refuse publishes.
-    fileprivate var alarm: StaticString {
+    /// The budget that is exhausted while this blocks writes.
+    fileprivate var budget: Budget {
         switch self {
-        case .reserve: "disk nearly full; refusing publishes"
-        case .quota: "disk quota reached; refusing publishes"
-        case .log, .flush, .emergency: "disk full; refusing publishes"
-        case .hung: "disk not responding; refusing publishes"
+        case .reserve: .diskReserve
+        case .quota: .diskQuota
+        case .log, .flush, .emergency: .diskSpace
+        case .hung: .diskResponse
         }
     }
 }

@@ -5,7 +5,6 @@ package import WiberShardContext
 package struct FullDisk {
     /// The file or the limit that was blocked first.
     let path: String
-    let since: Instant
     /// The blocked jobs and the exceeded limits; never empty.
     package internal(set) var waiting: Set<DiskJob>
 

@@ -25,7 +25,7 @@ extension EndToEnd {
         }
 
         @Test(arguments: [
-            ("disk_reserve: 0\n", "disk full;"), ("", "disk nearly full;"),
+            ("disk_reserve: 0\n", "budget=disk_space"), ("", "budget=disk_reserve"),
         ])
         func `a node survives a full disk, and continues once there is space`(
             configuration: String,

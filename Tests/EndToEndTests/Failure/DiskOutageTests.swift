@@ -55,7 +55,7 @@ extension EndToEnd {
             try client.store("notes", "before")
             try node.volume?.frozen {
                 try eventually("the hung disk is logged", within: .seconds(40)) {
-                    node.log.contains("disk not responding")
+                    node.log.contains("budget=disk_response")
                 }
                 for path in ["/healthz", "/livez", "/readyz", "/healthz?js-server-only=true"] {
                     let response = try HTTP.get(path, port: node.httpPort)

@@ -5,6 +5,7 @@ extension EndToEnd {
     @Suite("Clients share one memory budget")
     struct ClientMemoryTests {
         private static let budget = "client_memory: 32MiB\n"
+        private static let used = #"wiber_budget_used{budget="client_memory"}"#
 
         private func metric(_ name: String, _ node: Node) throws -> Double {
             let lines = try HTTP.get("/metrics", port: node.httpPort).text.split(separator: "\n")
@@ -117,7 +118,7 @@ extension EndToEnd {
             var first: Socket? = try Socket(port: node.httpPort)
             try first?.send(Array(head.utf8))
             try eventually("the body counts") {
-                try metric("wiber_client_memory_bytes", node) >= 7_000_000
+                try metric(Self.used, node) >= 7_000_000
             }
             let second = try Socket(port: node.httpPort)
             try second.send(Array(head.utf8))
@@ -129,7 +130,7 @@ extension EndToEnd {
             }
             first = nil
             try eventually("the memory is free") {
-                try metric("wiber_client_memory_bytes", node) < 1_000_000
+                try metric(Self.used, node) < 1_000_000
             }
         }
 
@@ -150,7 +151,7 @@ extension EndToEnd {
             var reader: Socket? = try Socket(port: node.httpPort)
             try reader?.send(Array("GET \(path)/1 HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n".utf8))
             try eventually("the response counts") {
-                try metric("wiber_client_memory_bytes", node) >= 6_000_000
+                try metric(Self.used, node) >= 6_000_000
             }
             #expect(try HTTP.get(path + "/1", port: node.httpPort).status == 429)
             reader = nil

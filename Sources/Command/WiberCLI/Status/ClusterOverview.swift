@@ -53,6 +53,7 @@ struct ClusterOverview {
         Terminal.say("")
         NodeTable.print(nodes)
         printCertificateWarnings()
+        printExhaustedBudgets()
         Terminal.say("")
         TopicTable.print(topics)
         if topics.contains(where: { $0.lost == true }) {
@@ -67,6 +68,16 @@ struct ClusterOverview {
         guard !warnings.isEmpty else { return }
         let advice = "Replace the files, and send SIGHUP to the node. Its log names the files."
         Terminal.say("\n" + (warnings + [advice]).map(Terminal.safe).joined(separator: "\n"))
+    }
+
+    private func printExhaustedBudgets() {
+        let lines = nodes.flatMap { node in
+            (node.exhaustedBudgets ?? []).map {
+                "Node \(node.id) has exhausted \($0.name). \($0.effect) \($0.remedy)"
+            }
+        }
+        guard !lines.isEmpty else { return }
+        Terminal.say("\n" + lines.map(Terminal.safe).joined(separator: "\n"))
     }
 
     private var verdict: String {
@@ -100,7 +111,11 @@ struct ClusterOverview {
         for (count, state) in [(expired, "expired"), (expiring, "expiring")] where count > 0 {
             details.append("\(Units.count(count, "node")) with an \(state) certificate")
         }
-        let problems = down + leaderless + behind + stopped + outliers + expired
+        let exhausted = nodes.count { $0.exhaustedBudgets != nil }
+        if exhausted > 0 {
+            details.append("\(Units.count(exhausted, "node")) with an exhausted budget")
+        }
+        let problems = down + leaderless + behind + stopped + outliers + expired + exhausted
         let word = problems == 0 ? "Healthy" : "Degraded"
         return "\(word): \(details.joined(separator: ", "))."
     }

@@ -48,6 +48,8 @@ public struct ClusterStatus: Sendable {
         public var clockOffset: Int64?
         /// The node's certificate that expires first, and its state; `nil` if none is known.
         public var certificate: (expiry: CertificateExpiry, state: CertificateExpiry.State)?
+        /// The budgets that the node reports as exhausted.
+        public var exhaustedBudgets = BudgetSet()
         /// Creates a node's status.
         public init(
             id: String,
@@ -156,6 +158,7 @@ public struct ClusterStatus: Sendable {
                     json.field("clock", node.clock.rawValue)
                     json.field("clock_offset_ms", millisecondsOf: node.clockOffset)
                     node.writeCertificate(into: &json)
+                    node.writeBudgets(into: &json)
                     node.writeVersions(into: &json)
                 }
             }
@@ -172,6 +175,17 @@ extension ClusterStatus.Node {
             json.field("state", state.rawValue)
             json.field("kind", expiry.kind.rawValue)
             json.array("ports", expiry.ports) { $0.string($1.rawValue) }
+        }
+    }
+
+    func writeBudgets(into json: inout JSONWriter) {
+        guard !exhaustedBudgets.isEmpty else { return }
+        json.array("exhausted_budgets", exhaustedBudgets.budgets) { json, budget in
+            json.object { json in
+                json.field("name", budget.name)
+                json.field("effect", budget.effect)
+                json.field("remedy", budget.remedy)
+            }
         }
     }
 

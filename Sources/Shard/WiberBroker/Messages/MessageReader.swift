@@ -2,6 +2,7 @@ package import WiberBase
 import WiberClientProtocols
 import WiberJSON
 import WiberLog
+import WiberPeerProtocol
 import WiberReplica
 package import WiberShardContext
 import WiberStorage
@@ -259,6 +260,7 @@ package final class MessageReader {
         }
         if groups[slot].topic.isIndexComplete { return nil }
         guard !groups[slot].topic.isIndexTooLarge else {
+            shard.budgets.noteRefusal(by: .subjectMemory)
             let text =
                 "The topic's subject index exceeds the node's limit of"
                 + " \(groups.subjectBudget.limit) bytes (subject_memory). Look up the message by"

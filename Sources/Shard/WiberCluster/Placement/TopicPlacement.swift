@@ -1,7 +1,8 @@
 package import WiberBase
 import WiberMeta
+import WiberPeerProtocol
 import WiberRaft
-import WiberShardContext
+package import WiberShardContext
 import WiberStorage
 import WiberTransport
 
@@ -49,6 +50,12 @@ package final class TopicPlacement {
             keeping: kept,
             avoiding: down
         )
+    }
+
+    /// The use of `max_topics`.
+    package var budgetUse: BudgetUse {
+        let (count, limit) = (meta.state.topicCount, shard.limits.clients.topics)
+        return BudgetUse(.topics, used: count, limit: limit, isExhausted: count >= limit ?? .max)
     }
 
     /// The reason why `max_topics` forbids a new topic, or `nil`.

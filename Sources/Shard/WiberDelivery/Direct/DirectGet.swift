@@ -2,6 +2,7 @@ import WiberBase
 import WiberBroker
 import WiberConsumer
 import WiberJetStream
+import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
 import WiberSubject
@@ -216,7 +217,10 @@ final class DirectGet: Job {
     }
 
     private func awaitIndex(_ slot: GroupSlot) {
-        guard !groups[slot].topic.isIndexTooLarge else { return finish(.indexTooLarge) }
+        guard !groups[slot].topic.isIndexTooLarge else {
+            context.shard.budgets.noteRefusal(by: .subjectMemory)
+            return finish(.indexTooLarge)
+        }
         groups.askForIndex(slot)
         context.shard.requestSweep()
         context.scheduler.wake(self, by: context.shard.now + .milliseconds(20))

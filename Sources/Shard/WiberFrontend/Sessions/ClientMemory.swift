@@ -1,4 +1,5 @@
 import WiberBase
+import WiberPeerProtocol
 import WiberShardContext
 
 /// The budget for all memory that clients make a node hold (`client_memory`).
@@ -30,8 +31,12 @@ package final class ClientMemory {
     private var recentPeak = 0
     private var releasesLeft = 0
     private var pauseEnd = Instant.zero
+    private let budgets: BudgetMonitor
 
-    init(limit: Int) { self.limit = limit }
+    init(limit: Int, _ budgets: BudgetMonitor) {
+        self.limit = limit
+        self.budgets = budgets
+    }
 
     /// The bytes in use.
     ///
@@ -97,7 +102,10 @@ package final class ClientMemory {
 
     /// Reserves memory for an HTTP request or response, unless others use a quarter of the budget.
     package func reserveForHTTP(_ bytes: Int) -> Bool {
-        guard httpBytes == 0 || httpBytes + bytes <= limit / 4 else { return false }
+        guard httpBytes == 0 || httpBytes + bytes <= limit / 4 else {
+            budgets.noteRefusal(by: .clientMemory)
+            return false
+        }
         httpBytes += bytes
         recentPeak = max(recentPeak, used)
         return true
@@ -130,6 +138,7 @@ package final class ClientMemory {
             excess -= session.account.byteCount
         }
         shedCount += UInt64(victims.count)
+        budgets.noteRefusal(by: .clientMemory)
         return victims
     }
 
@@ -144,6 +153,7 @@ package final class ClientMemory {
             return false
         }
         shedCount += 1
+        budgets.noteRefusal(by: .clientMemory)
         discardedBytes += account.usage.output
         return true
     }
@@ -189,20 +199,6 @@ package final class ClientMemory {
 
     var metrics: [Metric] {
         [
-            Metric(
-                name: "wiber_client_memory_bytes",
-                help: "Memory held for clients, in bytes.",
-                kind: .gauge,
-                labels: [],
-                value: Double(used)
-            ),
-            Metric(
-                name: "wiber_client_memory_bytes_limit",
-                help: "Maximum memory for clients, in bytes.",
-                kind: .gauge,
-                labels: [],
-                value: Double(limit)
-            ),
             Metric(
                 name: "wiber_clients_shed_total",
                 help: "Clients disconnected because client_memory was full.",

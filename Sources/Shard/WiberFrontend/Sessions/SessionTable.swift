@@ -1,5 +1,6 @@
 import WiberAuth
 import WiberClientProtocols
+import WiberPeerProtocol
 package import WiberShardContext
 import WiberTransport
 
@@ -23,7 +24,7 @@ package final class SessionTable {
         accessLog = AccessLog(shard)
         input = InputScheduler(shard.work)
         policy = shard.configuration.access
-        clientMemory = ClientMemory(limit: shard.limits.clients.memoryBytes)
+        clientMemory = ClientMemory(limit: shard.limits.clients.memoryBytes, shard.budgets)
         large = LargeMessages(shard, lower.transport.peers, clientMemory)
     }
 
@@ -105,6 +106,15 @@ package final class SessionTable {
 
     /// The clients to disconnect because `client_memory` is exceeded, worst first.
     func victims() -> [Session] { clientMemory.victims(among: sessions, at: shard.now) }
+
+    /// The use of `client_memory` and of `max_connections`.
+    package var budgetUses: [BudgetUse] {
+        let (memory, limit) = (clientMemory, shard.limits.clients.connections)
+        return [
+            BudgetUse(.clientMemory, used: memory.used, limit: memory.limit, isExhausted: memory.isExceeded),
+            BudgetUse(.connections, used: count, limit: limit, isExhausted: count >= limit),
+        ]
+    }
 
     var metrics: [Metric] {
         [

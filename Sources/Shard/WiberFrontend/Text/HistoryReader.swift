@@ -1,6 +1,7 @@
 import WiberBase
 import WiberBroker
 import WiberClientProtocols
+import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
 import WiberStorage
@@ -165,6 +166,7 @@ final class HistoryReader {
         session.historyBytes = job.writer?.byteCount ?? 0
         meter.charge(session)
         guard sessions.clientMemory.refusesHistory(of: session.historyBytes) else { return true }
+        shard.budgets.noteRefusal(by: .clientMemory)
         session.historyBytes = 0
         meter.charge(session)
         jobs[id] = nil

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberJetStream
+import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
 import WiberTopic
@@ -121,7 +122,10 @@ final class SubjectScans {
                 ? .success(slot) : nil
         }
         guard !group.configuration.isRestoring else { return .failure(.streamOffline) }
-        guard !group.topic.isIndexTooLarge else { return .failure(.insufficientResources) }
+        guard !group.topic.isIndexTooLarge else {
+            shard.budgets.noteRefusal(by: .subjectMemory)
+            return .failure(.insufficientResources)
+        }
         groups.askForIndex(slot)
         if most > 0 {
             let steps = scan.position.advance(

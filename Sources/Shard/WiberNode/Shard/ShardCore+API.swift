@@ -3,6 +3,7 @@ import WiberClientProtocols
 import WiberCluster
 public import WiberFrontend
 public import WiberLog
+import WiberPeerProtocol
 import WiberReplica
 public import WiberShardContext
 import WiberStorage
@@ -40,7 +41,10 @@ extension ShardCore {
     public var oldestUnidentifiedPeer: ConnectionID? { transport.links.oldestUnidentifiedPeer }
 
     /// The bytes for a client that exceeds the connection limit, as nats-server sends them.
-    public func refusalOfClient() -> [UInt8] { frontend.announcer.refusalOfClient() }
+    public func refusalOfClient() -> [UInt8] {
+        shard.budgets.noteRefusal(by: .connections)
+        return frontend.announcer.refusalOfClient()
+    }
 
     /// The reason why the node wants no more clients, or `nil` if it is not stopping.
     public var reasonForLeaving: String? { cluster.readiness.reasonForLeaving }

@@ -15,6 +15,7 @@ import WiberTransport
 ///
 /// The order of the calls is behaviour.
 final class Sweeper {
+    private let lower: NodeDependencies
     private let shard: ShardContext
     private let storage: Storage
     private let transport: Transport
@@ -29,6 +30,7 @@ final class Sweeper {
     private let shutdown: Shutdown
 
     init(_ lower: NodeDependencies, _ topics: TopicComponents, _ shutdown: Shutdown) {
+        self.lower = lower
         shard = lower.shard
         storage = lower.storage
         transport = lower.transport
@@ -116,6 +118,7 @@ final class Sweeper {
         frontend.sweepSessions()
         transport.links.expireHandshakes()
         storage.disk.checkQuota()
+        for event in shard.budgets.review(lower.budgetUses, at: shard.now) { shard.emit(.trace(event)) }
         cluster.membership.warnOfUnknownNodes()
     }
 

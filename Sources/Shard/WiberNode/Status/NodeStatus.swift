@@ -21,6 +21,7 @@ import WiberTransport
 
 /// Assembles the status documents and metrics that span several components.
 final class NodeStatus {
+    private let lower: NodeDependencies
     private let shard: ShardContext
     private let storage: Storage
     private let transport: Transport
@@ -35,6 +36,7 @@ final class NodeStatus {
     let turns: TurnMonitor
 
     init(_ lower: NodeDependencies) {
+        self.lower = lower
         shard = lower.shard
         storage = lower.storage
         transport = lower.transport
@@ -114,6 +116,7 @@ final class NodeStatus {
             node.certificate = transport.detector.certificate(of: peer.id).map {
                 ($0, $0.state(at: shard.time.wall))
             }
+            node.exhaustedBudgets = transport.detector.exhaustedBudgets(of: peer.id)
             return node
         }
         return ClusterStatus(
@@ -192,6 +195,7 @@ final class NodeStatus {
             cluster.metrics,
             repair.metrics, replicas.metrics,
             transport.metrics, storage.metrics, turns.metrics,
+            shard.budgets.metrics(of: lower.budgetUses),
         ]
         return layers.flatMap { $0 } + topicMetrics() + healthMetrics()
     }

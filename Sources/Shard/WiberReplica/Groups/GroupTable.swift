@@ -1,5 +1,6 @@
 public import WiberBase
 import WiberLog
+import WiberPeerProtocol
 import WiberRaft
 package import WiberShardContext
 import WiberStorage
@@ -292,6 +293,17 @@ package final class GroupTable {
 
     // MARK: Metrics
 
+    /// The use of the memory that all topics share.
+    package var budgetUses: [BudgetUse] {
+        func use(_ budget: Budget, _ memory: some MemoryBudget) -> BudgetUse {
+            BudgetUse(budget, used: memory.used, limit: memory.limit, isExhausted: memory.isExhausted)
+        }
+        return [
+            use(.dedupMemory, dedupBudget), use(.subjectMemory, subjectBudget),
+            use(.ttlMemory, deadlineBudget),
+        ]
+    }
+
     var metrics: [Metric] {
         [
             .gauge(
@@ -305,29 +317,9 @@ package final class GroupTable {
                 groups.reduce(0) { $0 + $1.topic.removalByteCount }
             ),
             .gauge(
-                "wiber_subjects_bytes",
-                "Memory used by subject indexes, in bytes.",
-                subjectBudget.used
-            ),
-            .gauge(
-                "wiber_subjects_bytes_limit",
-                "Maximum memory for subject indexes, in bytes.",
-                subjectBudget.limit
-            ),
-            .gauge(
                 "wiber_ttl_messages",
                 "Messages with a TTL tracked by this node.",
                 groups.reduce(0) { $0 + $1.topic.deadlineCount }
-            ),
-            .gauge(
-                "wiber_ttl_bytes",
-                "Memory used by the TTL table, in bytes.",
-                deadlineBudget.used
-            ),
-            .gauge(
-                "wiber_ttl_bytes_limit",
-                "Maximum size of the TTL table, in bytes.",
-                deadlineBudget.limit
             ),
             .counter("wiber_topics_deleted_total", "Topics deleted.", counters.topicsDeleted),
         ]

@@ -9,8 +9,8 @@ import WiberStorage
 /// Exchanges heartbeats with the other nodes, and judges their health.
 ///
 /// Heartbeats go between nodes, not between the replicas of each group, so an idle topic sends none
-/// (docs/invariants.md, "Heartbeats"). They also carry clock probes, the state of the disk and the
-/// expiry of certificates.
+/// (docs/invariants.md, "Heartbeats"). They also carry clock probes, the state of the disk, the
+/// exhausted budgets and the expiry of certificates.
 package final class FailureDetector {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -30,6 +30,7 @@ package final class FailureDetector {
     private var ownCertificate: CertificateExpiry?
     /// An entry outlasts its node's heartbeats, which an expired certificate may have ended.
     private var peerCertificates: [NodeID: CertificateExpiry] = [:]
+    private var peerBudgets: [NodeID: BudgetSet] = [:]
 
     init(_ shard: ShardContext, _ storage: Storage, _ peers: PeerTable, _ links: PeerTransport) {
         self.shard = shard
@@ -80,6 +81,7 @@ package final class FailureDetector {
         heartbeat.space = disk.isExhausted ? .exhausted : disk.lacksSpace ? .low : .enough
         shard.clock.fill(&heartbeat)
         heartbeat.certificate = ownCertificate
+        heartbeat.exhaustedBudgets = shard.budgets.exhausted
         links.send(.heartbeat(heartbeat), to: index)
     }
 
@@ -97,6 +99,7 @@ package final class FailureDetector {
         trackDiskStall(in: heartbeat, index)
         peers.setSpace(heartbeat.space, index)
         peerCertificates[node] = heartbeat.certificate
+        peerBudgets[node] = heartbeat.exhaustedBudgets
         heartbeatsReceived += 1
         measureRoundTrip(of: heartbeat, index)
     }
@@ -107,6 +110,12 @@ package final class FailureDetector {
     /// The certificate that a node has last announced; `nil` if it uses no TLS or was never heard.
     package func certificate(of node: NodeID) -> CertificateExpiry? {
         node == shard.selfID ? ownCertificate : peerCertificates[node]
+    }
+
+    /// The budgets that a node reports as exhausted; none if the node is down.
+    package func exhaustedBudgets(of node: NodeID) -> BudgetSet {
+        if node == shard.selfID { return shard.budgets.exhausted }
+        return peers.isUp(node) ? peerBudgets[node] ?? [] : []
     }
 
     private func trackDiskStall(in heartbeat: Heartbeat, _ index: PeerIndex) {

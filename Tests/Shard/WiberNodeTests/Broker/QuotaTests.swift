@@ -128,11 +128,12 @@ struct QuotaTests {
     func `a single node stays below its quota, and resumes after a purge`() {
         let quota: UInt64 = 1 << 20
         let harness = harness(nodes: 1, quota: quota)
-        #expect(metric(harness, 0, "wiber_disk_quota_bytes") == quota)
+        #expect(harness.machines[0].core?.budget("disk_quota", "limit") == quota / 4 * 3)
         let reply = fillUp(harness, at: 0)
         let expected = "ERR DISK_FULL Node n1 has nearly reached its disk_quota of \(quota) bytes"
         #expect(reply.hasPrefix(expected), "\(reply)")
         harness.run(for: .seconds(5))
+        #expect(harness.machines[0].core?.budget("disk_quota", "exhausted") == 1)
         #expect(fileBytes(harness, 0) > quota / 2 && fileBytes(harness, 0) <= quota)
         #expect(
             harness.machines[0].core?.readiness()?.contains("the disk quota is reached") == true
@@ -196,6 +197,7 @@ struct QuotaTests {
         let replies = (0..<400).lazy.map { harness.ask(node: 0, "PUB keys.\($0) x").first ?? "" }
         let refusal = replies.first { $0.hasPrefix("ERR") } ?? ""
         #expect(refusal.contains("The subject index (subject_memory) is full"), "\(refusal)")
+        #expect(harness.run { harness.machines[0].core?.budget("subject_memory", "exhausted") == 1 })
         #expect(harness.ask(node: 0, "PUB keys.0 again").first?.hasPrefix("OK") == true)
     }
 }

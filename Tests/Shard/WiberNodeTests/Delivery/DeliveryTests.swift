@@ -87,7 +87,7 @@ struct DeliveryTests {
         harness.disconnect(worker.client)
         harness.run(for: .seconds(6))
         #expect(harness.consumerAPI("INFO.S.E").number(of: "err_code") == 10_014)
-        #expect(harness.machines[0].core?.metric("wiber_consumer_bytes") == 0)
+        #expect(harness.machines[0].core?.budget("consumer_memory", "used") == 0)
     }
 
     @Test func `consumer_memory refuses new consumers`() {
@@ -98,6 +98,7 @@ struct DeliveryTests {
         _ = harness.configure("CREATE", #""num_replicas":1"#)
         let codes = (0..<4).map { harness.addConsumer("C\($0)").number(of: "err_code") }
         #expect(codes == [nil, nil, nil, 10_023])
+        #expect(harness.run { harness.machines[0].core?.budget("consumer_memory", "exhausted") == 1 })
         harness.consumerAPI("DELETE.S.C0")
         #expect(harness.addConsumer("C3").number(of: "err_code") == nil)
     }

@@ -135,7 +135,7 @@ struct ReadProxyTests {
         }
         #expect(isDone && clients[0].messages.count < 71)
         #expect(peak >= PeerTunnels.window && peak < PeerTunnels.window + TunnelFrame.bytesMax)
-        #expect(server.metric("wiber_client_memory_bytes") > 256 << 10)
+        #expect(server.budget("client_memory", "used") ?? 0 > 256 << 10)
         harness.handle(nodeIndex, .writable(slow, true))
         #expect(harness.run { clients[0].messages.count == 71 })
         #expect(clients[0].messages == clients[1].messages)

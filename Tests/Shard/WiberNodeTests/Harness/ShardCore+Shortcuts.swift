@@ -32,6 +32,14 @@ extension ShardCore {
         }
         return UInt64(metric.value)
     }
+
+    /// The series `used`, `limit` or `exhausted` of a budget; `nil` if the node does not report it.
+    func budget(_ name: String, _ series: String) -> UInt64? {
+        let metric = metrics().first {
+            $0.name == "wiber_budget_" + series && $0.labels.first?.1 == name
+        }
+        return metric.map { UInt64($0.value) }
+    }
 }
 
 // Tests know the positions of their nodes and groups, so they may write them as literals.

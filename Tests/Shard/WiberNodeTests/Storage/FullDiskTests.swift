@@ -31,8 +31,8 @@ struct FullDiskTests {
         harness.disconnect(client)
     }
 
-    private func metric(_ harness: NodeHarness, _ nodeIndex: Int) -> Double? {
-        harness.machines[nodeIndex].core?.metrics().first { $0.name == "wiber_disk_full" }?.value
+    private func metric(_ harness: NodeHarness, _ nodeIndex: Int) -> UInt64? {
+        harness.machines[nodeIndex].core?.budget("disk_space", "exhausted")
     }
 
     @Test func `a single node refuses publishes, serves reads and recovers`() {
@@ -47,16 +47,16 @@ struct FullDiskTests {
             #expect(reply.hasPrefix("ERR DISK_FULL The disk of node n1 is full"))
         }
         #expect(replies.last?.contains("\"first\"") == true)
-        #expect(metric(harness, 0) == 1)
+        #expect(harness.run { metric(harness, 0) == 1 })
         #expect(harness.machines[0].core?.readiness()?.contains("the disk is full") == true)
         harness.machines[0].disk.setFull(false)
         #expect(harness.run { harness.machines[0].core?.fullDisk == nil })
         #expect(harness.publish(node: 0, "news", "yes") != nil)
         #expect(harness.publish(node: 0, "other", "yes") == 1)
-        #expect(metric(harness, 0) == 0)
+        #expect(harness.run(within: .seconds(11)) { metric(harness, 0) == 0 })
         #expect(harness.machines[0].core?.readiness() == nil)
         #expect(!harness.messages("news", 0).contains { $0.text == "no" })
-        for line in ["refusing publishes", "disk space available again"] {
+        for line in ["budget exhausted", "budget recovered"] {
             #expect(harness.logLines.filter { $0.contains(line) }.count == 1)
         }
     }
@@ -180,6 +180,7 @@ struct FullDiskTests {
         let reply = harness.ask(node: 0, "PUB news no").first
         #expect(reply?.hasPrefix("ERR DISK_FULL The disk of node n1 is not responding") == true)
         #expect(harness.machines[0].core?.readiness()?.contains("not responding") == true)
+        #expect(harness.run { harness.machines[0].core?.budget("disk_response", "exhausted") == 1 })
         harness.handle(0, .diskResponds)
         #expect(harness.publish(node: 0, "news", "second") == 2)
     }

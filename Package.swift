@@ -193,7 +193,7 @@ targets += folder(
                 "WiberTopic",
             ]
         ),
-        pure("WiberStorage", ["WiberBase", "WiberLog", "WiberShardContext"]),
+        pure("WiberStorage", ["WiberBase", "WiberLog", "WiberPeerProtocol", "WiberShardContext"]),
         pure(
             "WiberTransport",
             [

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberDedup
 import WiberLog
 import WiberNode
 import WiberShardContext

@@ -2,6 +2,7 @@ import Foundation
 import Glibc
 import Testing
 import WiberBase
+import WiberDedup
 import WiberLog
 import WiberNIO
 import WiberNode

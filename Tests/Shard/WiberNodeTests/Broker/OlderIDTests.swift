@@ -1,6 +1,8 @@
+import TestDisk
 import Testing
 import WiberBase
 import WiberLog
+import WiberShardContext
 
 @Suite("Message IDs beyond the memory budget (decision 57)")
 struct OlderIDTests {

@@ -2,6 +2,7 @@ import TestDisk
 import Testing
 import WiberAuth
 import WiberBase
+import WiberDedup
 import WiberLog
 import WiberSim
 import WiberTopic

@@ -19,7 +19,8 @@ extension EndToEnd {
         /// Reads the stream with a new consumer, through a node that does not lead it.
         private func expect(_ payloads: [String], in cluster: Cluster, consumer: String) throws {
             let others = cluster.others(than: try cluster.streamLeader())
-            let client = try JetStreamClient(try #require(others.first(where: \.isRunning)))
+            let running = others.first { $0.isRunning }
+            let client = try JetStreamClient(try #require(running))
             try client.createConsumer(name: consumer)
             let messages = try client.pull(payloads.count, waiting: .seconds(60), from: consumer)
             let areEqual = messages.map { Data($0.payload.utf8) } == payloads.map { Data($0.utf8) }

@@ -141,7 +141,7 @@ targets += folder(
         tests("WiberTopicTests", ["WiberBase", "WiberTopic"]),
         tests(
             "WiberDedupTests",
-            ["WiberBase", "WiberDedup", "WiberLog", "WiberSim", "WiberTopic"]
+            ["TestDisk", "WiberBase", "WiberDedup", "WiberLog", "WiberTopic"]
         ),
         tests("WiberMetaTests", ["WiberBase", "WiberMeta"]),
         tests("WiberConsumerTests", ["WiberBase", "WiberConsumer"]),
@@ -279,10 +279,11 @@ targets += folder(
             "WiberNodeTests",
             [
                 "TestDisk", "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker",
-                "WiberClientProtocols", "WiberCluster", "WiberConsumer", "WiberFrontend",
-                "WiberJetStream", "WiberLog", "WiberMeta", "WiberNode", "WiberPeerProtocol",
-                "WiberRaft", "WiberRepair", "WiberReplica", "WiberShardContext", "WiberSim",
-                "WiberStorage", "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport",
+                "WiberClientProtocols", "WiberCluster", "WiberConsumer", "WiberDedup",
+                "WiberFrontend", "WiberJetStream", "WiberLog", "WiberMeta", "WiberNode",
+                "WiberPeerProtocol", "WiberRaft", "WiberRepair", "WiberReplica",
+                "WiberShardContext", "WiberSim", "WiberStorage", "WiberSubject", "WiberTime",
+                "WiberTopic", "WiberTransport",
             ]
         ),
     ]
@@ -374,8 +375,8 @@ targets += folder(
         tests(
             "WiberNIOTests",
             [
-                "WiberBase", "WiberLog", "WiberNIO", "WiberNode", "WiberShardContext", "WiberTopic",
-                "NIOCore", "NIOPosix",
+                "WiberBase", "WiberDedup", "WiberLog", "WiberNIO", "WiberNode", "WiberShardContext",
+                "WiberTopic", "NIOCore", "NIOPosix",
             ]
         ),
         tests(
@@ -442,8 +443,8 @@ targets += folder(
             "WiberFuzz",
             [
                 "WiberAuth", "WiberBase", "WiberClientProtocols", "WiberConfig", "WiberConsumer",
-                "WiberJetStream", "WiberLog", "WiberNATSProtocol", "WiberNode", "WiberPeerProtocol",
-                "WiberShardContext", "WiberSim", "WiberSubject", "WiberTopic",
+                "WiberDedup", "WiberJetStream", "WiberLog", "WiberNATSProtocol", "WiberNode",
+                "WiberPeerProtocol", "WiberShardContext", "WiberSim", "WiberSubject", "WiberTopic",
             ]
         ),
         executable("explore", ["WiberModelCheck", "ArgumentParser"]),

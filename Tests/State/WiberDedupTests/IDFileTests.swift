@@ -1,7 +1,7 @@
+import TestDisk
 import Testing
 import WiberBase
 import WiberLog
-import WiberSim
 import WiberTopic
 
 @testable import WiberDedup
@@ -9,7 +9,7 @@ import WiberTopic
 @Suite("Files of message IDs")
 struct IDFileTests {
     private static let store = UniqueID(high: 1, low: 2)
-    private let disk = SimDisk(seed: 1)
+    private let disk = MemoryDisk()
 
     private static func digest(_ number: UInt64) -> Digest128 { Digest128(high: 7, low: number) }
 

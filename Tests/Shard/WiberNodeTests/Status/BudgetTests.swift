@@ -85,7 +85,7 @@ struct BudgetTests {
     @Test func `ttl_memory is reported`() {
         let harness = harness {
             $0.memory.timesToLive = 1_000
-            $0.topics[0].defaultTTL = Instant.Span.seconds(3_600)
+            $0.topics[0].timeToLiveDefault = 3_600_000_000_000
             $0.topics[0].allowsMessageTTL = true
         }
         let replies = (0..<400).lazy.map { _ in harness.ask(node: 0, "PUB news x").first ?? "" }

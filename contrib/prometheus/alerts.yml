@@ -94,13 +94,25 @@ groups:
           summary: "A consumer on {{ $labels.instance }} gave up on a message."
           description: "The message reached max_deliver. The MAX_DELIVERIES advisory names it."
 
-      - alert: WiberConsumerMemoryLow
-        expr: wiber_consumer_bytes > 0.9 * wiber_consumer_bytes_limit
+  - name: wiber-budgets
+    rules:
+      - alert: WiberBudgetLow
+        # IDs move to disk before dedup_memory is full, and WiberDiskFillingUp watches the file system.
+        expr: wiber_budget_used{budget!~"dedup_memory|disk_space|disk_reserve"} > 0.9 * wiber_budget_limit
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Consumers on {{ $labels.instance }} use over 90% of consumer_memory."
-          description: "Delivery stops at the limit. Delete unused consumers, or raise the limit."
+          summary: "{{ $labels.instance }} uses over 90% of {{ $labels.budget }}."
+          description: "The node refuses work at the limit. Reduce the use, or raise the setting."
+
+      - alert: WiberBudgetExhausted
+        # WiberDiskFull covers the budgets of the disk.
+        expr: wiber_budget_exhausted{budget!~"disk_.*"} == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has exhausted {{ $labels.budget }}."
+          description: "The node refuses or delays work. `wiber cluster status` says what to do."
 
   - name: wiber-storage
     rules:

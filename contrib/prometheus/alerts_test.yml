@@ -374,22 +374,43 @@ tests:
               description: "The message reached max_deliver. The MAX_DELIVERIES advisory names it."
       - { eval_time: 15m, alertname: WiberDeliveriesExhausted, exp_alerts: [] }
 
-  - name: consumer memory near its limit alerts
+  - name: a budget near its limit alerts
     interval: 1m
     input_series:
-      - series: 'wiber_consumer_bytes{job="wiber",instance="a:8222"}'
+      - series: 'wiber_budget_used{job="wiber",instance="a:8222",budget="consumer_memory"}'
         values: 80x4 95x10
-      - series: 'wiber_consumer_bytes_limit{job="wiber",instance="a:8222"}'
+      - series: 'wiber_budget_limit{job="wiber",instance="a:8222",budget="consumer_memory"}'
+        values: 100x15
+      - series: 'wiber_budget_used{job="wiber",instance="a:8222",budget="dedup_memory"}'
+        values: 95x15
+      - series: 'wiber_budget_limit{job="wiber",instance="a:8222",budget="dedup_memory"}'
         values: 100x15
     alert_rule_test:
-      - { eval_time: 8m, alertname: WiberConsumerMemoryLow, exp_alerts: [] }
+      - { eval_time: 8m, alertname: WiberBudgetLow, exp_alerts: [] }
       - eval_time: 12m
-        alertname: WiberConsumerMemoryLow
+        alertname: WiberBudgetLow
         exp_alerts:
-          - exp_labels: { severity: warning, job: wiber, instance: "a:8222" }
+          - exp_labels: { severity: warning, job: wiber, instance: "a:8222", budget: consumer_memory }
             exp_annotations:
-              summary: "Consumers on a:8222 use over 90% of consumer_memory."
-              description: "Delivery stops at the limit. Delete unused consumers, or raise the limit."
+              summary: "a:8222 uses over 90% of consumer_memory."
+              description: "The node refuses work at the limit. Reduce the use, or raise the setting."
+
+  - name: an exhausted budget alerts after a minute
+    interval: 1m
+    input_series:
+      - series: 'wiber_budget_exhausted{job="wiber",instance="a:8222",budget="ttl_memory"}'
+        values: 0 1x5
+      - series: 'wiber_budget_exhausted{job="wiber",instance="a:8222",budget="disk_quota"}'
+        values: 0 1x5
+    alert_rule_test:
+      - { eval_time: 1m, alertname: WiberBudgetExhausted, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: WiberBudgetExhausted
+        exp_alerts:
+          - exp_labels: { severity: critical, job: wiber, instance: "a:8222", budget: ttl_memory }
+            exp_annotations:
+              summary: "a:8222 has exhausted ttl_memory."
+              description: "The node refuses or delays work. `wiber cluster status` says what to do."
 
   - name: a certificate on two ports alerts once, until it is renewed
     interval: 1m

@@ -184,6 +184,11 @@ package final class DiskHealth {
     var metrics: [Metric] {
         [
             .gauge(
+                "wiber_disk_full",
+                "1 while publishes are refused because the disk is full, nearly full or hung.",
+                fullDisk == nil ? 0 : 1
+            ),
+            .gauge(
                 "wiber_disk_free_bytes",
                 "Free space on the file system of the data directory, in bytes.",
                 diskSpace?.free ?? 0

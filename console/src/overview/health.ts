@@ -21,6 +21,7 @@ export function describeHealth({ cluster, nodes, stats }: Session): Health | und
   const withCertificate = (state: Certificate["state"]) =>
     joinWithAnd(members.filter((node) => node.member?.certificate?.state === state).map((node) => node.id));
   const [expired, expiring] = [withCertificate("expired"), withCertificate("expiring")];
+  const budgets = members.flatMap(({ id, member }) => (member?.exhausted_budgets ?? []).map((budget) => ({ id, budget })));
   const leaderless = stats?.leaderless_topics ?? 0;
   const underReplicated = stats?.under_replicated_topics ?? 0;
   const stoppedCopies = stats?.stopped_copies ?? 0;
@@ -32,10 +33,12 @@ export function describeHealth({ cluster, nodes, stats }: Session): Health | und
     stoppedCopies > 0 && `${plural(stoppedCopies, "topic has", "topics have")} stopped copying`,
     wrongClocks.length > 0 && `the clock is wrong on ${joinWithAnd(wrongClocks)}`,
     expired !== "" && `a certificate has expired on ${expired}`,
+    ...budgets.map(({ id, budget }) => `node ${id} has exhausted ${budget.name}`),
   ].filter((problem): problem is string => problem !== false);
 
   if (problems.length) {
-    const sentence = capitalize(joinWithAnd(problems)) + ".";
+    const advice = new Set(budgets.map(({ budget }) => `${budget.effect} ${budget.remedy}`));
+    const sentence = [capitalize(joinWithAnd(problems)) + ".", ...advice].join(" ");
     const isUnavailable = leaderless > 0 || !cluster.data.meta_leader;
     if (isUnavailable) return { tone: "bad", label: "Unavailable", sentence };
     return { tone: "warn", label: "Degraded", sentence };

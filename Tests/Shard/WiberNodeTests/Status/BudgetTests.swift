@@ -86,7 +86,6 @@ struct BudgetTests {
         let harness = harness {
             $0.memory.timesToLive = 1_000
             $0.topics[0].timeToLiveDefault = 3_600_000_000_000
-            $0.topics[0].allowsMessageTTL = true
         }
         let replies = (0..<400).lazy.map { _ in harness.ask(node: 0, "PUB news x").first ?? "" }
         #expect(replies.contains { $0.contains("ttl_memory") })

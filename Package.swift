@@ -188,25 +188,23 @@ targets += folder(
         pure(
             "WiberShardContext",
             [
-                "WiberAuth", "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberDedup",
-                "WiberJSON", "WiberLog", "WiberPeerProtocol", "WiberSubject", "WiberTime",
-                "WiberTopic",
+                "WiberAuth", "WiberBackup", "WiberBase", "WiberDedup", "WiberJSON", "WiberLog",
+                "WiberPeerProtocol", "WiberSubject", "WiberTime", "WiberTopic",
             ]
         ),
         pure("WiberStorage", ["WiberBase", "WiberLog", "WiberPeerProtocol", "WiberShardContext"]),
         pure(
             "WiberTransport",
             [
-                "WiberAuth", "WiberBase", "WiberClientProtocols", "WiberLog", "WiberMeta",
-                "WiberPeerProtocol", "WiberRaft", "WiberShardContext", "WiberStorage",
+                "WiberAuth", "WiberBase", "WiberLog", "WiberMeta", "WiberPeerProtocol", "WiberRaft",
+                "WiberShardContext", "WiberStorage",
             ]
         ),
         pure(
             "WiberReplica",
             [
-                "WiberBase", "WiberClientProtocols", "WiberDedup", "WiberLog", "WiberPeerProtocol",
-                "WiberRaft", "WiberShardContext", "WiberStorage", "WiberTime", "WiberTopic",
-                "WiberTransport",
+                "WiberBase", "WiberDedup", "WiberLog", "WiberPeerProtocol", "WiberRaft",
+                "WiberShardContext", "WiberStorage", "WiberTime", "WiberTopic", "WiberTransport",
             ]
         ),
         pure(
@@ -227,10 +225,10 @@ targets += folder(
         pure(
             "WiberBroker",
             [
-                "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberCluster", "WiberConsumer",
-                "WiberJSON", "WiberJetStream", "WiberLog", "WiberMeta", "WiberPeerProtocol",
-                "WiberRaft", "WiberRepair", "WiberReplica", "WiberShardContext", "WiberStorage",
-                "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport",
+                "WiberBackup", "WiberBase", "WiberCluster", "WiberConsumer", "WiberJSON",
+                "WiberJetStream", "WiberLog", "WiberMeta", "WiberPeerProtocol", "WiberRaft",
+                "WiberRepair", "WiberReplica", "WiberShardContext", "WiberStorage", "WiberSubject",
+                "WiberTime", "WiberTopic", "WiberTransport",
             ]
         ),
         pure(

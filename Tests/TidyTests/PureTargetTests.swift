@@ -75,7 +75,9 @@ struct PureTargetTests {
             let lower = shardLayers[..<index].filter {
                 name != "WiberCluster" || $0 != "WiberRepair"
             }
-            return PureTarget(name, foundations.union(lower))
+            let knowsClients = shardLayers[...index].contains("WiberDelivery")
+            let allowed = foundations.subtracting(knowsClients ? [] : ["WiberClientProtocols"])
+            return PureTarget(name, allowed.union(lower))
         }
 
     /// Identifiers that introduce threads, clocks, randomness or output, with their replacements.

@@ -4,8 +4,8 @@ import Testing
 @Suite("Tidy: reference pages")
 struct ReferencePageTests {
     @Test func `every error code is documented`() throws {
-        let files = try Project.swiftFiles(of: "WiberClientProtocols")
-            .filter { $0.text.contains("enum LineErrorCode") }
+        let files = try Project.swiftFiles(of: "WiberBase")
+            .filter { $0.text.contains("enum ErrorCode") }
         let codes = Self.captures(of: #/case \w+ = "([A-Z_]+)"/#, in: files)
         try Self.expect(codes.map { "`\($0)`" }, on: "docs/reference/errors.md")
     }

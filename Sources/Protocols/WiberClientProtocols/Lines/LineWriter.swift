@@ -12,7 +12,7 @@ public enum LineWriter {
     }
 
     /// Writes `ERR <CODE> <text>`, with control characters replaced by spaces.
-    public static func error(_ code: LineErrorCode, _ text: String, into bytes: inout [UInt8]) {
+    public static func error(_ code: ErrorCode, _ text: String, into bytes: inout [UInt8]) {
         bytes.appendLiteral("ERR ")
         bytes.append(contentsOf: code.rawValue.utf8)
         bytes.append(UInt8(ascii: " "))

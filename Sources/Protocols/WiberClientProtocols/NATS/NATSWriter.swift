@@ -189,7 +189,7 @@ public enum NATSWriter {
     /// clients treat a timeout as an unknown outcome.
     public static func refusal(
         _ stream: ByteString,
-        _ code: LineErrorCode,
+        _ code: ErrorCode,
         _ text: String,
         into bytes: inout [UInt8]
     ) {
@@ -208,7 +208,7 @@ public enum NATSWriter {
     }
 
     /// Returns nats-server's description of an error, or `text` if nats-server has no such error.
-    private static func jetStreamText(_ code: LineErrorCode, _ text: String) -> String {
+    private static func jetStreamText(_ code: ErrorCode, _ text: String) -> String {
         switch code {
         case .wrongTopic: "expected stream does not match"
         case .timeToLive: "per-message TTL is disabled"
@@ -223,7 +223,7 @@ public enum NATSWriter {
     }
 
     /// The `code` and `err_code` of an error; `nil` if it does not rule out a stored message.
-    private static func jetStreamCode(_ code: LineErrorCode) -> (UInt64, UInt64)? {
+    private static func jetStreamCode(_ code: ErrorCode) -> (UInt64, UInt64)? {
         switch code {
         case .unknown, .storage: nil
         case .unauthorized, .forbidden: (403, 10_003)

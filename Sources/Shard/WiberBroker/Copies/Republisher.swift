@@ -1,5 +1,4 @@
 package import WiberBase
-import WiberClientProtocols
 import WiberReplica
 import WiberSubject
 import WiberTopic

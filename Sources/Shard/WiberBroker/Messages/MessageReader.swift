@@ -1,5 +1,4 @@
 package import WiberBase
-import WiberClientProtocols
 import WiberJSON
 import WiberLog
 import WiberPeerProtocol

@@ -1,5 +1,4 @@
 import WiberBase
-import WiberClientProtocols
 import WiberPeerProtocol
 import WiberReplica
 import WiberTopic

@@ -1,5 +1,4 @@
 package import WiberBase
-import WiberClientProtocols
 package import WiberCluster
 import WiberLog
 import WiberPeerProtocol
@@ -155,7 +154,7 @@ package final class CommitQueue: TopicComponent {
         while let waiter = states[slot].waiters.popFirst() {
             switch waiter.answer {
             case .run(let connection, let ticket, _):
-                var code = LineErrorCode.unknown
+                var code = ErrorCode.unknown
                 if Mutant.unknownCalledRefused.isOn { code = .noLeader }
                 clients.fail(connection, ticket, code, Self.outcomeUnknown)
             case .command(let origin): commands.answer(origin, .unknown)
@@ -196,7 +195,7 @@ package final class CommitQueue: TopicComponent {
     }
 
     /// Sends the same error to every client of a batch.
-    func fail(_ runs: [PublishBatch.Run], _ code: LineErrorCode, _ text: String) {
+    func fail(_ runs: [PublishBatch.Run], _ code: ErrorCode, _ text: String) {
         for run in runs {
             clients.fail(run.connection, run.ticket, code, text)
         }

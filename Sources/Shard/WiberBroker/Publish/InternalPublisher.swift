@@ -1,5 +1,4 @@
 package import WiberBase
-package import WiberClientProtocols
 import WiberReplica
 import WiberShardContext
 import WiberTransport
@@ -14,7 +13,7 @@ package final class InternalPublisher {
         /// The message is committed, now or as an earlier one with the same ID.
         case stored(Sequence)
         /// The message was not stored or, with the code `unknown`, may have been.
-        case failed(LineErrorCode, String)
+        case failed(ErrorCode, String)
     }
 
     private static let connection = ConnectionID(rawValue: .max - 1)

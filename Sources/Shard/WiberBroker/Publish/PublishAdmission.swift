@@ -1,5 +1,4 @@
 import WiberBase
-import WiberClientProtocols
 import WiberCluster
 import WiberLog
 import WiberPeerProtocol

@@ -1,5 +1,4 @@
 package import WiberBase
-import WiberClientProtocols
 package import WiberPeerProtocol
 import WiberRaft
 import WiberReplica

@@ -1,5 +1,4 @@
 package import WiberBase
-import WiberClientProtocols
 import WiberCluster
 import WiberLog
 import WiberPeerProtocol

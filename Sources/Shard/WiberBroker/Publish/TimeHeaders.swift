@@ -1,5 +1,4 @@
 import WiberBase
-import WiberClientProtocols
 import WiberPeerProtocol
 
 /// The `Wiber-` headers of a publish that set its event time and logical clocks.

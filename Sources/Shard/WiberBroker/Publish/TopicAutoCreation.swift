@@ -1,5 +1,4 @@
 package import WiberBase
-import WiberClientProtocols
 import WiberCluster
 import WiberReplica
 package import WiberShardContext
@@ -117,7 +116,7 @@ package final class TopicAutoCreation {
     package func sweep() {
         for name in pendingTopics.keys.sorted(by: { $0.lexicographicallyPrecedes($1) }) {
             guard let pending = pendingTopics[name] else { continue }
-            let failure: (code: LineErrorCode, text: String)
+            let failure: (code: ErrorCode, text: String)
             if publisher.refusesForFullDisk(GroupSlot.meta) {
                 failure = (.diskFull, publisher.fullDiskText(GroupSlot.meta))
             } else if let text = placement.refusal(

@@ -1,5 +1,4 @@
 import WiberBase
-import WiberClientProtocols
 
 /// The headers of delete markers, and of the messages that must not expire before them.
 enum DeleteMarker {

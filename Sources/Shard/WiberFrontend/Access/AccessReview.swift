@@ -105,7 +105,7 @@ final class AccessReview {
         router.close(client, .authentication)
     }
 
-    private func close(_ session: Session, _ code: LineErrorCode, _ text: String) {
+    private func close(_ session: Session, _ code: ErrorCode, _ text: String) {
         shard.emit(.write(session.connection, session.lastOutput(code, text)))
         shard.emit(.close(session.connection, reason: CloseReason.authentication.rawValue))
         expel(session.connection, .authentication)

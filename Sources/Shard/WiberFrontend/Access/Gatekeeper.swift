@@ -179,7 +179,7 @@ final class Gatekeeper {
         let isTimeout = failure == .late || failure == .busy
         let title = isTimeout ? "Authentication Timeout" : "Authorization Violation"
         if candidate.input.withUnsafeBytes(NATSScanner.isNATS) == false {
-            let code: LineErrorCode = failure == .busy ? .overloaded : .unauthorized
+            let code: ErrorCode = failure == .busy ? .overloaded : .unauthorized
             LineWriter.error(code, "\(title): \(failure.rawValue).", into: &session.out)
         } else {
             NATSWriter.error(title, into: &session.out)

@@ -51,7 +51,7 @@ extension NATSFrontend {
     static func refusal(
         _ options: PublishOptions,
         in headers: UnsafeRawBufferPointer
-    ) -> (code: LineErrorCode, text: String)? {
+    ) -> (code: ErrorCode, text: String)? {
         func unsupported(_ feature: String, _ header: PublishOptions.Header) -> String {
             "\(feature) is disabled: Wiber does not support the \(header.name) header."
         }

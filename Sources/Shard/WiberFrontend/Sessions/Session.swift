@@ -149,7 +149,7 @@ final class Session {
     ///
     /// The error is left out while a request is unanswered. The client would take it for the reply,
     /// and conclude that a message was not stored.
-    func lastOutput(_ code: LineErrorCode, _ text: String) -> [UInt8] {
+    func lastOutput(_ code: ErrorCode, _ text: String) -> [UInt8] {
         channel.replies.drain(into: &out)
         guard channel.replies.requestCount == 0 else { return out }
         LineWriter.error(code, text, into: &out)

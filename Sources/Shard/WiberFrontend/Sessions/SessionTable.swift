@@ -1,4 +1,5 @@
 import WiberAuth
+import WiberBase
 import WiberClientProtocols
 import WiberPeerProtocol
 package import WiberShardContext
@@ -93,7 +94,7 @@ package final class SessionTable {
         clients.touch(connection)
     }
 
-    func reply(_ connection: ConnectionID, error code: LineErrorCode, _ text: String) {
+    func reply(_ connection: ConnectionID, error code: ErrorCode, _ text: String) {
         var bytes: [UInt8] = []
         LineWriter.error(code, text, into: &bytes)
         reply(connection, bytes)
@@ -111,7 +112,12 @@ package final class SessionTable {
     package var budgetUses: [BudgetUse] {
         let (memory, limit) = (clientMemory, shard.limits.clients.connections)
         return [
-            BudgetUse(.clientMemory, used: memory.used, limit: memory.limit, isExhausted: memory.isExceeded),
+            BudgetUse(
+                .clientMemory,
+                used: memory.used,
+                limit: memory.limit,
+                isExhausted: memory.isExceeded
+            ),
             BudgetUse(.connections, used: count, limit: limit, isExhausted: count >= limit),
         ]
     }

@@ -221,7 +221,7 @@ final class HistoryReader {
         clients.complete(job.connection, job.ticket, text)
     }
 
-    private func fail(_ id: UInt64, _ code: LineErrorCode, _ text: String) {
+    private func fail(_ id: UInt64, _ code: ErrorCode, _ text: String) {
         guard let job = jobs.removeValue(forKey: id) else { return }
         clients.fail(job.connection, job.ticket, code, text)
     }

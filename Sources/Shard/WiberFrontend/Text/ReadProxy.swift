@@ -60,7 +60,7 @@ package final class ReadProxy {
         // Never forward for another node's proxy: two nodes could pass a request back and forth
         // forever. That proxy tries the next replica itself.
         guard sessions[session]?.isProxied != true, !groups[slot].isLost else {
-            let code = groups[slot].isLost ? LineErrorCode.lost : .noLeader
+            let code = groups[slot].isLost ? ErrorCode.lost : .noLeader
             return clients.fail(session, ticket, code, groups.unreadableText(slot))
         }
         guard let count = sessions[session]?.subscriptions.count,
@@ -393,7 +393,7 @@ package final class ReadProxy {
     private func handleError(_ line: [UInt8], _ connection: ConnectionID) {
         shard.emit(.close(connection, reason: "the proxied request was refused"))
         // The replica may learn of a new topic later than this node.
-        let isTransient = [LineErrorCode.noLeader, .noTopic].contains { code in
+        let isTransient = [ErrorCode.noLeader, .noTopic].contains { code in
             line.starts(with: "ERR \(code.rawValue) ".utf8)
         }
         guard let read = reads[connection], !read.isAnswered,
@@ -404,7 +404,7 @@ package final class ReadProxy {
         }
         reads[connection] = nil
         // The topic exists: its deletion would have ended this read.
-        if line.starts(with: "ERR \(LineErrorCode.noTopic.rawValue) ".utf8) {
+        if line.starts(with: "ERR \(ErrorCode.noTopic.rawValue) ".utf8) {
             return fail(read, "The topic's replicas are not ready yet. Try again in a moment.")
         }
         clients.complete(read.session, read.ticket, line)

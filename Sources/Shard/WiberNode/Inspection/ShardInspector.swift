@@ -1,6 +1,6 @@
 package import WiberBase
 import WiberBroker
-package import WiberClientProtocols
+import WiberClientProtocols
 import WiberCluster
 package import WiberConsumer
 import WiberDelivery

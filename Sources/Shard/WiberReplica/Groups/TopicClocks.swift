@@ -1,5 +1,4 @@
 package import WiberBase
-package import WiberClientProtocols
 import WiberRaft
 import WiberShardContext
 package import WiberTime

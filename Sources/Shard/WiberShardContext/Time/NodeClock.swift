@@ -1,5 +1,4 @@
 package import WiberBase
-package import WiberClientProtocols
 package import WiberPeerProtocol
 package import WiberTime
 

@@ -1,5 +1,4 @@
 package import WiberBase
-package import WiberClientProtocols
 package import WiberShardContext
 
 /// The reply queues of this node's clients.
@@ -85,7 +84,7 @@ package final class ClientTable {
     package func fail(
         _ connection: ConnectionID,
         _ ticket: UInt64,
-        _ code: LineErrorCode,
+        _ code: ErrorCode,
         _ text: String
     ) {
         guard let count = channels[connection]?.replies.count(of: ticket), count > 0 else { return }
@@ -93,7 +92,7 @@ package final class ClientTable {
     }
 
     /// Refuses a publish, after the replies to all earlier requests.
-    package func refuse(_ connection: ConnectionID, _ code: LineErrorCode, _ text: String) {
+    package func refuse(_ connection: ConnectionID, _ code: ErrorCode, _ text: String) {
         guard let ticket = channels[connection]?.replies.add() else { return }
         complete(connection, ticket, [.failed(code, text, count: 1)])
     }

@@ -1,5 +1,4 @@
 import WiberBase
-import WiberClientProtocols
 
 /// The pending replies of one connection.
 ///
@@ -113,14 +112,18 @@ package struct ReplyQueue {
     }
 
     /// Writes the replies to `out` in order, up to the first pending entry.
-    package mutating func drain(into out: inout [UInt8]) {
+    ///
+    /// `encode` writes the outcomes of publishes in the client's protocol.
+    package mutating func drain(
+        into out: inout [UInt8],
+        encode: (PublishReply, inout [UInt8]) -> Void
+    ) {
         while let entry = entries.first {
             switch entry.state {
             case .pending, .taken: return
             case .bytes(let bytes): out.append(contentsOf: bytes)
-            case .publishes(let replies): for reply in replies { reply.write(into: &out) }
-            case .sequences(let first):
-                PublishReply.stored(first: first, count: entry.count).write(into: &out)
+            case .publishes(let replies): for reply in replies { encode(reply, &out) }
+            case .sequences(let first): encode(.stored(first: first, count: entry.count), &out)
             }
             release(entry)
             popFirst()

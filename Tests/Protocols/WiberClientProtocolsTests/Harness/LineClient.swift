@@ -15,7 +15,7 @@ enum Outcome: Hashable, CustomStringConvertible {
     case help
     case quit
     case connect
-    case invalid(LineErrorCode)
+    case invalid(ErrorCode)
 
     init(_ request: LineRequest) {
         switch request {

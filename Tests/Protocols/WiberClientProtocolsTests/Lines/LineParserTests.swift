@@ -44,7 +44,7 @@ struct LineParserTests {
     }
 
     @Test(arguments: [
-        ("FROB", LineErrorCode.unknownCommand),
+        ("FROB", ErrorCode.unknownCommand),
         ("   ", .unknownCommand),
         ("PUBLISH t x", .unknownCommand),
         ("ABCDEFGHIJ t x", .unknownCommand),
@@ -86,7 +86,7 @@ struct LineParserTests {
         ("SUB t 18446744073709551616", .badNumber),
         ("SUB t 99999999999999999999999999999999999999999", .badNumber),
     ])
-    func `an invalid request gets a code and a remedy`(line: String, code: LineErrorCode) {
+    func `an invalid request gets a code and a remedy`(line: String, code: ErrorCode) {
         let error = LineClient.error(Array(line.utf8))
         #expect(error?.code == code)
         #expect(error?.text.isEmpty == false)
@@ -106,7 +106,7 @@ struct LineParserTests {
 
     @Test(arguments: [[0], [0, 0x50], [0xff], [0xc0, 0x80], [0xed, 0xa0, 0x80], [0xf4, 0x90]])
     func `invalid UTF-8 is refused in names, IDs and numbers`(bytes: [UInt8]) {
-        func code(_ before: String, _ after: String) -> LineErrorCode? {
+        func code(_ before: String, _ after: String) -> ErrorCode? {
             LineClient.error(Array(before.utf8) + bytes + Array(after.utf8))?.code
         }
         #expect(code("PUB ", " x") == .badName)

@@ -24,7 +24,7 @@ struct LineWriterTests {
     }
 
     @Test func `every code is one word in upper case`() {
-        for code in LineErrorCode.allCases {
+        for code in ErrorCode.allCases {
             #expect(!code.rawValue.isEmpty)
             #expect(code.rawValue.utf8.allSatisfy { $0 == 95 || (65...90).contains($0) })
         }

@@ -5,7 +5,7 @@ import WiberClientProtocols
 @Suite("NATS error codes of refused publishes")
 struct NATSRefusalTests {
     @Test func `errors other than a missing leader have their own codes`() {
-        let codes: [(LineErrorCode, String)] = [
+        let codes: [(ErrorCode, String)] = [
             (.limit, "10023"), (.restoring, "10118"), (.noTopic, "10059"), (.noLeader, "10008"),
         ]
         for (code, number) in codes {

@@ -1,5 +1,4 @@
 public import WiberBase
-public import WiberJSON
 
 /// The JSON form of a stored message, which HISTORY and the HTTP API use.
 extension JSONWriter {

@@ -6,13 +6,15 @@ extension Bench {
     /// Publishes to a topic or a JetStream stream, and waits for each acknowledgement.
     ///
     /// Each client has at most `window` unacknowledged messages. If `subjects` is above 1, each
-    /// message's subject gets a random last token from 1 to `subjects`.
+    /// message's subject gets a random last token from 1 to `subjects`. With `hasIDs`, each message
+    /// has a unique `Nats-Msg-Id`.
     ///
     /// - Throws: ``ClientError``, also at the first message that is not stored.
     package static func store(
         _ load: BenchLoad,
         window: Int,
         subjects: Int = 1,
+        hasIDs: Bool = false,
         progress: BenchProgress = { _ in }
     ) throws -> [BenchResult] {
         let tally = Tally()
@@ -25,7 +27,8 @@ extension Bench {
                     load,
                     messages: load.share(worker),
                     window: window,
-                    subjects: subjects
+                    subjects: subjects,
+                    hasIDs: hasIDs
                 )
                 try run.run(tally)
                 return (latencies: run.latencies, duplicates: run.duplicates)
@@ -54,6 +57,7 @@ struct StoreBenchmark {
     private let messages: Int
     private let window: Int
     private let subjects: Int
+    private let hasIDs: Bool
     private let inbox: String
     private let payload: [UInt8]
     private var sent = 0
@@ -63,12 +67,13 @@ struct StoreBenchmark {
     private(set) var latencies = LatencyHistogram()
     private(set) var duplicates = 0
 
-    init(_ load: BenchLoad, messages: Int, window: Int, subjects: Int) {
+    init(_ load: BenchLoad, messages: Int, window: Int, subjects: Int, hasIDs: Bool) {
         self.load = load
         inbox = Inbox.new(for: load.servers)
         self.messages = messages
         self.window = window
         self.subjects = subjects
+        self.hasIDs = hasIDs
         payload = [UInt8](repeating: 120, count: load.size) + [13, 10]
         sentAt = Array(repeating: .now, count: window)
     }
@@ -103,7 +108,14 @@ struct StoreBenchmark {
         let now = ContinuousClock.now
         while sent < messages, sent - answered < window, out.count < 64 << 10 {
             let token = subjects > 1 ? ".\(Int.random(in: 1...subjects))" : ""
-            out += Array("PUB \(load.subject)\(token) \(inbox).\(sent) \(load.size)\r\n".utf8)
+            let subjects = "\(load.subject)\(token) \(inbox).\(sent)"
+            if hasIDs {
+                let headers = Array("NATS/1.0\r\nNats-Msg-Id: \(inbox).\(sent)\r\n\r\n".utf8)
+                out += "HPUB \(subjects) \(headers.count) \(headers.count + load.size)\r\n".utf8
+                out += headers
+            } else {
+                out += "PUB \(subjects) \(load.size)\r\n".utf8
+            }
             out += payload
             sentAt[sent % window] = now
             sent += 1

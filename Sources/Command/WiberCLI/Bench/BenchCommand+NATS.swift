@@ -124,6 +124,8 @@ extension BenchCommand {
         var window = 1_000
         @Option(help: "Publish at random to this many subjects: SUBJECT.1, SUBJECT.2 and so on.")
         var subjects = 1
+        @Flag(help: "Give each message a unique ID, which the topic checks for duplicates.")
+        var ids = false
 
         func validate() throws {
             guard (1...65_536).contains(window), (1...1_000_000_000).contains(subjects) else {
@@ -135,7 +137,7 @@ extension BenchCommand {
 
         func run() throws {
             try options.measure("stored") {
-                try Bench.store($0, window: window, subjects: subjects, progress: $1)
+                try Bench.store($0, window: window, subjects: subjects, hasIDs: ids, progress: $1)
             }
         }
     }

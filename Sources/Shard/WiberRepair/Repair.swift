@@ -14,6 +14,7 @@ package final class Repair {
     package let scrubber: Scrubber
     package let snapshots: SnapshotTransfer
     package let repairServer: RepairServer
+    package let throttle: CatchUpThrottle
     package let catchUp: CatchUpPacer
     package let fetcher: SegmentFetcher
     package let eraser: Eraser
@@ -39,7 +40,8 @@ package final class Repair {
         scrubber = Scrubber(lower)
         snapshots = SnapshotTransfer(lower, segmentRepair, walRepair)
         repairServer = RepairServer(lower, snapshots)
-        catchUp = CatchUpPacer(lower)
+        throttle = CatchUpThrottle(lower)
+        catchUp = CatchUpPacer(lower, throttle)
         fetcher = SegmentFetcher(lower, repairClient)
         eraser = Eraser(lower)
         compactor = Compactor(lower, repairClient, segmentRepair, eraser)
@@ -94,6 +96,7 @@ package final class Repair {
     package var hasWork: Bool {
         segmentRepair.isRepairing || walRepair.isRepairing || compactor.isCompacting
             || eraser.isErasing || fetcher.isFetching || catchUp.hasPostponedOffers
+            || throttle.throttledCount > 0
     }
 
     /// Retries requests, and starts the next steps of all background work except the scrub.
@@ -140,7 +143,8 @@ package final class Repair {
         ]
             + [
                 segmentRepair.metrics, scrubber.metrics, snapshots.metrics, repairServer.metrics,
-                catchUp.metrics, fetcher.metrics, eraser.metrics, compactor.metrics,
+                catchUp.metrics, throttle.metrics, fetcher.metrics, eraser.metrics,
+                compactor.metrics,
             ].flatMap { $0 }
     }
 }

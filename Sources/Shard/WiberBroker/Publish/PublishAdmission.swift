@@ -3,6 +3,7 @@ import WiberCluster
 import WiberLog
 import WiberPeerProtocol
 import WiberRaft
+import WiberRepair
 import WiberReplica
 import WiberShardContext
 import WiberStorage
@@ -23,6 +24,7 @@ final class PublishAdmission: TopicComponent {
     private let topics: TopicWriter
     private let clocks: TopicClocks
     private let ids: IDStore
+    private let throttle: CatchUpThrottle
     private let meta: MetaStore
     private let topicSync: TopicSync
     private let commits: CommitQueue
@@ -66,6 +68,7 @@ final class PublishAdmission: TopicComponent {
         groups = lower.replicas.groups
         clocks = lower.replicas.clocks
         ids = lower.replicas.ids
+        throttle = lower.repair.throttle
         meta = lower.cluster.meta
         topicSync = lower.cluster.topicSync
         self.commits = commits
@@ -77,18 +80,21 @@ final class PublishAdmission: TopicComponent {
     // MARK: - Admitting publishes
 
     /// Returns whether this node may append messages to the topic now.
-    func mayAdmit(_ slot: GroupSlot) -> Bool {
+    ///
+    /// Messages that are urgent do not wait for a replica that is catching up.
+    func mayAdmit(_ slot: GroupSlot, isUrgent: Bool = false) -> Bool {
         let group = groups[slot]
         return !shard.isStopping && group.acceptsProposals && !topicSync.mayBeDeleted(slot)
             && !log.groups.mustWait(group.id) && disk.fullDisk == nil
             && !groups.needsExhaustedReplica(slot)
             && shard.clock.isReady(electedAt: group.electedAt) && isSafeFromIdleExpiry(slot)
             && (!group.configuration.isRestoring || meta.isCurrent)
+            && (isUrgent || !throttle.holdsPublishes(slot))
     }
 
     /// Admits a run, and leaves the outcomes in it.
     ///
-    /// The caller has checked ``mayAdmit(_:)``. `willAdmit` is called unless the run must wait.
+    /// The caller has checked ``mayAdmit(_:isUrgent:)``. `willAdmit` is called unless the run must wait.
     ///
     /// A run may need the subject index or the IDs on disk. If it `mayWait`, it is left untouched
     /// until they are available. Otherwise only the publishes that need them are refused.

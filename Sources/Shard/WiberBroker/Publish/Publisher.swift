@@ -260,7 +260,9 @@ package final class Publisher: TopicComponent {
             if batch.isRequests, mayPerformRequests(slot), outstanding == 0 {
                 popOutbox(slot)
                 perform(requests: batch, slot)
-            } else if !batch.isRequests, admission.mayAdmit(slot), outstanding == 0 {
+            } else if !batch.isRequests, outstanding == 0,
+                admission.mayAdmit(slot, isUrgent: isUrgent(batch, slot))
+            {
                 guard admitFirst(batch, slot) else { return }
             } else if !batch.isRequests, refusesForFullDisk(slot) {
                 popOutbox(slot)
@@ -278,6 +280,17 @@ package final class Publisher: TopicComponent {
                 return tryAnotherReplica(slot)
             }
         }
+    }
+
+    /// Returns whether holding the outbox's first batch any longer could lead to a refusal.
+    ///
+    /// A forwarding node queues its clients' publishes, and may refuse them, once its limit of
+    /// unanswered bytes is reached.
+    private func isUrgent(_ batch: PublishBatch, _ slot: GroupSlot) -> Bool {
+        var limit = shard.limits.outboxBytes
+        if case .peer = batch.target { limit = shard.limits.forwardedBytes }
+        return states[slot].outboxBytes >= limit / 4 * 3
+            || shard.now.since(batch.since).scaled(by: 2) >= shard.limits.leaderWait
     }
 
     /// Admits the first batch of the outbox as a run, or returns `false` if it must wait.
@@ -330,9 +343,11 @@ package final class Publisher: TopicComponent {
 
     /// Refuses the publishes that have waited too long for a leader.
     ///
-    /// A leader that admits publishes holds them only for the disk, and that wait has its own limit.
+    /// A leader that admits publishes holds them only for the disk or for a lagging replica. Those
+    /// waits have their own limits.
     package func sweep(_ slot: GroupSlot) {
-        guard hasQueued(slot), states[slot].outstandingForwards > 0 || !admission.mayAdmit(slot)
+        guard hasQueued(slot),
+            states[slot].outstandingForwards > 0 || !admission.mayAdmit(slot, isUrgent: true)
         else { return }
         while let batch = states[slot].outbox.first,
             shard.now.since(batch.since) > peers.leaderWait(forBytes: batch.byteCount)

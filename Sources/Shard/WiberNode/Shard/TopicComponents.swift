@@ -26,8 +26,8 @@ struct TopicComponents {
             subscriptions,
         ]
         let swept: [any TopicComponent] = [
-            broker.publisher, replicas.readIndex, ExpiredFiles(broker.retention),
-            broker.consumerLog, consumers, lower.copies,
+            lower.repair.throttle, broker.publisher, replicas.readIndex,
+            ExpiredFiles(broker.retention), broker.consumerLog, consumers, lower.copies,
             broker.purger, broker.indexer, broker.retention, broker.relocator, broker.timeEntries,
             cluster.reassigner, broker.idle, replicas.lifecycle, replicas.ids, cluster.reports,
         ]

@@ -51,11 +51,11 @@ struct CatchUpPace {
     /// Whether the current round is still in the part in which offers are made.
     func mayOffer(at now: Instant) -> Bool { now.since(roundStart) < Self.offerSpan }
 
-    /// Scales up a pause, or an amount per pause, if the rate is below 100 percent.
+    /// Scales up a pause if the rate is below 100 percent.
     ///
     /// Low rates lengthen the pause instead of shrinking the step, which cannot be less than one
     /// entry.
-    func stretched(_ amount: UInt64) -> UInt64 { amount &* 100 / min(100, percent) }
+    func stretched(_ pause: UInt64) -> UInt64 { pause &* 100 / min(100, percent) }
 
     mutating func offered() { offers += 1 }
 
@@ -99,17 +99,11 @@ struct CatchUpPace {
         of gap: (through: LogIndex, bytes: UInt64),
         from first: LogIndex,
         over roundTrip: Instant.Span?,
-        _ growth: PublishLoad,
         _ limits: NodeLimits
     ) -> LogIndex {
         let pause = limits.catchUpPause
         let trip = min(roundTrip ?? .milliseconds(0), .seconds(1)).nanoseconds
-        let minimum =
-            max(
-                UInt64(limits.catchUpStepBytes),
-                stretched(growth.fetchable(in: pause))
-            )
-            * (1 + 2 * trip / max(1, pause.nanoseconds))
+        let minimum = UInt64(limits.catchUpStepBytes) * (1 + 2 * trip / max(1, pause.nanoseconds))
         let stepBytes = max(minimum, UInt64(limits.catchUpStepBytes) * percent / 100)
         guard gap.bytes > stepBytes, gap.through > first else { return gap.through }
         // Assume that entries have similar sizes. If they do not, catch-up takes a few more steps.

@@ -11,13 +11,15 @@ import WiberTransport
 ///
 /// A leader does not read closed segments for a follower that is far behind. It sends an *offer*,
 /// and the follower's ``SegmentFetcher`` fetches the entries from any replica (decision 17). While
-/// clients publish, each offer covers only one small step.
+/// clients publish, each offer covers only one small step, unless the follower would then advance
+/// less than twice as fast as its topic grows (decision 59).
 package final class CatchUpPacer {
     private let shard: ShardContext
     private let log: LogScheduler
     private let peers: PeerTable
     private let links: PeerTransport
     private let groups: GroupTable
+    private let throttle: CatchUpThrottle
 
     private var publishLoad = PublishLoad()
     private var pace = CatchUpPace()
@@ -30,12 +32,13 @@ package final class CatchUpPacer {
         var pacedOffers: UInt64 = 0
     }
 
-    init(_ lower: RepairDependencies) {
+    init(_ lower: RepairDependencies, _ throttle: CatchUpThrottle) {
         shard = lower.shard
         log = lower.storage.log
         peers = lower.transport.peers
         links = lower.transport.links
         groups = lower.replicas.groups
+        self.throttle = throttle
     }
 
     // MARK: Offers
@@ -65,8 +68,7 @@ package final class CatchUpPacer {
             offer.refusedUntil = shard.now + shard.limits.catchUpRefusal
             return false
         }
-        offer.growth.sample(groups[slot].proposedBytes, at: shard.now)
-        let isPaced = !publishLoad.isIdle
+        let isPaced = !publishLoad.isIdle && !throttle.needsFullSpeed(replication.node, slot)
         let paced = Instant.Span(
             nanoseconds: pace.stretched(shard.limits.catchUpPause.nanoseconds)
         )
@@ -87,13 +89,7 @@ package final class CatchUpPacer {
                     term: replication.request.term,
                     previous: replication.request.previous,
                     through: isPaced
-                        ? pace.stepEnd(
-                            of: gap,
-                            from: replication.first,
-                            over: trip,
-                            offer.growth,
-                            shard.limits
-                        )
+                        ? pace.stepEnd(of: gap, from: replication.first, over: trip, shard.limits)
                         : gap.through,
                     bytes: gap.bytes
                 )

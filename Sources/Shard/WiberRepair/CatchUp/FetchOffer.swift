@@ -13,6 +13,4 @@ struct FetchOffer {
     var postponed: Replication?
     /// The time until which the leader sends entries itself, because the follower made no progress.
     var refusedUntil = Instant.zero
-    /// The topic's publish rate, which the follower must exceed to catch up.
-    var growth = PublishLoad()
 }

@@ -11,8 +11,6 @@ struct PublishLoad {
 
     private var since = Instant.zero
     private var previousTotal: UInt64 = 0
-    /// The bytes appended in the last 100 ms.
-    private(set) var bytes: UInt64 = 0
 
     /// Whether publishers have been idle for a second.
     private(set) var isIdle = true
@@ -27,17 +25,11 @@ struct PublishLoad {
         let elapsed = now.since(since)
         guard elapsed >= Self.interval else { return }
         let share = Self.interval.nanoseconds
-        bytes = (totalBytes &- previousTotal) / max(1, elapsed.nanoseconds / share)
+        let bytes = (totalBytes &- previousTotal) / max(1, elapsed.nanoseconds / share)
         previousTotal = totalBytes
         since = now
         if bytes >= Self.idleBytes || waitedNanoseconds >= elapsed.nanoseconds / 2 { busyAt = now }
         waitedNanoseconds = 0
         isIdle = busyAt == .zero || now.since(busyAt) >= .seconds(1)
-    }
-
-    /// The bytes to fetch per `pause`: twice the publish rate, so that catch-up finishes.
-    func fetchable(in pause: Instant.Span) -> UInt64 {
-        let steps = max(1, Self.interval.nanoseconds / max(1, pause.nanoseconds))
-        return 2 &* (bytes / steps)
     }
 }

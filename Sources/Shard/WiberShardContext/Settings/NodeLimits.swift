@@ -88,6 +88,8 @@ public struct NodeLimits: Sendable {
 
     /// The lag, in bytes of closed segments, from which a follower fetches segments instead of
     /// being sent entries.
+    ///
+    /// A follower that lacks this many committed bytes must also gain on the publishers.
     public var catchUpBytes = 8 << 20
     /// The base size of one catch-up step while clients publish, in bytes.
     public var catchUpStepBytes = 512 << 10

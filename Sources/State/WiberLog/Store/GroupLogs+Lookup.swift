@@ -132,6 +132,38 @@ extension GroupLogs {
         return (last.lastIndex, bytes)
     }
 
+    /// Estimates the size of the retained entries after `start` up to `end`, without a disk read.
+    ///
+    /// The entries of one segment count as equally large, and so do the unflushed ones.
+    public func estimatedBytes(
+        _ group: GroupID,
+        after start: LogIndex,
+        through end: LogIndex
+    ) -> Int {
+        guard start < end, let slot = slots[group] else { return 0 }
+        func share(of bytes: Int, from first: LogIndex, through last: LogIndex) -> Int {
+            let (low, high) = (max(first, start.next), min(last, end))
+            guard low <= high else { return 0 }
+            let count = Double(high.rawValue - low.rawValue) + 1
+            return Int(Double(bytes) * count / (Double(last.rawValue - first.rawValue) + 1))
+        }
+        let log = groups[slot]
+        var bytes = share(of: log.unflushedBytes, from: log.flushed.next, through: log.last.index)
+        if let active = log.active {
+            bytes += share(of: active.end, from: active.header.baseIndex, through: log.flushed)
+        }
+        for segment in log.closed[partition(log.closed) { $0.trailer.lastIndex <= start }...] {
+            let trailer = segment.trailer
+            guard trailer.baseIndex <= end else { break }
+            bytes += share(
+                of: trailer.fileSize,
+                from: trailer.baseIndex,
+                through: trailer.lastIndex
+            )
+        }
+        return bytes
+    }
+
     /// Locates the message with `sequence`, in memory or in a segment.
     public func index(
         _ group: GroupID,

@@ -56,6 +56,29 @@ struct LogStoreTests {
         #expect(next.store.logs.lastIndex(group) == LogIndex(200))
     }
 
+    @Test func `the size of a range of entries is estimated in segments and in memory`() throws {
+        var driver = try LogDriver(MemoryDisk(), seed: 2)
+        let group = GroupID(7)
+        var sizes: [Int] = []
+        for index in 1...200 as ClosedRange<UInt64> {
+            driver.append(group, count: 1)
+            sizes.append(try #require(driver.store.logs.chunk(group, at: LogIndex(index))).bytes.count)
+            try driver.runJob()
+            driver.commit(group, through: LogIndex(min(index, 180)))
+            try driver.runFlush()
+        }
+        #expect(driver.store.statistics.segments > 3)
+        func estimate(_ start: UInt64, _ end: UInt64) -> Int {
+            driver.store.logs.estimatedBytes(group, after: LogIndex(start), through: LogIndex(end))
+        }
+        for (start, end) in [(0, 200), (15, 75), (150, 195), (180, 200)] {
+            let size = sizes[start..<end].reduce(0, +)
+            #expect(abs(estimate(UInt64(start), UInt64(end)) - size) < size / 4)
+        }
+        #expect((0..<200).allSatisfy { estimate($0, $0 + 1) > 0 })
+        #expect(estimate(50, 50) == 0 && estimate(60, 50) == 0 && estimate(200, .max) == 0)
+    }
+
     @Test func `a message is found by sequence and by time, in memory and in segments`() throws {
         var driver = try LogDriver(MemoryDisk(), seed: 3)
         let group = GroupID(7)

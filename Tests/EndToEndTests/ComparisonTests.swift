@@ -25,8 +25,17 @@ extension EndToEnd {
             #expect(files.fileExists(atPath: folder.appending(path: "images/benchmarks.svg").path))
         }
 
+        @Test func `the rows that need three nodes are measured`() throws {
+            let files = FileManager.default
+            let folder = files.temporaryDirectory.appending(path: "wiber-comparison-\(UUID())")
+            defer { try? files.removeItem(at: folder) }
+            let command = try compare(["--nodes", "3", "--rows", "follower|retention"], in: folder)
+            #expect(command.isSuccess, "\(command.errors)")
+        }
+
         @Test(arguments: [
             (["--rows", "("], "not a regular expression"),
+            (["--rows", "follower"], "none of these rows runs with --nodes 1"),
             (["--directory", "/dev/null"], "Cannot use /dev/null"),
             (["--rows", "stored-5000"], "/bin/false exited with status 1"),
         ])

@@ -1,5 +1,7 @@
 """Compare Wiber with nats-server. A run of all rows at full load rewrites the tables in docs/.
 
+A full run takes about 25 minutes, half of them in the rows long-*. To measure in parts, select rows
+with --rows, and then pass the saved files to --render.
 Set WIBER_BINARY to measure an existing binary. The exit status is 1 if a row failed to run.
 `./dev bench all` adds the other benchmarks of docs/benchmarks.md.
 """
@@ -15,8 +17,9 @@ import time
 from pathlib import Path
 
 import report
+from rows import ROWS, SIZES
 from servers import NATS, ROOT, WIBER, run
-from workloads import ROWS, Bench
+from workloads import Bench
 
 
 def parse_options():
@@ -24,9 +27,9 @@ def parse_options():
     parser = argparse.ArgumentParser(prog="./dev bench", description=__doc__, epilog=f"Rows: {names}")
     add = parser.add_argument
     add("--rows", default="", metavar="REGEX", help="run only the rows whose name matches")
-    add("--nodes", type=int, choices=report.SIZES, help="run only clusters of this size")
-    add("--rounds", type=int, default=3, help="measure each server this often (default: 3)")
-    add("--scale", type=float, default=1, help="multiply durations and counts by this factor")
+    add("--nodes", type=int, choices=SIZES, help="run only clusters of this size")
+    add("--rounds", type=int, default=3, help="repeat all but the long and idle rows this often (default: 3)")
+    add("--scale", type=float, default=1, help="multiply durations and counts by this factor; below 1, windows too")
     add("--directory", type=Path, default=ROOT / ".build/bench", help="keep data and raw results here")
     add("--docs", type=Path, help="rewrite the pages in this directory, even after a partial run")
     add("--render", type=Path, nargs="+", metavar="FILE", help="report saved results; later files replace rows")
@@ -38,6 +41,8 @@ def parse_options():
         parser.error(f"--rows is not a regular expression: {error}")
     if not options.rows:
         parser.error(f"--rows matches none of {names}")
+    if options.nodes and not any(options.nodes in row.sizes for row in options.rows):
+        parser.error(f"none of these rows runs with --nodes {options.nodes}")
     if options.rounds < 1 or options.scale <= 0:
         parser.error("--rounds and --scale must be positive")
     if not options.render and not os.access(WIBER, os.X_OK):
@@ -57,6 +62,7 @@ def describe_setup(options):
 
 def measure_row(row, bench):
     result = {}
+    bench.configure(row.settings)
     try:
         for server, sample in row.workload(bench):
             result.setdefault(server, []).append(sample)
@@ -77,10 +83,10 @@ def measure(options):
     saved = options.directory / time.strftime("%Y%m%d-%H%M%S.json")
     print(f"The raw results go to {saved}, next to servers.log.", file=sys.stderr)
     start = time.monotonic()
-    for nodes in [options.nodes] if options.nodes else report.SIZES:
+    for nodes in [options.nodes] if options.nodes else SIZES:
         bench = Bench(nodes, options)
         try:
-            for row in options.rows:
+            for row in [row for row in options.rows if nodes in row.sizes]:
                 result = results["rows"][f"{row.name}/{nodes}"] = measure_row(row, bench)
                 saved.write_text(json.dumps(results, indent=1))
                 line = report.Line(row, row.figures[0], nodes, result)
@@ -106,7 +112,8 @@ def main():
     options = parse_options()
     results = load(options.render) if options.render else measure(options)
     print(report.comparison(results))
-    is_complete = results["scale"] == 1 and len(results["rows"]) == len(ROWS) * len(report.SIZES)
+    names = {f"{row.name}/{nodes}" for row in ROWS for nodes in row.sizes}
+    is_complete = results["scale"] == 1 and names <= set(results["rows"])
     if options.docs or is_complete:
         report.write(results, options.docs or ROOT / "docs")
     if failed := [name for name, result in results["rows"].items() if "error" in result]:

@@ -1,15 +1,26 @@
 """Turns raw results into the tables and the chart of the documentation."""
 
+import itertools
 import math
 import re
 import statistics
 import textwrap
 
-from workloads import ROWS
+from rows import ROWS, SECTIONS, SIZES
 
-SIZES = {1: "One node", 3: "Three nodes"}
-UNITS = {"rate": "/s", "idle": "%", "memory": " KiB"}
-LABELS = {"rate": "", "idle": ", CPU", "memory": ", memory for each"}
+# The unit of each figure, and what it adds to the row's title. All other figures are latencies.
+FIGURES = {
+    "rate": ("/s", ""),
+    "processed": ("/s", ", processed"),
+    "worst": ("/s", ", worst second"),
+    "first": ("/s", ", first million"),
+    "last": ("/s", ", last million"),
+    "peak": (" MiB", ", peak memory"),
+    "failed": ("", ", failed publishes"),
+    "duplicates": ("", ", resent and found to be duplicates"),
+    "idle": ("%", ", CPU"),
+    "memory": (" KiB", ", memory for each"),
+}
 
 
 def number(value, unit=""):
@@ -25,14 +36,15 @@ class Line:
 
     def __init__(self, row, figure, nodes, result):
         self.row, self.figure, self.nodes, self.result = row, figure, nodes, result
-        self.title = row.title + LABELS.get(figure, f", {figure}")
-        self.unit = UNITS.get(figure, " µs")
+        self.unit, label = FIGURES.get(figure, (" µs", f", {figure}"))
+        self.title = row.title + label
+        self.is_first = figure == row.figures[0]
         self.rival = "nats-sync" if "nats-sync" in result else "nats"
         self.ours, self.theirs = self.median("wiber", figure), self.median(self.rival, figure)
-        self.goal = row.goals[nodes > 1]
+        self.goal = row.goals[nodes > 1] if self.is_first else None
         self.ratio = None
         if min(self.ours or 0, self.theirs or 0) > 0:
-            self.ratio = self.ours / self.theirs if figure == "rate" else self.theirs / self.ours
+            self.ratio = self.ours / self.theirs if self.unit == "/s" else self.theirs / self.ours
 
     def median(self, server, figure):
         values = [sample[figure] for sample in self.result.get(server, []) if figure in sample]
@@ -43,7 +55,10 @@ class Line:
             return "**failed to run**"
         if self.goal:
             text, is_met = number(self.goal), self.ratio >= self.goal
-        elif self.figure == "idle" or "disk" in self.result:
+        elif self.figure == "last" and self.ours:
+            limit = self.median("wiber", "first") / 2
+            text, is_met = f"over {number(limit, self.unit)}", self.ours >= limit
+        elif self.figure == "idle" or self.rival == "nats-sync":
             limit = 1 if self.figure == "idle" else 1.5 * self.median("disk", "p50") + 60
             text, is_met = f"under {number(limit, self.unit)}", self.ours < limit
         else:
@@ -51,18 +66,19 @@ class Line:
         return f"{text}, {'met' if is_met else '**missed**'}"
 
     def cells(self):
-        title = self.title
-        if sync := self.median("disk", "p50"):
-            title += f" (`fdatasync`: {number(sync)} µs)"
+        notes = []
         if offered := self.median("wiber", "offered"):
-            title += f" ({number(offered)}/s)"
+            notes.append(f"{number(offered)}/s")
+        if sync := self.median("disk", self.figure):
+            notes.append(f"the disk's floor: {number(sync)} µs")
+        title = f"{self.title} ({'; '.join(notes)})" if notes else self.title
         values = [number(value, self.unit) for value in (self.theirs, self.ours)]
-        cpu = [number(self.median(server, "cpu"), " µs") for server in (self.rival, "wiber")]
+        cpu = [number(self.median(server, "cpu"), " µs") if self.is_first else "" for server in (self.rival, "wiber")]
         return [title, *values, number(self.ratio), self.verdict(), *cpu]
 
 
-def lines(results, nodes):
-    found = [(row, results["rows"].get(f"{row.name}/{nodes}")) for row in ROWS]
+def lines(results, nodes, rows=ROWS):
+    found = [(row, results["rows"].get(f"{row.name}/{nodes}")) for row in rows]
     return [Line(row, figure, nodes, result) for row, result in found if result for figure in row.figures]
 
 
@@ -74,19 +90,20 @@ def table(heading, rows):
 def comparison(results):
     columns = ["nats-server", "Wiber", "Ratio", "Goal", "CPU, nats-server", "CPU, Wiber"]
     parts = [textwrap.fill(results["setup"], 120)]
-    for nodes, name in SIZES.items():
-        if found := lines(results, nodes):
-            parts.append(table([name, *columns], [line.cells() for line in found]))
+    for heading, rows in SECTIONS.items():
+        cells = {name: [line.cells() for line in lines(results, nodes, rows)] for nodes, name in SIZES.items()}
+        if tables := [table([name, *columns], found) for name, found in cells.items() if found]:
+            parts += [f"### {heading}", *tables]
     return "\n\n".join(parts)
 
 
 def costs(results):
     rows = {}
-    for nodes in SIZES:
-        for line in lines(results, nodes):
+    for row, nodes in itertools.product(ROWS, SIZES):
+        for line in lines(results, nodes, [row]):
             if line.figure in ("idle", "memory"):
                 rows.setdefault(line.title, {})[nodes] = number(line.ours, line.unit)
-            elif line.figure == "rate" or "disk" in line.result:
+            elif line.figure == "rate" or line.rival == "nats-sync":
                 title = line.row.title.removesuffix(", both syncing") + ", CPU per message"
                 rows.setdefault(title, {})[nodes] = number(line.median("wiber", "cpu"), " µs")
     cells = [[title] + [values.get(nodes, "") for nodes in SIZES] for title, values in rows.items()]
@@ -96,7 +113,10 @@ def costs(results):
 def chart(results):
     """Draws the ratios of throughput as bars, in one panel for each cluster size."""
     bars = [line for nodes in SIZES for line in lines(results, nodes) if line.figure == "rate" and line.ratio]
-    titles = list(dict.fromkeys(line.title for line in bars))
+    titles = []
+    for heading, rows in SECTIONS.items():
+        if found := [row.title for row in rows if any(line.row is row for line in bars)]:
+            titles += [heading, *found]
     unit = 250 / math.ceil(max([4] + [line.ratio for line in bars]))
     left, top, pitch = {1: 305, 3: 620}, 72, 26
     bottom = top + pitch * len(titles)
@@ -111,7 +131,7 @@ def chart(results):
     bold, dashed, goal = 'font-weight="600"', 'stroke="#1f2328" stroke-dasharray="3"', 'stroke="#bc4c00" stroke-width="3"'
     text(16, 28, "Throughput of Wiber with fsync, as a multiple of nats-server without it", f'font-size="16" {bold}')
     for index, title in enumerate(titles):
-        text(16, top + pitch * index + 17, title)
+        text(16, top + pitch * index + 17, title, bold if title in SECTIONS else "")
     for line in bars:
         x, y = left[line.nodes], top + pitch * titles.index(line.title)
         shapes.append(f'<rect x="{x}" y="{y + 5}" width="{line.ratio * unit:.1f}" height="16" fill="#6cb0f0"/>')

@@ -6,9 +6,11 @@ import itertools
 import json
 import os
 import random
+import re
 import shutil
 import signal
 import socket
+import ssl
 import subprocess
 import tempfile
 import time
@@ -20,15 +22,25 @@ NATS = ROOT / ".venv/bin/nats-server"
 PATIENCE = 30
 LIBC = ctypes.CDLL(None)
 PR_SET_PDEATHSIG = 1
+PASSWORD = "benchmark"
+# The users of a secure cluster. The first manages the streams, and the second publishes.
+USERS = [
+    {"user": "admin", "password": PASSWORD},
+    {
+        "user": "shop",
+        "password": PASSWORD,
+        "permissions": {"publish": ["invoices.*", "orders.>", "stock.*.reserved"], "subscribe": ["_INBOX.>"]},
+    },
+]
 
 
 class Failure(Exception):
     """A server or a load generator did not do its work."""
 
 
-def run(*command):
+def run(*command, timeout=2 * PATIENCE):
     """Returns the output of a command that must succeed."""
-    done = subprocess.run(list(map(str, command)), capture_output=True, text=True, timeout=2 * PATIENCE)
+    done = subprocess.run(list(map(str, command)), capture_output=True, text=True, timeout=timeout)
     if done.returncode:
         raise Failure(done.stderr.strip() or f"{command[0]} exited with status {done.returncode}")
     return done.stdout
@@ -56,16 +68,27 @@ def free_ports():
 class Connection(contextlib.AbstractContextManager):
     """A NATS connection with one subscription, for replies."""
 
-    def __init__(self, port, timeout=PATIENCE):
+    def __init__(self, port, timeout=PATIENCE, is_secure=False):
         self.socket = socket.create_connection(("127.0.0.1", port), timeout)
+        greeting = {"verbose": False, "headers": True, "no_responders": True}
+        if is_secure:
+            self.start_tls()
+            greeting |= {"user": "admin", "pass": PASSWORD}
         self.input = self.socket.makefile("rb")
         self.inbox = f"_INBOX.{random.getrandbits(64):x}"
-        self.send('CONNECT {"verbose":false,"headers":true,"no_responders":true}', f"SUB {self.inbox} 1", "PING")
+        self.send(f"CONNECT {json.dumps(greeting)}", f"SUB {self.inbox} 1", "PING")
         self.read_until(b"PONG")
 
     def __exit__(self, *_):
         self.input.close()
         self.socket.close()
+
+    def start_tls(self):
+        with self.socket.makefile("rb") as plain:
+            plain.readline()
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        self.socket = context.wrap_socket(self.socket)
 
     def send(self, *lines):
         self.socket.sendall("".join(line + "\r\n" for line in lines).encode())
@@ -84,10 +107,13 @@ class Connection(contextlib.AbstractContextManager):
 
 
 class Cluster(contextlib.AbstractContextManager):
-    """The nodes of `server`, which is "wiber", "nats" or "nats-sync"."""
+    """The nodes of `server`, which is "wiber", "nats" or "nats-sync".
 
-    def __init__(self, server, nodes, directory):
-        self.nodes = nodes
+    A secure cluster has users, and TLS for its clients.
+    """
+
+    def __init__(self, server, nodes, directory, is_secure=False, max_payload=None):
+        self.nodes, self.is_secure = nodes, is_secure
         self.folder = Path(tempfile.mkdtemp(prefix=f"{server}-", dir=directory))
         self.numbers = itertools.count()
         self.processes = []
@@ -95,10 +121,13 @@ class Cluster(contextlib.AbstractContextManager):
         self.ports = {f"n{index + 1}": next(ports) for index in range(nodes)}
         self.port = self.ports["n1"]
         try:
+            shared = self.secure_settings() if is_secure else {}
+            if max_payload:
+                shared["max_payload"] = max_payload
             if server == "wiber":
-                self.start_wiber(ports)
+                self.start_wiber(ports, shared)
             else:
-                self.start_nats(ports, syncs=server == "nats-sync")
+                self.start_nats(ports, shared, syncs=server == "nats-sync")
             retry(self.probe)
         except BaseException:
             self.__exit__()
@@ -117,16 +146,25 @@ class Cluster(contextlib.AbstractContextManager):
         # nats-server ignores requests until it has a meta leader, so the timeout is short.
         self.ask([("$JS.API.STREAM.CREATE.ready", {"name": "ready", "num_replicas": self.nodes})], timeout=0.5)
 
-    def start_wiber(self, ports):
+    def secure_settings(self):
+        """Creates a certificate, and returns settings that both servers understand."""
+        files = {"cert_file": str(self.folder / "node.pem"), "key_file": str(self.folder / "node.key")}
+        request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost".split()
+        run("openssl", *request, "-out", files["cert_file"], "-keyout", files["key_file"])
+        return {"tls": files, "authorization": {"users": USERS}}
+
+    def start_wiber(self, ports, settings):
+        if self.is_secure:
+            settings["tls"] |= {"peers": False, "http": False}
         nodes = [
             {"id": name, "host": "127.0.0.1", "port": port, "rpc_port": next(ports), "http_port": next(ports)}
             for name, port in self.ports.items()
         ]
-        (self.folder / "wiber.yaml").write_text(json.dumps({"nodes": nodes}))
+        (self.folder / "wiber.yaml").write_text(json.dumps(settings | {"nodes": nodes}))
         for name in self.ports:
             self.spawn(WIBER, "serve", "--config", "wiber.yaml", "--node", name)
 
-    def start_nats(self, ports, syncs):
+    def start_nats(self, ports, shared, syncs):
         peers = {name: f"127.0.0.1:{next(ports)}" for name in self.ports}
         for name, port in self.ports.items():
             settings = {"server_name": name, "listen": f"127.0.0.1:{port}", "jetstream": {"store_dir": name}}
@@ -135,7 +173,7 @@ class Cluster(contextlib.AbstractContextManager):
             if self.nodes > 1:
                 routes = [f"nats://{peer}" for peer in peers.values()]
                 settings["cluster"] = {"name": "bench", "listen": peers[name], "routes": routes}
-            (self.folder / f"{name}.conf").write_text(json.dumps(settings, indent=1))
+            (self.folder / f"{name}.conf").write_text(json.dumps(shared | settings, indent=1))
             self.spawn(NATS, "-c", f"{name}.conf")
 
     def spawn(self, *command):
@@ -149,7 +187,7 @@ class Cluster(contextlib.AbstractContextManager):
     def ask(self, requests, timeout=PATIENCE):
         """Sends pairs of a subject and a body, 50 at a time, and returns the replies in any order."""
         replies = []
-        with Connection(self.port, timeout) as connection:
+        with Connection(self.port, timeout, self.is_secure) as connection:
             for index, (subject, body) in enumerate(requests):
                 if index >= 50:
                     replies.append(connection.reply())
@@ -157,24 +195,38 @@ class Cluster(contextlib.AbstractContextManager):
                 connection.send(f"PUB {subject} {connection.inbox} {len(text)}", text)
             return replies + [connection.reply() for _ in requests[len(replies):]]
 
-    def add_streams(self, count):
+    def add_streams(self, count, has_keys=False, settings=None):
         """Creates streams with one message each, and returns their subjects' prefix and their names."""
-        prefix = f"s{next(self.numbers)}"
-        subjects = {f"{prefix}-{index}": f"{prefix}.{index:03}" for index in range(count)}
+        group = f"s{next(self.numbers)}"
+        prefix = f"orders.{group}" if self.is_secure else group
+        subjects = {f"{group}-{index}": f"{prefix}.{index:03}" + ".*" * has_keys for index in range(count)}
+        shared = {"num_replicas": self.nodes} | (settings or {})
         self.ask([
-            (f"$JS.API.STREAM.CREATE.{name}", {"name": name, "subjects": [subject], "num_replicas": self.nodes})
+            (f"$JS.API.STREAM.CREATE.{name}", {"name": name, "subjects": [subject]} | shared)
             for name, subject in subjects.items()
         ])
-        retry(lambda: self.ask([(subject, "first") for subject in subjects.values()]))
+        retry(lambda: self.ask([(subject.replace("*", "first"), "first") for subject in subjects.values()]))
         return prefix, list(subjects)
+
+    def add_consumers(self, stream, names, **settings):
+        configs = {name: {"durable_name": name, "ack_policy": "explicit"} | settings for name in names}
+        self.ask([
+            (f"$JS.API.CONSUMER.CREATE.{stream}.{name}", {"stream_name": stream, "config": config})
+            for name, config in configs.items()
+        ])
 
     def delete_streams(self, names):
         self.ask([(f"$JS.API.STREAM.DELETE.{name}", None) for name in names])
 
+    def stream_info(self, stream):
+        return self.ask([(f"$JS.API.STREAM.INFO.{stream}", None)])[0]
+
     def leader_port(self, stream):
-        if self.nodes == 1:
-            return self.port
-        return self.ports[self.ask([(f"$JS.API.STREAM.INFO.{stream}", None)])[0]["cluster"]["leader"]]
+        return self.port if self.nodes == 1 else self.ports[self.stream_info(stream)["cluster"]["leader"]]
+
+    def follower_port(self, stream):
+        leader = self.leader_port(stream)
+        return next(port for port in self.ports.values() if port != leader)
 
     def cpu_seconds(self):
         """The user and system time of all nodes together."""
@@ -194,3 +246,8 @@ class Cluster(contextlib.AbstractContextManager):
     def resident_bytes(self):
         pages = [Path(f"/proc/{process.pid}/statm").read_text().split()[1] for process in self.processes]
         return [int(count) * os.sysconf("SC_PAGESIZE") for count in pages]
+
+    def peak_mebibytes(self):
+        """The most resident memory that any one node has had."""
+        texts = [Path(f"/proc/{process.pid}/status").read_text() for process in self.processes]
+        return max(int(re.search(r"VmHWM:\s*(\d+)", text)[1]) for text in texts) / 1_024

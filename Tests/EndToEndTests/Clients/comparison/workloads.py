@@ -1,4 +1,4 @@
-"""The rows of the comparison, and how each is measured.
+"""How each row of the comparison is measured.
 
 A workload yields pairs of a server and a sample. A sample maps the names of figures to their values.
 """
@@ -13,9 +13,12 @@ from collections import namedtuple
 from functools import partial
 from pathlib import Path
 
-from servers import WIBER, Cluster, Connection, run
+from servers import PASSWORD, PATIENCE, WIBER, Cluster, Connection, Failure, run
 
 SERVERS = ("nats", "wiber")
+
+# The streams of one measurement, and the port through which the generator reaches them.
+Target = namedtuple("Target", "cluster prefix names port")
 
 
 class Bench:
@@ -24,14 +27,21 @@ class Bench:
     def __init__(self, nodes, options):
         self.nodes, self.rounds, self.scale = nodes, options.rounds, options.scale
         self.directory = options.directory
-        self.clusters = {}
-        self.publisher = self.directory / "publisher"
-        flags = "-std=c11 -D_GNU_SOURCE -O2 -Wall -Wextra -Werror".split()
-        run("gcc", *flags, "-o", self.publisher, Path(__file__).with_name("publisher.c"))
+        self.clusters, self.settings = {}, {}
+        self.generator = self.directory / "generator"
+        flags = "-std=c11 -D_GNU_SOURCE -O2 -flto -Wall -Wextra -Werror".split()
+        sources = Path(__file__).with_name("generator").glob("*.c")
+        run("gcc", *flags, "-o", self.generator, *sources, "-lssl", "-lm")
+
+    def configure(self, settings):
+        """Sets the options of the clusters, and stops those that have others."""
+        if settings != self.settings:
+            self.stop()
+        self.settings = settings
 
     def cluster(self, server):
         if server not in self.clusters:
-            self.clusters[server] = Cluster(server, self.nodes, self.directory)
+            self.clusters[server] = Cluster(server, self.nodes, self.directory, **self.settings)
             # Warm up, so that no row pays for the first log files or for growing the heap.
             self.store(server, seconds=0.5, window=100, size=4_096)
         return self.clusters[server]
@@ -48,28 +58,44 @@ class Bench:
         for index in range(self.rounds):
             yield from reversed(servers) if index % 2 else servers
 
-    def measure(self, server, load):
-        """Lets the previous load's background work end, runs `load`, and adds the CPU time per message."""
+    def settle(self):
+        """Lets the previous load's background work end."""
         deadline = time.monotonic() + 0.5 * self.scale
         for cluster in self.clusters.values():
             while time.monotonic() < deadline and cluster.cpu_share(0.02) > 0.1:
                 pass
+
+    def measure(self, server, load):
+        """Runs `load` on idle servers, and adds the CPU time per message."""
+        self.settle()
         before = self.cluster(server).cpu_seconds()
         sample = load()
         return sample | {"cpu": (self.cluster(server).cpu_seconds() - before) / sample["messages"] * 1e6}
 
-    def publish(self, port, prefix, seconds, topics=1, connections=1, window=5_000, size=128, rate=0, limit=10**8):
-        if window > 1 and self.scale < 1:
-            window = self.scaled(window)
-        return json.loads(run(self.publisher, port, prefix, topics, connections, window, size, rate, seconds, limit))
-
-    def store(self, server, seconds=1, topics=1, **load):
-        """Publishes to new streams. Deleting them keeps unsynced data from slowing the next server's disk."""
+    def target(self, server, topics=1, has_keys=False, stream=None, via_follower=False):
         cluster = self.cluster(server)
-        prefix, names = cluster.add_streams(min(topics, self.scaled(topics)))
-        port = cluster.leader_port(names[0])
-        sample = self.measure(server, lambda: self.publish(port, prefix, seconds * self.scale, len(names), **load))
-        cluster.delete_streams(names)
+        prefix, names = cluster.add_streams(min(topics, self.scaled(topics)), has_keys, stream)
+        port = cluster.follower_port(names[0]) if via_follower else cluster.leader_port(names[0])
+        return Target(cluster, prefix, names, port)
+
+    def publish(self, target, seconds, window=5_000, **load):
+        """Runs the generator. generator/main.c explains the options in `load`."""
+        if window > 1 and self.scale < 1 and "messages" not in load:
+            window = self.scaled(window)
+        load |= {"port": target.port, "subject": target.prefix, "topics": len(target.names), "stream": target.names[0]}
+        load |= {"seconds": seconds, "window": window}
+        if target.cluster.is_secure:
+            load |= {"tls": 1, "user": "shop", "password": PASSWORD}
+        words = [f"{name}={value}" for name, value in load.items()]
+        return json.loads(run(self.generator, *words, timeout=seconds + 2 * PATIENCE))
+
+    def store(self, server, seconds=1, topics=1, stream=None, via_follower=False, **load):
+        """Publishes to new streams. Deleting them keeps unsynced data from slowing the next server's disk."""
+        target = self.target(server, topics, "keys" in load, stream, via_follower)
+        if "workers" in load:
+            target.cluster.add_consumers(target.names[0], ["worker"], deliver_policy="new", max_ack_pending=-1)
+        sample = self.measure(server, partial(self.publish, target, seconds * self.scale, **load))
+        target.cluster.delete_streams(target.names)
         return sample
 
     def wiber_bench(self, command, messages, port):
@@ -84,24 +110,71 @@ def stored(bench, **load):
         yield server, bench.store(server, **load)
 
 
-def sync_latency(bench):
-    """Overwrites consecutive blocks of a file, as the write-ahead log does, and times each fdatasync."""
-    count, times = bench.scaled(500), []
+def sync_latency(bench, seconds):
+    """Overwrites consecutive blocks of a file, as the write-ahead log does, and times each write with its sync."""
+    count, times = bench.scaled(2_000), []
+    bench.settle()
     with tempfile.TemporaryFile(dir=bench.directory, buffering=0) as file:
         for _ in range(count):
             file.write(bytes(4_096))
         os.fsync(file)
-        for index in range(count):
-            os.pwrite(file.fileno(), os.urandom(4_096), index * 4_096)
-            start = time.perf_counter()
+        deadline = time.monotonic() + seconds * bench.scale
+        while not times or time.monotonic() < deadline:
+            block, start = os.urandom(4_096), time.perf_counter()
+            os.pwrite(file.fileno(), block, len(times) % count * 4_096)
             os.fdatasync(file)
             times.append(time.perf_counter() - start)
-    return {"p50": statistics.median(times) * 1e6}
+    return {"p50": statistics.median(times) * 1e6, "p99": sorted(times)[len(times) * 99 // 100] * 1e6}
 
 
 def one_at_a_time(bench):
     for server in bench.turns(("nats-sync", "wiber", "disk")):
-        yield server, sync_latency(bench) if server == "disk" else bench.store(server, seconds=0.5, window=1)
+        yield server, sync_latency(bench, 0.1) if server == "disk" else bench.store(server, seconds=0.5, window=1)
+
+
+def to_worker(bench, **load):
+    for server in bench.turns((*SERVERS, "disk")):
+        if server == "disk":
+            yield server, sync_latency(bench, 1)
+        else:
+            yield server, bench.store(server, **load) | {"offered": load["rate"]}
+
+
+def long_run(bench, server, stream, **load):
+    """Publishes to a new cluster that runs alone. Returns the target, the sample and the first retained sequence."""
+    bench.stop()
+    target = bench.target(server, has_keys=True, stream=stream)
+    sample = bench.measure(server, partial(bench.publish, target, **load))
+    first = target.cluster.stream_info(target.names[0])["state"]["first_seq"]
+    return target, sample | {"peak": target.cluster.peak_mebibytes()}, first
+
+
+def sustained(bench, seconds, max_bytes, **load):
+    """Runs only once. A change of leader does not end the run: it shows as failed publishes."""
+    stream = {"max_bytes": bench.scaled(max_bytes)}
+    for server in SERVERS:
+        _, sample, first = long_run(bench, server, stream, seconds=seconds * bench.scale, lenient=1, **load)
+        if sample["duplicates"]:
+            raise Failure(f"{server} took {sample['duplicates']} new messages for duplicates")
+        yield server, sample | {"deleted": first - 1}
+    bench.stop()
+
+
+def many_ids(bench, messages, max_bytes, **load):
+    """Fills the duplicate window, and then resends the earliest messages, which retention has deleted."""
+    count, span, resent = bench.scaled(messages), bench.scaled(1_000_000), bench.scaled(10_000)
+    stream = {"max_bytes": bench.scaled(max_bytes), "duplicate_window": 24 * 3_600 * 10**9}
+    target, sample, first = long_run(bench, "wiber", stream, seconds=1_800, messages=count, span=span, **load)
+    if sample["messages"] < count:
+        raise Failure(f"only {sample['messages']} of {count} messages were stored in half an hour")
+    # The stream's first message is not the generator's.
+    if first <= resent + 1:
+        raise Failure(f"retention has not deleted the earliest messages: the first sequence is {first}")
+    duplicates = bench.publish(target, seconds=PATIENCE, messages=resent, lenient=1, **load)["duplicates"]
+    if duplicates < resent:
+        raise Failure(f"only {duplicates} of {resent} resent messages were reported as duplicates")
+    yield "wiber", sample | {"duplicates": duplicates}
+    bench.stop()
 
 
 def half_load(bench):
@@ -119,10 +192,10 @@ def core(command, messages, bench):
 def consume(command, messages, bench):
     streams, loads = {}, {}
     for server in SERVERS:
-        prefix, [name] = bench.cluster(server).add_streams(1)
-        port = bench.cluster(server).leader_port(name)
-        bench.publish(port, prefix, seconds=60, limit=bench.scaled(messages))
-        streams[server], loads[server] = name, partial(bench.wiber_bench, f"{command} {name}", messages, port)
+        target = bench.target(server)
+        [name] = target.names
+        bench.publish(target, seconds=60, messages=bench.scaled(messages))
+        streams[server], loads[server] = name, partial(bench.wiber_bench, f"{command} {name}", messages, target.port)
     for server in bench.turns():
         yield server, bench.measure(server, loads[server])
     for server, name in streams.items():
@@ -149,38 +222,9 @@ def add_topics(cluster, count, _):
 
 
 def add_consumers(cluster, count, _):
-    settings = [{"durable_name": f"c{index}", "ack_policy": "explicit"} for index in range(count)]
-    cluster.ask([
-        (f"$JS.API.CONSUMER.CREATE.ready.{one['durable_name']}", {"stream_name": "ready", "config": one})
-        for one in settings
-    ])
+    cluster.add_consumers("ready", [f"c{index}" for index in range(count)])
 
 
 def add_connections(cluster, count, held):
     for _ in range(count):
         held.enter_context(Connection(cluster.port))
-
-
-# `goals` has the ratios that Wiber should reach on one node and on three. report.py has the two absolute goals.
-Row = namedtuple("Row", "name title workload goals figures", defaults=[(None, None), ["rate"]])
-
-ROWS = [
-    Row("stored-5000", "Stored, window 5,000", stored, (4, 4)),
-    Row("stored-8x1000", "Stored, 8 connections, window 1,000", partial(stored, connections=8, window=1_000), (4, 4)),
-    Row("stored-100", "Stored, window 100", partial(stored, window=100), (1.5, 2)),
-    Row("stored-64x1", "Stored, 64 connections, window 1", partial(stored, connections=64, window=1), (1.2, 2)),
-    Row("stored-1k", "Stored, 1 KiB, window 5,000", partial(stored, size=1_024), (2, 3)),
-    Row("stored-64k", "Stored, 64 KiB, window 100", partial(stored, size=65_536, window=100), (1.2, 2)),
-    Row("stored-topics", "Stored, 100 topics, window 5,000", partial(stored, topics=100)),
-    Row("core-publish", "Core, publish only", partial(core, "pub live", 3_000_000), (2.5, 2.5)),
-    Row("core-1to1", "Core, 1 to 1", partial(core, "pubsub live", 1_000_000), (2.5, 2.5)),
-    Row("core-1to8", "Core, 1 to 8", partial(core, "pubsub live --subscribers 8", 200_000), (2.5, 2.5)),
-    Row("consume-ordered", "Ordered consumer", partial(consume, "ordered", 300_000), (3, 3)),
-    Row("consume-pull", "Pull consumer, batches of 500", partial(consume, "pull --batch 500", 150_000), (3, 3)),
-    Row("latency-request", "Core request and reply", partial(core, "request echo", 3_000), (1, 1), ["p50"]),
-    Row("latency-half", "Stored at half load", half_load, figures=["p50", "p99", "p99.9"]),
-    Row("latency-sync", "Stored, window 1, both syncing", one_at_a_time, (None, 2), ["p50"]),
-    Row("idle-topics", "1,000 idle topics", partial(idle, add_topics, 3), figures=["idle", "memory"]),
-    Row("idle-consumers", "1,000 idle consumers", partial(idle, add_consumers, 0.25), figures=["memory"]),
-    Row("idle-connections", "1,000 idle connections", partial(idle, add_connections, 0.25), figures=["memory"]),
-]

@@ -1,0 +1,73 @@
+// The parts of the load generator. main.c describes the program.
+#pragma once
+
+#include <openssl/ssl.h>
+#include <stdbool.h>
+
+// The command line. main.c explains each option.
+struct options {
+    const char *subject, *stream, *user, *password;
+    long port, tls, topics, keys, size, ids, connections, window, messages, workers, span, lenient;
+    double seconds, rate;
+};
+
+// The counts of all connections together. Times are seconds on the monotonic clock.
+struct progress {
+    // A publish is settled once it no longer takes a place in its connection's window.
+    long sent, settled, stored, duplicates, delivered;
+    double started_at, received_at;
+};
+
+extern struct options options;
+extern struct progress progress;
+
+double now(void);
+void *allocate(size_t count, size_t each);
+
+// A message from the server. `line` is its MSG or HMSG line, and `body` includes the headers.
+struct message {
+    const char *line, *body;
+    long length;
+};
+
+// A NATS connection whose one subscription is `_INBOX.c<id>.*`. It is the first member of a
+// publisher and of a worker, which set the two functions.
+struct connection {
+    // Called when all earlier output is written. Sets `output` and `unwritten` if there is more.
+    void (*produce)(struct connection *);
+    void (*consume)(struct connection *, struct message);
+    int id, socket;
+    SSL *tls;
+    bool is_ready, owes_pong;
+    const char *output;
+    long unwritten, received;
+    char input[256 << 10];
+};
+
+void connection_open(struct connection *, int id);
+// Writes up to one buffer, and returns whether the connection has more to write.
+bool connection_send(struct connection *);
+void connection_receive(struct connection *);
+// Parses the digits that end just before `end`.
+long number_before(const char *end);
+
+// Each payload starts with the number of its message, if there are workers.
+enum { NUMBER_DIGITS = 10 };
+
+struct connection *publisher_open(int id);
+// Lets the publishers send the messages with numbers below `count`.
+void publishers_allow(long count);
+// Stops waiting for the acknowledgements that are still missing.
+void publisher_abandon(struct connection *);
+
+struct connection *worker_open(int id);
+
+void figures_prepare(void);
+// Records the acknowledgement that `progress.stored` has just counted.
+void figures_note_stored(void);
+// Whether the run measures the latency of deliveries, or else that of acknowledgements.
+bool figures_time_deliveries(void);
+bool figures_time_acknowledgements(void);
+// Records the latency of a message that has just arrived.
+void figures_note_latency(double due_at);
+void figures_print(void);

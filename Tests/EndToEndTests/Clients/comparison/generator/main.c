@@ -1,0 +1,122 @@
+// Publishes to streams on this machine, checks every acknowledgement, and prints the result as JSON.
+// One thread serves all connections, because the generator shares its cores with the servers.
+//
+//     generator port=PORT subject=SUBJECT [NAME=VALUE ...]
+//
+//     seconds, messages  Stop publishing when either is reached.
+//     connections        The number of publishers.
+//     window             The number of unacknowledged messages that each publisher may have.
+//     size               The bytes of each payload.
+//     topics             Publish to SUBJECT.000, SUBJECT.001 and so on in turn.
+//     keys               Add one of this many tokens to each subject.
+//     ids=1              Add a Nats-Msg-Id and a trace header. Every run has the same IDs.
+//     rate               Send this many messages per second on a fixed schedule. Latency then counts
+//                        from the time at which a message was due, so a stall also counts against
+//                        the messages that it holds back. This corrects for coordinated omission.
+//     workers, stream    This many more connections process the messages of that stream. Latency
+//                        then ends at the delivery instead of the acknowledgement.
+//     span               Also report the rates of the first and the last `span` of the `messages`.
+//     lenient=1          Count duplicates and refused or unanswered publishes instead of failing.
+//     tls=1              Use TLS.
+//     user, password     Log in.
+#include <err.h>
+#include <math.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "generator.h"
+
+// A lenient publisher gives up on its window after the first time without progress, in seconds.
+// Every run fails after the second.
+enum { REPLY_TIMEOUT = 5, PATIENCE = 30 };
+
+struct options options = {
+    .password = "", .topics = 1, .size = 128, .connections = 1, .window = 1,
+    .messages = 1000000000, .seconds = 1,
+};
+struct progress progress;
+
+double now(void) {
+    struct timespec time;
+    clock_gettime(CLOCK_MONOTONIC, &time);
+    return time.tv_sec + time.tv_nsec * 1e-9;
+}
+
+void *allocate(size_t count, size_t each) {
+    void *memory = calloc(count, each);
+    if (!memory) err(1, "cannot allocate memory");
+    return memory;
+}
+
+static void parse_option(char *value) {
+    const char *name = strsep(&value, "=");
+    if (!value) errx(2, "'%s' is not NAME=VALUE", name);
+#define OPTION(field, parse) if (!strcmp(name, #field)) { options.field = parse(value); return; }
+    OPTION(subject, strdup) OPTION(stream, strdup) OPTION(user, strdup) OPTION(password, strdup)
+    OPTION(port, atol) OPTION(tls, atol) OPTION(topics, atol) OPTION(keys, atol) OPTION(size, atol)
+    OPTION(ids, atol) OPTION(connections, atol) OPTION(window, atol) OPTION(messages, atol)
+    OPTION(workers, atol) OPTION(span, atol) OPTION(lenient, atol)
+    OPTION(seconds, atof) OPTION(rate, atof)
+    errx(2, "there is no option '%s'", name);
+}
+
+static void check_options(void) {
+    if (!options.port || !options.subject) errx(2, "needs port= and subject=");
+    if (options.workers && (!options.stream || options.topics > 1 || options.size < NUMBER_DIGITS))
+        errx(2, "workers need stream=, one topic and a size of at least %d", NUMBER_DIGITS);
+    if (options.lenient && options.connections * options.topics > 1)
+        errx(2, "lenient=1 needs one connection and one topic");
+}
+
+// Waits until a connection can continue, and reads what has arrived.
+static void exchange(struct connection **connections, struct pollfd *sockets, unsigned count) {
+    for (unsigned index = 0; index < count; index++) {
+        sockets[index].fd = connections[index]->socket;
+        sockets[index].events = connection_send(connections[index]) ? POLLIN | POLLOUT : POLLIN;
+    }
+    // The kernel's timer slack adds about 50 µs to the 50 µs between scheduled sends.
+    ppoll(sockets, count, &(struct timespec){options.rate ? 0 : 1, 50000}, NULL);
+    for (unsigned index = 0; index < count; index++)
+        if (sockets[index].revents & ~POLLOUT) connection_receive(connections[index]);
+}
+
+static void run(struct connection **connections, unsigned count) {
+    struct pollfd *sockets = allocate(count, sizeof *sockets);
+    long limit = options.rate ? (long)(options.rate * options.seconds) + 1 : options.messages;
+    long done = 0;
+    double advanced_at = progress.started_at = now(), abandoned_at = 0;
+    for (;;) {
+        double time = now(), elapsed = time - progress.started_at;
+        if (!options.rate && progress.sent > 0 && elapsed >= options.seconds) limit = progress.sent;
+        if (progress.settled >= limit && (!options.workers || progress.delivered >= limit)) return;
+
+        long before = done;
+        done = progress.stored + progress.duplicates + progress.delivered;
+        if (done > before) advanced_at = time;
+        if (time - advanced_at > PATIENCE)
+            errx(1, "stalled with %ld messages sent, %ld stored and %ld delivered", progress.sent,
+                 progress.stored, progress.delivered);
+        if (options.lenient && time - fmax(advanced_at, abandoned_at) > REPLY_TIMEOUT) {
+            publisher_abandon(connections[0]);
+            abandoned_at = time;
+        }
+        publishers_allow(options.rate ? fmin(limit, elapsed * options.rate + 1) : limit);
+        exchange(connections, sockets, count);
+    }
+}
+
+int main(int argc, char **argv) {
+    for (int index = 1; index < argc; index++) parse_option(argv[index]);
+    check_options();
+    signal(SIGPIPE, SIG_IGN);
+    figures_prepare();
+    int count = options.connections + options.workers;
+    struct connection **connections = allocate(count, sizeof *connections);
+    for (int id = 0; id < count; id++)
+        connections[id] = id < options.connections ? publisher_open(id) : worker_open(id);
+    run(connections, count);
+    figures_print();
+}

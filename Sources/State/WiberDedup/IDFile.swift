@@ -69,7 +69,7 @@ public struct IDFile: Equatable, Sendable {
     /// The number of pages that hashes map to.
     ///
     /// They are four fifths full on average.
-    var pageCount: Int { count * 5 / 4 / IDPage.capacity + 1 }
+    var pageCount: Int { count * 5 / 4 / IDPage.recordsMax + 1 }
 
     func offset(ofPage page: Int) -> Int {
         let headerSize = Self.fixedSize + spans.count * Self.spanSize

@@ -13,10 +13,10 @@ import WiberTopic
 /// so on. The last page of a file is never full.
 enum IDPage {
     static let size = 4_096
-    static let capacity = 127
+    static let recordsMax = 127
     private static let recordSize = 32
 
-    /// Appends a page with at most ``capacity`` records.
+    /// Appends a page with at most ``recordsMax`` records.
     static func encode(_ records: ArraySlice<IDRecord>, salt: UInt32, into bytes: inout [UInt8]) {
         let start = bytes.count
         bytes.append(contentsOf: repeatElement(0, count: size))
@@ -66,7 +66,7 @@ enum IDPage {
                 guard let count else { return false }
                 lastCount = count
             }
-            guard lastCount == capacity else { return true }
+            guard lastCount == recordsMax else { return true }
             pages = pages.upperBound..<(pages.upperBound + 1)
         }
     }
@@ -82,7 +82,7 @@ enum IDPage {
             UInt64(littleEndian: page.loadUnaligned(fromByteOffset: offset, as: UInt64.self))
         }
         let (checksum, count) = (UInt32(truncatingIfNeeded: load(0)), Int(load(0) >> 32))
-        guard count <= capacity,
+        guard count <= recordsMax,
             CRC32C.checksum(UnsafeRawBufferPointer(rebasing: page[4...]), from: salt) == checksum
         else { return nil }
         for offset in stride(from: recordSize, through: count * recordSize, by: recordSize) {

@@ -45,7 +45,7 @@ public struct IDPass: Sendable {
             found.append(record)
             hashes.append(hash)
         }
-        found.reserveCapacity(pages.count * IDPage.capacity)
+        found.reserveCapacity(pages.count * IDPage.recordsMax)
         for slice in records { slice.forEach(take) }
         for input in inputs {
             let first = pages.lowerBound * input.pageCount / pageCount
@@ -98,11 +98,11 @@ public struct IDPass: Sendable {
         var (page, start, wasFull) = (pages.lowerBound, 0, false)
         while page < pages.upperBound || isFinished && wasFull {
             let end = min(
-                start + IDPage.capacity,
+                start + IDPage.recordsMax,
                 ends[min(page - pages.lowerBound, ends.count - 1)]
             )
             IDPage.encode(sorted[start..<end], salt: file.salt(ofPage: page), into: &bytes)
-            (page, start, wasFull) = (page + 1, end, end - start == IDPage.capacity)
+            (page, start, wasFull) = (page + 1, end, end - start == IDPage.recordsMax)
         }
         overflow = Array(sorted[start...])
         return bytes

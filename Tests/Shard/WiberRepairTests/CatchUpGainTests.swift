@@ -32,7 +32,8 @@ struct CatchUpGainTests {
         #expect(run(seconds: 30, progress: 1_600).allSatisfy { $0 == 1_200 })
     }
 
-    @Test mutating func `publishers get two thirds of a slow follower's rate until it catches up`() {
+    @Test mutating func `publishers get two thirds of a slow follower's rate until it catches up`()
+    {
         #expect(run(seconds: 3, progress: 901) == [1_200, 1_200, 1_200])
         #expect(run(seconds: 60, progress: 901).last == 600)
         #expect(gain.review(after: .seconds(1), isCaughtUp: true, floor: nil) == .caughtUp)

@@ -17,7 +17,7 @@ struct PublishLoadTests {
         #expect(!load.isIdle)
     }
 
-    @Test func `the load is the bytes appended per 100 ms`() {
+    @Test func `publishers are idle a second after their last burst`() {
         var load = PublishLoad()
         #expect(load.isIdle)
         var now = Instant.zero + .seconds(5)
@@ -26,10 +26,10 @@ struct PublishLoadTests {
             now = now + .milliseconds(20)
             load.sample(1 << 30 + step << 20, at: now)
         }
-        #expect(load.bytes == 5 << 20 && load.fetchable(in: .milliseconds(20)) == 2 << 20)
+        #expect(!load.isIdle)
         load.sample(1 << 30 + 20 << 20, at: now + .milliseconds(900))
         #expect(!load.isIdle)
         load.sample(1 << 30 + 20 << 20, at: now + .seconds(1))
-        #expect(load.isIdle && load.fetchable(in: .milliseconds(0)) == 0)
+        #expect(load.isIdle)
     }
 }

@@ -33,7 +33,9 @@ struct PublishOutcomes {
     }
 
     mutating func recordDuplicate(of sequence: Sequence, at index: LogIndex, wantsStamp: Bool) {
-        fence = max(fence ?? .zero, Mutant.duplicateBeforeCommit.isOn ? .zero : index)
+        var index = index
+        if Mutant.duplicateBeforeCommit.isOn { index = .zero }
+        fence = max(fence ?? .zero, index)
         let stamp = wantsStamp ? LogicalTime.zero : nil
         runs.append(ForwardRun(first: sequence, count: 1, outcome: .duplicate, stamp: stamp))
     }

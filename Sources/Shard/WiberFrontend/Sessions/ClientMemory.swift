@@ -205,7 +205,7 @@ package final class ClientMemory {
                 kind: .counter,
                 labels: [],
                 value: Double(shedCount)
-            ),
+            )
         ]
     }
 }

@@ -122,8 +122,7 @@ public final class ShardCore {
         sweeper = Sweeper(lower, topics, shutdown)
         status = NodeStatus(lower)
         inspector = ShardInspector(lower)
-        replicas.ids.load(ids)
-        start(recovery)
+        start(recovery, ids)
     }
 
     /// Handles one event.
@@ -248,7 +247,8 @@ public final class ShardCore {
         )
     }
 
-    private func start(_ recovery: Recovery) {
+    private func start(_ recovery: Recovery, _ ids: IDDirectory) {
+        replicas.ids.load(ids)
         storage.connect(to: self)
         transport.connect(to: self)
         replicas.connect(to: self)

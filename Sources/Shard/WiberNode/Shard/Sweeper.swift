@@ -118,7 +118,9 @@ final class Sweeper {
         frontend.sweepSessions()
         transport.links.expireHandshakes()
         storage.disk.checkQuota()
-        for event in shard.budgets.review(lower.budgetUses, at: shard.now) { shard.emit(.trace(event)) }
+        for event in shard.budgets.review(lower.budgetUses, at: shard.now) {
+            shard.emit(.trace(event))
+        }
         cluster.membership.warnOfUnknownNodes()
     }
 

@@ -107,7 +107,11 @@ package final class CatchUpThrottle: TopicComponent {
         topics[slot] = topic.followers.isEmpty ? nil : topic
     }
 
-    private func newFollowers(of raft: Raft, _ slot: GroupSlot, besides known: [Follower])
+    private func newFollowers(
+        of raft: Raft,
+        _ slot: GroupSlot,
+        besides known: [Follower]
+    )
         -> [Follower]
     {
         raft.configuration.members.compactMap { member in
@@ -130,8 +134,12 @@ package final class CatchUpThrottle: TopicComponent {
     }
 
     /// Reviews a follower if that is due, and logs a change.
-    private func review(_ follower: inout Follower, _ slot: GroupSlot, commit: LogIndex, floor: Int?)
-    {
+    private func review(
+        _ follower: inout Follower,
+        _ slot: GroupSlot,
+        commit: LogIndex,
+        floor: Int?
+    ) {
         let span = shard.now.since(follower.reviewed.at)
         guard span >= CatchUpGain.reviewInterval else { return }
         let wasLimited = follower.gain.limit != nil
@@ -166,7 +174,8 @@ package final class CatchUpThrottle: TopicComponent {
         topic.rate = topic.followers.lazy.compactMap(\.gain.limit?.rate).min()
     }
 
-    private func didRelease(_ follower: Follower, _ slot: GroupSlot, _ reason: CatchUpGain.Release) {
+    private func didRelease(_ follower: Follower, _ slot: GroupSlot, _ reason: CatchUpGain.Release)
+    {
         if reason == .tooSlow { counters.abandoned += 1 }
         shard.trace(
             reason == .tooSlow ? .warning : .info,

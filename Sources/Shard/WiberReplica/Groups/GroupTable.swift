@@ -296,7 +296,12 @@ package final class GroupTable {
     /// The use of the memory that all topics share.
     package var budgetUses: [BudgetUse] {
         func use(_ budget: Budget, _ memory: some MemoryBudget) -> BudgetUse {
-            BudgetUse(budget, used: memory.used, limit: memory.limit, isExhausted: memory.isExhausted)
+            BudgetUse(
+                budget,
+                used: memory.used,
+                limit: memory.limit,
+                isExhausted: memory.isExhausted
+            )
         }
         return [
             use(.dedupMemory, dedupBudget), use(.subjectMemory, subjectBudget),

@@ -27,7 +27,7 @@ package final class IDUpkeep {
     }
 
     /// The filter of a pass in progress.
-    private final class Task {
+    private final class PassState {
         let lane: Lane
         let older: OlderIDs
         var filter: IDFilter
@@ -234,29 +234,29 @@ package final class IDUpkeep {
         dueAt[lane.rawValue] = .distantFuture
         let total = idsOnDisk + (pass.inputs.isEmpty ? pass.file.count : 0)
         let filter = IDFilter(byteCount: filterBytes(for: pass.file.count, among: total))
-        step(pass, Task(lane, older, filter))
+        step(pass, PassState(lane, older, filter))
     }
 
-    private func step(_ pass: IDPass, _ task: Task) {
+    private func step(_ pass: IDPass, _ state: PassState) {
         store.run(.step(pass)) { [unowned self] result in
-            let older = task.older
+            let older = state.older
             guard store.isCurrent(older), older.files.contains(pass.inputs), !shard.isStopping
-            else { return abandon(pass, task) }
+            else { return abandon(pass, state) }
             guard case .advanced(let next, let hashes) = result else {
                 if case .damaged(let path) = result { store.didFindDamage(in: path, of: older) }
-                return abandon(pass, task)
+                return abandon(pass, state)
             }
-            task.filter.insert(hashes)
-            guard next.isFinished else { return step(next, task) }
-            store.change(older) { $0.finish(next, filter: task.filter) }
+            state.filter.insert(hashes)
+            guard next.isFinished else { return step(next, state) }
+            store.change(older) { $0.finish(next, filter: state.filter) }
             for input in next.inputs where next.isWriting { store.remove(input.path) }
-            end(task.lane)
+            end(state.lane)
         }
     }
 
-    private func abandon(_ pass: IDPass, _ task: Task) {
+    private func abandon(_ pass: IDPass, _ state: PassState) {
         if pass.isWriting { store.remove(pass.file.path) }
-        end(task.lane, pause: .milliseconds(100))
+        end(state.lane, pause: .milliseconds(100))
     }
 
     private func end(_ lane: Lane, pause: Instant.Span = .seconds(0)) {

@@ -121,14 +121,14 @@ package final class FailureDetector {
     private func trackDiskStall(in heartbeat: Heartbeat, _ index: PeerIndex) {
         if heartbeat.isDiskStalled {
             shard.diskPace.noteBusy(at: shard.now)
-        } else if let since = peers[index].stalledSince {
+        } else if let since = peers[index].stall.since {
             shard.diskPace.noteFinished(
                 after: (shard.now + shard.limits.diskStall).since(since),
                 at: shard.now
             )
         }
-        peers[index].stalledSince =
-            heartbeat.isDiskStalled ? peers[index].stalledSince ?? shard.now : nil
+        peers[index].stall.since =
+            heartbeat.isDiskStalled ? peers[index].stall.since ?? shard.now : nil
     }
 
     /// Takes a sample from the echo of this node's last heartbeat, minus the time the peer held it.
@@ -158,9 +158,9 @@ package final class FailureDetector {
     /// Marks a node whose disk has been stalled for long, so that moves to it are redirected.
     private func updateStuckState(_ index: PeerIndex) {
         let isStuck =
-            peers[index].stalledSince.map { shard.now.since($0) > shard.limits.stuckAfter } ?? false
-        guard peers[index].isStuck != isStuck else { return }
-        peers[index].isStuck = isStuck
+            peers[index].stall.since.map { shard.now.since($0) > shard.limits.stuckAfter } ?? false
+        guard peers[index].stall.isStuck != isStuck else { return }
+        peers[index].stall.isStuck = isStuck
         delegate?.peerEligibilityChanged()
     }
 

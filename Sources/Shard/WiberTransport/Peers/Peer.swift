@@ -33,6 +33,14 @@ package final class Peer {
         var followsLoss = false
     }
 
+    /// The state of the node's disk, from its heartbeats.
+    struct Stall {
+        /// The time since which the disk has been full or stalled; `nil` while it is healthy.
+        var since: Instant?
+        /// Whether the disk has been stalled for `stuckAfter`, so that no topic should wait for it.
+        var isStuck = false
+    }
+
     // MARK: Membership
 
     package let id: NodeID
@@ -83,16 +91,13 @@ package final class Peer {
     package internal(set) var storeID = UniqueID.zero
     /// The node's progress in forming the cluster.
     package internal(set) var formation = Heartbeat.Formation.none
-    /// The time since which the node's disk has been full or stalled; `nil` while it is healthy.
-    var stalledSince: Instant?
+    var stall = Stall()
 
     // MARK: Health
 
     package internal(set) var health = PeerHealth.suspect
     /// The cluster time at which ``health`` last changed.
     package internal(set) var healthSince: Timestamp
-    /// Whether the disk has been stalled for `stuckAfter`, so that no topic should wait for it.
-    var isStuck = false
     /// The time at which anything last arrived from the node.
     package internal(set) var lastHeard: Instant?
     /// The last heartbeat's send time on the node's clock, and its arrival time on this node's.

@@ -107,7 +107,7 @@ package final class PeerTable {
 
     /// Whether another node's disk has been full or stalled for `stuckAfter`.
     package func isStuck(_ node: NodeID) -> Bool {
-        index(of: node).map { peers[$0].isStuck } ?? false
+        index(of: node).map { peers[$0].stall.isStuck } ?? false
     }
 
     /// Whether the last heartbeat of any node reported a lack of disk space.

@@ -124,7 +124,7 @@ struct OlderIDTests {
         let harness = harness()
         #expect(publish(1...500, harness, on: 0).last == .stored(500))
         harness.kill(2)
-        #expect(harness.run { harness.leader("meta") != nil })
+        #expect(harness.run { harness.machines.contains { $0.core?.groups.meta.isLeader == true } })
         #expect(harness.administer(at: 0, .deleteTopic(name: "news")) == .done)
         harness.start(2)
         #expect(harness.run { (0..<3).allSatisfy { files(harness, $0).isEmpty } })

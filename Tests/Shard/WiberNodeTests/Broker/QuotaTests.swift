@@ -197,7 +197,9 @@ struct QuotaTests {
         let replies = (0..<400).lazy.map { harness.ask(node: 0, "PUB keys.\($0) x").first ?? "" }
         let refusal = replies.first { $0.hasPrefix("ERR") } ?? ""
         #expect(refusal.contains("The subject index (subject_memory) is full"), "\(refusal)")
-        #expect(harness.run { harness.machines[0].core?.budget("subject_memory", "exhausted") == 1 })
+        #expect(
+            harness.run { harness.machines[0].core?.budget("subject_memory", "exhausted") == 1 }
+        )
         #expect(harness.ask(node: 0, "PUB keys.0 again").first?.hasPrefix("OK") == true)
     }
 }

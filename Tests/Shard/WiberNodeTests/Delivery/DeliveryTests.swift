@@ -98,7 +98,9 @@ struct DeliveryTests {
         _ = harness.configure("CREATE", #""num_replicas":1"#)
         let codes = (0..<4).map { harness.addConsumer("C\($0)").number(of: "err_code") }
         #expect(codes == [nil, nil, nil, 10_023])
-        #expect(harness.run { harness.machines[0].core?.budget("consumer_memory", "exhausted") == 1 })
+        #expect(
+            harness.run { harness.machines[0].core?.budget("consumer_memory", "exhausted") == 1 }
+        )
         harness.consumerAPI("DELETE.S.C0")
         #expect(harness.addConsumer("C3").number(of: "err_code") == nil)
     }

@@ -146,7 +146,7 @@ struct FilterCostTests {
         let latest = #""filter_subject":"s.>","deliver_policy":"last_per_subject""#
         #expect(harness.addConsumer("L", more: latest).number(of: "err_code") == 10_023)
         #expect(harness.consumerAPI("INFO.S.L").number(of: "err_code") == 10_014)
-        #expect(metric("bytes", harness) == 0)
+        #expect(harness.machines[0].core?.budget("consumer_memory", "used") == 0)
         let response = harness.addConsumer(more: #""filter_subject":"s.>""#)
         #expect(response.number(of: "num_pending") == 3_000)
     }

@@ -401,13 +401,7 @@ final class NodeHarness {
                 let result = Result { () throws(LogError) in try plan.run(on: disk) }
                 harness.handle(nodeIndex, .recoveryCompleted(token: token, result))
             }
-        case .runIDs(let token, let job):
-            onMachine(nodeIndex, after: slowReads ?? microseconds(50...500)) { harness, machine in
-                guard let result = try? job.run(on: machine.disk) else {
-                    return harness.kill(nodeIndex)
-                }
-                harness.handle(nodeIndex, .idsCompleted(token: token, result))
-            }
+        case .runIDs(let token, let job): runIDs(nodeIndex, token, job)
         case .runArchive(let token, let job): runArchive(nodeIndex, token, job)
         case .trace(let event):
             let facts = event.metadata.map { "\($0.0)=\($0.1)" }.joined(separator: " ")
@@ -419,6 +413,15 @@ final class NodeHarness {
             note(nodeIndex, "stopped")
             ended(nodeIndex)
             resetLinks(of: nodeIndex)
+        }
+    }
+
+    private func runIDs(_ nodeIndex: Int, _ token: UInt64, _ job: IDJob) {
+        onMachine(nodeIndex, after: slowReads ?? microseconds(50...500)) { harness, machine in
+            guard let result = try? job.run(on: machine.disk) else {
+                return harness.kill(nodeIndex)
+            }
+            harness.handle(nodeIndex, .idsCompleted(token: token, result))
         }
     }
 

@@ -142,7 +142,9 @@ struct CatchUpUnderLoadTests {
 
     @Test func `the move of a busy topic finishes`() {
         let load = Load()
-        #expect(load.harness.administer(at: 0, .moveTopic(name: "t0", nodes: ["n1", "n2"])) == .done)
+        #expect(
+            load.harness.administer(at: 0, .moveTopic(name: "t0", nodes: ["n1", "n2"])) == .done
+        )
         load.run(seconds: 3)
         load.harness.slowReads = .milliseconds(100)
         _ = load.harness.administer(at: 0, .setReplicas(name: "t0", 3))

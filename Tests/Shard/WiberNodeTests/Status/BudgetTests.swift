@@ -9,7 +9,11 @@ import WiberTopic
 @Suite("Reporting exhausted budgets")
 struct BudgetTests {
     /// Measures a budget every 100 ms, and returns the log lines with their times in tenths of a second.
-    private func lines(of budget: Budget, until end: UInt64, isExhausted: (UInt64) -> Bool) -> [String] {
+    private func lines(
+        of budget: Budget,
+        until end: UInt64,
+        isExhausted: (UInt64) -> Bool
+    ) -> [String] {
         let monitor = BudgetMonitor()
         return (0...end).flatMap { tenth in
             let use = BudgetUse(budget, used: 1, limit: 1, isExhausted: isExhausted(tenth))
@@ -18,7 +22,10 @@ struct BudgetTests {
         }
     }
 
-    private func harness(nodes: Int = 1, _ change: (inout NodeHarness.Options) -> Void) -> NodeHarness {
+    private func harness(
+        nodes: Int = 1,
+        _ change: (inout NodeHarness.Options) -> Void
+    ) -> NodeHarness {
         var options = NodeHarness.Options()
         options.nodes = nodes
         options.topics = [TopicConfiguration(name: "news", replicas: nodes)]
@@ -35,7 +42,9 @@ struct BudgetTests {
     private func expectReport(of name: String, _ harness: NodeHarness) {
         #expect(harness.run { status(harness).contains(#"[{"name":"\#(name)","effect":"#) })
         #expect(harness.machines[0].core?.budget(name, "exhausted") == 1)
-        #expect(harness.logLines.count { $0.contains("budget exhausted") && $0.contains(name) } == 1)
+        #expect(
+            harness.logLines.count { $0.contains("budget exhausted") && $0.contains(name) } == 1
+        )
     }
 
     @Test func `a budget that hovers at its limit is logged once, and so is its recovery`() {

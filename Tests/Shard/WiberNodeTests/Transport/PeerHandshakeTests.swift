@@ -51,6 +51,7 @@ struct PeerHandshakeTests {
             for length in 16...128 {
                 var body = [UInt8](repeating: 0, count: length)
                 if kind == .forwardReply || kind == .commandReply { body[8] = 1 }  // The status.
+                if kind == .part { body[8] = 1 }  // The length.
                 let bytes = FrameWriter.frame(kind: kind.rawValue, body: body)
                 if let frame = [Frame](decoding: bytes).first { return frame }
             }

@@ -62,7 +62,9 @@ struct LogStoreTests {
         var sizes: [Int] = []
         for index in 1...200 as ClosedRange<UInt64> {
             driver.append(group, count: 1)
-            sizes.append(try #require(driver.store.logs.chunk(group, at: LogIndex(index))).bytes.count)
+            sizes.append(
+                try #require(driver.store.logs.chunk(group, at: LogIndex(index))).bytes.count
+            )
             try driver.runJob()
             driver.commit(group, through: LogIndex(min(index, 180)))
             try driver.runFlush()

@@ -2,6 +2,7 @@ import TestDisk
 import Testing
 import WiberBase
 import WiberLog
+import WiberReplica
 import WiberShardContext
 
 @Suite("Message IDs beyond the memory budget (decision 57)")

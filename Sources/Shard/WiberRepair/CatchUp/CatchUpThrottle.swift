@@ -143,7 +143,11 @@ package final class CatchUpThrottle: TopicComponent {
         let span = shard.now.since(follower.reviewed.at)
         guard span >= CatchUpGain.reviewInterval else { return }
         let wasLimited = follower.gain.limit != nil
-        let isCaughtUp = follower.match >= follower.reviewed.commit
+        // A follower that is released early would fall behind again before it reaches the entries
+        // that the leader has in memory.
+        let isCaughtUp =
+            wasLimited
+            ? !lags(follower.match, commit, slot) : follower.match >= follower.reviewed.commit
         follower.reviewed = (shard.now, commit)
         if let release = follower.gain.review(after: span, isCaughtUp: isCaughtUp, floor: floor) {
             didRelease(follower, slot, release)

@@ -10,6 +10,8 @@ extension EndToEnd {
     struct AllocationTests {
         private static let messages = 50_000
         private static let withIDs = "topic s --subjects 100 --ids --size 16 --window \(messages)"
+        /// The bound for a publish with an ID, whose digest needs one allocation in Swift Crypto.
+        private static let boundWithID = 1.5
 
         /// Each path, the load of `wiber bench` for it, and its bound in an optimized build.
         ///
@@ -18,7 +20,7 @@ extension EndToEnd {
             ("core publish", "pub live --size 16", 0.5),
             ("core delivery", "pubsub live --size 16", 0.5),
             ("stored publish", "topic s.a --size 16 --window \(messages)", 0.5),
-            ("stored publish with an ID", withIDs, 0.5),
+            ("stored publish with an ID", withIDs, boundWithID),
             ("ordered delivery", "ordered S", 0.5),
             ("pull delivery", "pull S --batch 5000", 0.5),
         ]
@@ -52,7 +54,7 @@ extension EndToEnd {
             let load = Self.withIDs + " --token token-of-the-app"
             let counts = try allocations([counter], for: load, on: cluster.nodes[0])
             print("restricted user: \(counts) allocations per message")
-            #expect(counts[0] <= 0.5)
+            #expect(counts[0] <= Self.boundWithID)
             withExtendedLifetime(cluster) {}
         }
 
@@ -64,7 +66,7 @@ extension EndToEnd {
             let follower = cluster.others(than: try cluster.streamLeader())[0]
             let counts = try allocations(counters, for: Self.withIDs, on: follower)
             print("through a follower: \(counts) allocations per message")
-            #expect(counts.allSatisfy { $0 <= 0.5 })
+            #expect(counts.allSatisfy { $0 <= Self.boundWithID })
             withExtendedLifetime(cluster) {}
         }
 

@@ -33,7 +33,7 @@ public struct TimeStatus: Sendable {
     public let latest: LogicalTime
     /// The topics whose timestamps are in the future.
     public var topicsAhead: [(name: ByteString, lead: Instant.Span)] = []
-    /// What the node does while the clocks disagree.
+    /// The node's behavior while the clocks disagree.
     public let policy: ClockSettings.Policy
     /// The error of the node's own clock.
     public let error: Instant.Span

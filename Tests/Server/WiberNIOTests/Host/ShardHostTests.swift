@@ -132,7 +132,7 @@ struct ShardHostTests {
         #expect(try client.line() == "OK 1")
         test.disk.fail(with: ENOSPC)
         try client.send("PUB notes b\n")
-        let full = await test.event { "\($0)".contains("disk_space") }
+        let full = await test.event { "\($0)".contains("budget exhausted") }
         #expect(full != nil)
         let other = try test.client()
         try other.send("PUB notes c\n")

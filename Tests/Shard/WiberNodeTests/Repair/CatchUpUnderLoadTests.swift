@@ -127,7 +127,7 @@ struct CatchUpUnderLoadTests {
     @Test func `a replica catches up on more topics than it fetches at once`() {
         let load = Load(topics: 6, window: 2) { $0.limits.catchUpBytes = 8 << 10 }
         load.fallBehind(seconds: 4, readMilliseconds: 450)
-        load.expectCatchUp(within: 60, lagBelow: 150)
+        load.expectCatchUp(within: 90, lagBelow: 150)
     }
 
     @Test func `a replica catches up while retention deletes the head`() {

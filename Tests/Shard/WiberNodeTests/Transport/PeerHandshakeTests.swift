@@ -48,10 +48,10 @@ struct PeerHandshakeTests {
     /// One frame of every kind that may follow the handshake, with fields that are all zero.
     private var ordinaryFrames: [Frame] {
         (0...UInt8.max).compactMap(FrameKind.init).filter { !$0.isHandshake }.compactMap { kind in
+            if kind == .part { return .part(FramePart(position: 0, length: 3, bytes: [0])) }
             for length in 16...128 {
                 var body = [UInt8](repeating: 0, count: length)
                 if kind == .forwardReply || kind == .commandReply { body[8] = 1 }  // The status.
-                if kind == .part { body[8] = 1 }  // The length.
                 let bytes = FrameWriter.frame(kind: kind.rawValue, body: body)
                 if let frame = [Frame](decoding: bytes).first { return frame }
             }

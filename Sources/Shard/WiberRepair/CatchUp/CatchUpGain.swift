@@ -22,8 +22,8 @@ struct CatchUpGain {
     /// The number of reviews for which they are then left alone.
     private static let restingReviews = 120
 
-    /// The rate to which publishers are slowed, and its lower bound; `nil` if they are not slowed.
-    private(set) var limit: (rate: Int, floor: Int)?
+    /// The rate to which publishers are slowed, and their rate before; `nil` if they are not slowed.
+    private(set) var limit: (rate: Int, formerRate: Int)?
     /// The bytes by which the follower's progress exceeds twice the growth.
     private var surplus: Int
     private let surplusMax: Int
@@ -52,11 +52,10 @@ struct CatchUpGain {
 
     /// Sets ``limit`` from the records of the last `span`.
     ///
-    /// `floor` is the lower bound of another follower's limit. The growth is then already reduced,
-    /// and must not set a lower one.
+    /// `formerRate` comes from another follower's limit, which has already reduced the growth.
     ///
     /// - Returns: The reason, if the limit was lifted.
-    mutating func review(after span: Instant.Span, isCaughtUp: Bool, floor: Int?) -> Release? {
+    mutating func review(after span: Instant.Span, isCaughtUp: Bool, formerRate: Int?) -> Release? {
         let milliseconds = max(1, Int(span.nanoseconds / 1_000_000))
         let (progress, growth) = (sinceReview.progress, sinceReview.growth * 1_000 / milliseconds)
         average.progress = (average.progress + progress * 1_000 / milliseconds) / 2
@@ -80,8 +79,10 @@ struct CatchUpGain {
             return release(.tooSlow)
         }
         guard limit != nil || isMiss && misses >= Self.missesToSlow else { return nil }
-        let floor = limit?.floor ?? floor ?? max(growth, average.growth) / 4
-        limit = (max(floor, average.progress * 2 / 3), floor)
+        let formerRate = limit?.formerRate ?? formerRate ?? max(growth, average.growth)
+        let rate = average.progress * 2 / 3
+        // A failing follower must not stop the topic. A mild limit shows whether the load is why.
+        limit = (rate >= formerRate / 20 ? rate : formerRate / 4, formerRate)
         return nil
     }
 

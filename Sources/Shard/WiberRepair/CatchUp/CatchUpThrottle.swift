@@ -82,7 +82,7 @@ package final class CatchUpThrottle: TopicComponent {
         guard group.isLeader, group.id != .meta, let raft = group.raft else { return }
         var topic = topics[slot] ?? Topic(swept: (shard.now, group.proposedBytes))
         let (growth, known) = (topic.growth(to: group.proposedBytes), topic.followers)
-        var floor = known.lazy.compactMap(\.gain.limit?.floor).max()
+        var formerRate = known.lazy.compactMap(\.gain.limit?.formerRate).max()
         topic.followers = []
         for var follower in known {
             guard let progress = raft.progress(of: follower.member), progress.isReachable else {
@@ -96,8 +96,8 @@ package final class CatchUpThrottle: TopicComponent {
             )
             follower.match = progress.match
             follower.gain.record(progress: bytes, growth: growth)
-            review(&follower, slot, commit: raft.commitIndex, floor: floor)
-            floor = floor ?? follower.gain.limit?.floor
+            review(&follower, slot, commit: raft.commitIndex, formerRate: formerRate)
+            formerRate = formerRate ?? follower.gain.limit?.formerRate
             if follower.gain.limit != nil || lags(follower.match, raft.commitIndex, slot) {
                 topic.followers.append(follower)
             }
@@ -138,7 +138,7 @@ package final class CatchUpThrottle: TopicComponent {
         _ follower: inout Follower,
         _ slot: GroupSlot,
         commit: LogIndex,
-        floor: Int?
+        formerRate: Int?
     ) {
         let span = shard.now.since(follower.reviewed.at)
         guard span >= CatchUpGain.reviewInterval else { return }
@@ -149,7 +149,11 @@ package final class CatchUpThrottle: TopicComponent {
             wasLimited
             ? !lags(follower.match, commit, slot) : follower.match >= follower.reviewed.commit
         follower.reviewed = (shard.now, commit)
-        if let release = follower.gain.review(after: span, isCaughtUp: isCaughtUp, floor: floor) {
+        if let release = follower.gain.review(
+            after: span,
+            isCaughtUp: isCaughtUp,
+            formerRate: formerRate
+        ) {
             didRelease(follower, slot, release)
         } else if !wasLimited, let limit = follower.gain.limit {
             shard.trace(

@@ -160,8 +160,12 @@ struct CatchUpUnderLoadTests {
     }
 
     @Test func `a replica that is too slow costs a bounded share, and only for a while`() {
-        let load = Load()
-        load.fallBehind(seconds: 2, readMilliseconds: 600)
+        // Each read returns about three messages.
+        let load = Load(window: 1) {
+            $0.log.segmentSize = 2 << 10
+            $0.log.flushThreshold = 1 << 10
+        }
+        load.fallBehind(seconds: 2, readMilliseconds: 900)
         let rates = load.run(seconds: 22)
         #expect(rates.allSatisfy { $0 >= 20 } && rates.contains { $0 < 50 }, "\(rates)")
         #expect(rates.suffix(5).allSatisfy { $0 >= 95 }, "\(rates)")

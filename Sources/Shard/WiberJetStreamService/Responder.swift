@@ -48,12 +48,21 @@ final class Responder {
         send(json, to: request.reply)
     }
 
-    /// Answers a request with the stored message that `body` writes, which has `length` bytes.
+    /// Returns whether `client_memory` can take a message of `length` bytes in base64.
+    func hasSpace(for length: Int) -> Bool { output.hasSpace(for: length / 3 * 4) }
+
+    /// Returns whether a request may be answered now with a stored message of `length` bytes.
     ///
-    /// A large message is refused while there is no memory for it.
+    /// A large one needs memory, a turn with budget left, and a client that has read the last one.
+    func mayRespond(to request: APIRequest, length: Int) -> Bool {
+        length <= MessageSize.large
+            || !work.isExhausted && hasSpace(for: length)
+                && request.reply.map { output.reach(of: $0) } != .congested
+    }
+
+    /// Answers a request with the stored message that `body` writes, which has `length` bytes.
     func respond(to request: APIRequest, length: Int, _ body: (inout JSONWriter) -> Void) {
-        guard output.hasSpace(for: length / 3 * 4) else { return fail(request, .tooManyRequests) }
-        if length > MessageSize.large { work.charge(bytes: length) }
+        if length > MessageSize.large { work.charge(bytes: max(length, work.budget)) }
         requestCount += 1
         send(APIResponse.success(request.endpoint, body), to: request.reply)
     }

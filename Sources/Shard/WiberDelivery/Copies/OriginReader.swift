@@ -27,6 +27,8 @@ final class OriginReader: Job {
 
     private var reply: OriginReply
     private var isSearching = false
+    /// Whether the next message is large, and the link to the copy's node cannot take it yet.
+    private var awaitsLink = false
 
     init(
         _ request: OriginRequest,
@@ -63,6 +65,9 @@ final class OriginReader: Job {
             return scheduler.wake(self, by: now + .milliseconds(100))
         }
         let isReading = !step()
+        if awaitsLink, reply.messages.isEmpty, now < deadline {
+            return scheduler.wake(self, by: now + .milliseconds(20))
+        }
         let isDue = !reply.messages.isEmpty || now >= deadline || !request.mayWait && !isReading
         guard !isDue else {
             if isReading, reply.next == request.from, now >= deadline { return fail(.unavailable) }
@@ -74,11 +79,13 @@ final class OriginReader: Job {
 
     private var end: Sequence { groups.withTopic(slot) { $0.appliedNextSequence } }
 
-    private var isCongested: Bool {
+    /// The copy's node; `nil` if it is this one.
+    private var peer: Peer? {
         let peers = context.lower.transport.peers
-        guard node != context.shard.selfID, let index = peers.index(of: node) else { return false }
-        return !peers[index].isWritable
+        return node == context.shard.selfID ? nil : peers.index(of: node).map { peers[$0] }
     }
+
+    private var isCongested: Bool { peer?.isWritable == false }
 
     /// Answers with the first sequence at the requested time.
     private func findStart() {
@@ -98,6 +105,7 @@ final class OriginReader: Job {
     /// Examines the next messages, and returns `false` if a chunk must first be read from disk.
     private func step() -> Bool {
         var budget = Self.stepBytes
+        awaitsLink = false
         defer { context.scheduler.charge(bytes: Self.stepBytes - budget) }
         while budget > 0, reply.messages.count < Self.replyBytes {
             let next = groups.withTopic(slot) { $0.firstKept(from: reply.next) }
@@ -106,6 +114,9 @@ final class OriginReader: Job {
             guard
                 let chunk = context.cache.chunk(containing: next, slot, readsAhead: true, for: self)
             else { return false }
+            // The link would drop a reply for which it has no space.
+            awaitsLink = peer?.accepts(reply.messages.count + chunk.bytes.count) == false
+            if awaitsLink { break }
             budget -= 256 + chunk.bytes.count
             examine(chunk, budget: &budget)
         }

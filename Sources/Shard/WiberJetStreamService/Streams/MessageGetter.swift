@@ -1,6 +1,7 @@
 import WiberBase
 import WiberBroker
 import WiberJetStream
+import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
 import WiberTopic
@@ -13,18 +14,35 @@ final class MessageGetter {
         let query: MessageGetRequest
         /// The number of times that the message was deleted between the search and the read.
         var misses = 0
+        /// The time at which the job stops waiting for its turn.
+        let deadline: Instant
     }
 
+    /// A job that has found a large message, and waits for its turn without keeping it in memory.
+    private struct Waiting {
+        let job: Job
+        let sequence: Sequence
+        let length: Int
+    }
+
+    private static let waitingMax = 256
+    private static let waitMax = Instant.Span.seconds(10)
     private static let missesMax = 8
     /// The length of the longest subject that a client can publish to, in bytes.
     private static let subjectLengthMax = 4_096
 
+    private let shard: ShardContext
     private let groups: GroupTable
     private let messages: MessageReader
     private let responder: Responder
     private let scans: SubjectScans
 
+    private var waiting: [Waiting] = []
+    /// Whether the message of a job that has waited is being read again.
+    private var isRereading = false
+
     init(_ lower: JetStreamDependencies, _ responder: Responder, _ scans: SubjectScans) {
+        shard = lower.shard
         groups = lower.replicas.groups
         messages = lower.broker.messages
         self.responder = responder
@@ -35,7 +53,8 @@ final class MessageGetter {
     {
         guard query.lastSubject.utf8.count + query.nextSubject.utf8.count <= Self.subjectLengthMax
         else { throw .messageNotFound }
-        let job = Job(request: request, group: groups[slot].id, query: query)
+        let deadline = shard.now + Self.waitMax
+        let job = Job(request: request, group: groups[slot].id, query: query, deadline: deadline)
         if let time = query.startTime {
             find(.since(time), job, slot) { [unowned self] chunk, sequence, slot in
                 guard !query.nextSubject.isEmpty else { return respond(job, chunk, sequence, slot) }
@@ -47,6 +66,30 @@ final class MessageGetter {
             }
         } else {
             search(job, from: Sequence(query.sequence), slot)
+        }
+    }
+
+    /// Whether a job waits for the next sweep.
+    var isBusy: Bool { !waiting.isEmpty }
+
+    /// Refuses the jobs that have waited too long, and continues the first that may be answered.
+    func sweep() {
+        while let index = waiting.firstIndex(where: { $0.job.deadline <= shard.now }) {
+            refuse(waiting.remove(at: index))
+        }
+        guard !isRereading,
+            let index = waiting.firstIndex(where: {
+                responder.mayRespond(to: $0.job.request, length: $0.length)
+            })
+        else { return }
+        let next = waiting.remove(at: index)
+        guard let slot = groups.slotOfGroup[next.job.group] else {
+            return responder.fail(next.job.request, .streamNotFound)
+        }
+        isRereading = true
+        messages.find(.at(next.sequence), slot) { [unowned self] result in
+            isRereading = false
+            receive(result, next.job) { respond(next.job, $0, $1, $2) }
         }
     }
 
@@ -96,13 +139,19 @@ final class MessageGetter {
         _ slot: GroupSlot,
         found: @escaping (Chunk, Sequence, GroupSlot) -> Void
     ) {
-        messages.find(query, slot) { [unowned self] result in
-            switch (result, groups.slotOfGroup[job.group]) {
-            case (_, nil): responder.fail(job.request, .streamNotFound)
-            case (.found(let chunk, let sequence), let slot?): found(chunk, sequence, slot)
-            case (.missing, _): responder.fail(job.request, .messageNotFound)
-            case (.failed, _): responder.fail(job.request, .unavailable)
-            }
+        messages.find(query, slot) { [unowned self] in receive($0, job, found: found) }
+    }
+
+    private func receive(
+        _ result: MessageLookupResult,
+        _ job: Job,
+        found: (Chunk, Sequence, GroupSlot) -> Void
+    ) {
+        switch (result, groups.slotOfGroup[job.group]) {
+        case (_, nil): responder.fail(job.request, .streamNotFound)
+        case (.found(let chunk, let sequence), let slot?): found(chunk, sequence, slot)
+        case (.missing, _): responder.fail(job.request, .messageNotFound)
+        case (.failed, _): responder.fail(job.request, .unavailable)
         }
     }
 
@@ -113,11 +162,24 @@ final class MessageGetter {
             var message = message
             if job.query.omitsHeaders { message.body.headers = nil }
             isFound = true
+            guard responder.mayRespond(to: job.request, length: message.length) else {
+                wait(Waiting(job: job, sequence: sequence, length: message.length))
+                return false
+            }
             responder.respond(to: job.request, length: message.length) { json in
                 StreamResponse.write(message, ownSubject: groups[slot].ownSubject, into: &json)
             }
             return false
         }
         if !isFound { responder.fail(job.request, .messageNotFound) }
+    }
+
+    private func wait(_ entry: Waiting) {
+        if waiting.count < Self.waitingMax { waiting.append(entry) } else { refuse(entry) }
+    }
+
+    private func refuse(_ entry: Waiting) {
+        if !responder.hasSpace(for: entry.length) { shard.budgets.noteRefusal(by: .clientMemory) }
+        responder.fail(entry.job.request, .tooManyRequests)
     }
 }

@@ -75,10 +75,13 @@ final class StreamAPI {
     /// Continues the requests that wait for a subject index.
     ///
     /// Call this after the indexer's sweep.
-    func sweep() { scans.sweep() }
+    func sweep() {
+        scans.sweep()
+        getter.sweep()
+    }
 
     /// Whether any request waits for a sweep.
-    var isBusy: Bool { scans.isBusy }
+    var isBusy: Bool { scans.isBusy || getter.isBusy }
 
     var queueLimits: [QueueLimit] { queue.queueLimits + scans.queueLimits + editor.queueLimits }
 

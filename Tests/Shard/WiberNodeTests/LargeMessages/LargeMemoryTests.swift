@@ -74,6 +74,47 @@ struct LargeMemoryTests {
         #expect(large.waitForMessages(1))
     }
 
+    @Test func `pipelined gets of a large message wait for a client that reads slowly`() {
+        let harness = NodeHarness.large(nodes: 1) { $0.limits.clients.pendingBytes = 3 << 20 }
+        harness.store(payload, at: 0)
+        let worker = Worker(harness, on: 0)
+        let get = worker.request("$JS.API.STREAM.MSG.GET.S", #"{"seq":1}"#)
+        harness.run(for: .milliseconds(10))
+        harness.handle(0, .writable(worker.client.connection, false))
+        worker.sendAtOnce(Array(repeating: get, count: 6))
+        harness.run(for: .milliseconds(500))
+        #expect(!worker.client.isClosed)
+        harness.handle(0, .writable(worker.client.connection, true))
+        #expect(worker.responses(6).count { $0.utf8.count > payload.bytes.count } == 6)
+    }
+
+    @Test func `a get of a large message is refused after waiting for memory`() {
+        let harness = node()
+        harness.store(payload, at: 0)
+        let (reader, worker) = (harness.natsClient(0), Worker(harness, on: 0))
+        harness.handle(0, .backlog(reader.connection, WriteBacklog(own: 10 << 20)))
+        worker.send(worker.request("$JS.API.STREAM.MSG.GET.S", #"{"seq":1}"#))
+        harness.run(for: .seconds(11))
+        #expect(worker.responses(1).first?.number(of: "code") == 429)
+        #expect(harness.machines[0].core?.budget("client_memory", "exhausted") == 1)
+    }
+
+    @Test func `mirrors wait for a link that is full of large messages`() throws {
+        let harness = NodeHarness.large {
+            $0.limits.largeFrameBytes = 2 << 20
+            $0.limits.partWindowBytes = 512 << 10
+        }
+        let names = (0..<6).map { "M\($0)" }
+        for name in names { harness.stream(name, #""mirror":{"name":"S"},"num_replicas":1"#) }
+        harness.run(for: .seconds(1))
+        harness.linkDelay = .milliseconds(10)
+        let start = harness.now
+        harness.store(payload, at: 0)
+        for name in names { #expect(harness.reaches(name, 1)) }
+        // A dropped reply is requested again after ten seconds.
+        #expect(harness.now.since(start) < .seconds(5))
+    }
+
     @Test func `one large message does not count towards max_pending`() {
         let harness = NodeHarness.large(nodes: 1) { $0.limits.clients.pendingBytes = 3 << 20 }
         let (subscriber, publisher) = (harness.natsClient(0), harness.natsClient(0))

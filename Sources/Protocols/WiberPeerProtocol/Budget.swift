@@ -78,7 +78,7 @@ public enum Budget: UInt8, Sendable, CaseIterable {
 
 /// A set of budgets, with one bit for each.
 public struct BudgetSet: OptionSet, Sendable {
-    /// The bits. Those that belong to no budget are ignored.
+    /// The bits, of which those that belong to no budget are ignored.
     public let rawValue: UInt16
 
     /// Creates a set from its bits.

@@ -159,10 +159,13 @@ struct Pub: AsyncParsableCommand {
     private func prepareSubject(_ found: TopicReport?, on line: LineClient) async throws {
         guard let found else { return try await line.createImplicitTopic(topic.text) }
         guard !found.captures(topic.text) else { return }
-        let subjects = found.subjects.isEmpty ? "none" : found.subjects.joined(separator: ", ")
+        let remedy =
+            found.subjects.isEmpty
+            ? "Give it a subject with `wiber topic edit`."
+            : "Publish to one of its subjects (\(found.subjects.joined(separator: ", ")))."
         throw ClientError.refused(
             "Topic \(topic) does not capture its own name, so by name it accepts only one line of "
-                + "text without headers. Publish to one of its subjects (\(subjects))."
+                + "text without headers. \(remedy)"
         )
     }
 

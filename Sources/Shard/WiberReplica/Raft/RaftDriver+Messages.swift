@@ -229,7 +229,7 @@ extension RaftDriver {
         heldReplications[peerIndex, default: [:]][groups[slot].id] = replication
     }
 
-    /// Returns a group's view of the other nodes. Only a deadline looks at large frames.
+    /// Returns a group's view of the other nodes, which includes large frames only at a deadline.
     func liveness(for input: Input, _ slot: GroupSlot) -> Liveness {
         guard case .deadline = input else { return peers.liveness }
         var liveness = peers.liveness

@@ -12,6 +12,8 @@ public struct TLSSettings: Equatable, Sendable {
         public var authorityFile: String?
         /// Whether the other side must present a certificate (`verify`), as peers always must.
         public var requiresCertificate = false
+        /// Whether the port refuses TLS 1.2 (`min_version` in a file of nats-server).
+        public var requiresVersion13 = false
 
         /// Creates the settings from paths.
         public init(certificateFile: String, keyFile: String, authorityFile: String? = nil) {

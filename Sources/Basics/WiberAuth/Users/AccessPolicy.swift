@@ -7,6 +7,10 @@ public struct AccessPolicy: Equatable, Sendable {
 
     /// Whether clients must authenticate, which stays true if the last user is removed.
     public let isEnabled: Bool
+    /// Whether the HTTP port requires a login, and a reload must keep authentication on.
+    ///
+    /// It equals ``isEnabled``, unless users exist only to confine some clients of an open server.
+    public var protectsData: Bool
     /// The users, in the order of the file.
     public let users: [User]
     /// The user of the client connections that present no credentials (`no_auth_user`).
@@ -20,6 +24,7 @@ public struct AccessPolicy: Equatable, Sendable {
     /// Creates a policy, which requires authentication unless `users` is `nil`.
     public init(users: [User]? = nil, anonymousUser: String? = nil) {
         isEnabled = users != nil
+        protectsData = isEnabled
         self.users = users ?? []
         self.anonymousUser = anonymousUser.flatMap { name in users?.first { $0.name == name } }
         needsNonce = self.users.contains { if case .nkey = $0.proof { true } else { false } }

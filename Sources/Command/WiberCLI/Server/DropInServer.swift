@@ -103,14 +103,14 @@ struct DropInServer {
             configuration: node,
             directory: folder + "/" + node.nodeName,
             logFormat: .nats,
-            isVerbose: options.isDebug || options.isTrace,
+            isVerbose: options.process.isVerbose,
             configurationPath: arguments.file,
             warnings: warnings + cluster.warnings + cluster.exposureWarnings,
             http: cluster.http
         )
         runner.complete(from: cluster)
         runner.readConfiguration = { [arguments] _ in try arguments.options().configuration() }
-        runner.logFile = options.logFile
+        runner.logFile = options.process.logFile
         runner.listeners.http = http.map { .at($0.host) } ?? .off
         runner.listeners.waitsUntilReady = true
         runner.listeners.isDualStack = true

@@ -20,7 +20,7 @@ extension ClusterConfiguration {
     package var exposureWarnings: [String] {
         guard nodes.contains(where: { !Self.isLoopback($0.listen) }) else { return [] }
         var warnings: [String] = []
-        if access.isEnabled, openPeerAddress != nil {
+        if access.protectsData, openPeerAddress != nil {
             warnings.append(
                 "The peer port has no TLS, so anyone who reaches it can bypass `authorization`."
                     + " Enable `tls.peers`."
@@ -30,11 +30,11 @@ extension ClusterConfiguration {
         let ports = [("client", tls.allowsPlainClients ? nil : tls.clients), ("HTTP", tls.http)]
         let verifies = [tls.clients, tls.http].contains { $0?.requiresCertificate == true }
         for (name, port) in ports.prefix(hasHTTP ? 2 : 1) {
-            if access.isEnabled, port == nil {
+            if access.protectsData, port == nil {
                 warnings.append(
                     "The \(name) port accepts credentials without encryption. Require TLS on it."
                 )
-            } else if !access.isEnabled, verifies, port?.requiresCertificate != true {
+            } else if !access.protectsData, verifies, port?.requiresCertificate != true {
                 warnings.append(
                     "The \(name) port is open to clients without a certificate. Require TLS with"
                         + " `verify` on it, or add `authorization`."

@@ -188,7 +188,7 @@ public final class TLSContexts: Sendable {
             certificateChain: files.chain.map { .certificate($0) },
             privateKey: .privateKey(files.key)
         )
-        configuration.minimumTLSVersion = .tlsv12
+        configuration.minimumTLSVersion = files.port.requiresVersion13 ? .tlsv13 : .tlsv12
         configuration.cipherSuites = cipherSuites
         configuration.certificateVerification = verification
         configuration.acceptAllKeyTypes()

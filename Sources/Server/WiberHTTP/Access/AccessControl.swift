@@ -17,7 +17,7 @@ struct AccessControl: RouterMiddleware {
 
     /// Whether the port refuses all routes but those for monitoring.
     var isMonitoringOnly: Bool {
-        settings.isMonitoringOnlyWithoutUsers && !logins.authenticator.policy.isEnabled
+        settings.isMonitoringOnlyWithoutUsers && !logins.authenticator.policy.protectsData
     }
 
     func handle(
@@ -28,7 +28,7 @@ struct AccessControl: RouterMiddleware {
         let method = request.method == .head ? .get : request.method
         let route = context.endpointPath.map { "\(method.rawValue) \($0)" } ?? RouteRule.notFound
         let connection = HTTPConnection.current
-        guard logins.authenticator.policy.isEnabled else {
+        guard logins.authenticator.policy.protectsData else {
             connection?.admit()
             if settings.isMonitoringOnlyWithoutUsers, !RouteRule.isMonitoring(route) {
                 return .error(

@@ -75,7 +75,7 @@ final class Caller: Sendable {
 
     private func isCurrent(on host: ShardHost) -> Bool {
         let policy = host.authenticator.policy
-        return !policy.isEnabled || user.map { policy.current($0) == $0 } == true
+        return !policy.protectsData || user.map { policy.current($0) == $0 } == true
     }
 
     private static func refusal(_ text: String) -> ClientError { .refused("ERR FORBIDDEN " + text) }

@@ -45,7 +45,7 @@ struct HealthRoutes: Sendable {
         var json = JSONWriter()
         json.object { json in
             json.field("status", "unavailable")
-            if Caller.current.user != nil || !host.authenticator.policy.isEnabled {
+            if Caller.current.user != nil || !host.authenticator.policy.protectsData {
                 json.field("error", problem)
             }
         }

@@ -45,8 +45,8 @@ struct LoginRoutes: Sendable {
         let policy = logins.authenticator.policy
         var json = JSONWriter()
         json.object { json in
-            json.field("auth_required", policy.isEnabled)
-            if policy.isEnabled { json.field("nonce", nonces.make()) }
+            json.field("auth_required", policy.protectsData)
+            if policy.protectsData { json.field("nonce", nonces.make()) }
             guard let user = Caller.current.user, let role = user.role else { return }
             json.field("user", user.name)
             json.field("role", role.name)
@@ -60,7 +60,7 @@ struct LoginRoutes: Sendable {
     }
 
     private func logIn(_ request: Request) async -> Response {
-        guard logins.authenticator.policy.isEnabled else {
+        guard logins.authenticator.policy.protectsData else {
             return .error(.badRequest, "This node has no users. Send requests without a login.")
         }
         // The error never quotes the body, which may contain a password anywhere.

@@ -24,7 +24,7 @@ struct HTTPChannel: ServerChildChannel {
     func setup(channel: any Channel, logger: Logger) -> EventLoopFuture<Value> {
         let connection = HTTPConnection(channel)
         let policy = host?.authenticator.policy ?? AccessPolicy()
-        let http = http(for: connection, limitsHeaders: policy.isEnabled)
+        let http = http(for: connection, limitsHeaders: policy.protectsData)
         return channel.eventLoop.makeCompletedFuture {
             var handshakeTime: TimeAmount?
             if let tls = host?.tls, let context = tls.http {
@@ -37,7 +37,7 @@ struct HTTPChannel: ServerChildChannel {
                 AdmissionHandler(
                     connection,
                     handshakeTime: handshakeTime,
-                    requestTime: policy.isEnabled ? Self.amount(policy.timeout) : nil
+                    requestTime: policy.protectsData ? Self.amount(policy.timeout) : nil
                 )
             )
         }

@@ -96,7 +96,7 @@ struct Reloader: Sendable {
     private func reloadUsers(_ policy: AccessPolicy) -> Bool {
         let old = host.authenticator.policy
         // A file that was cut short is often still valid, and must not open a running node.
-        guard policy.isEnabled || !old.isEnabled else {
+        guard policy.protectsData || !old.protectsData else {
             logger.warning(
                 "the old users stay in force: turning authentication off needs a restart"
             )

@@ -31,9 +31,9 @@ public struct ClientLimits: Equatable, Sendable {
     /// Subscriptions of one text-protocol connection.
     package internal(set) var subscriptionsPerConnection = 1_024
     /// Subscriptions of one NATS connection.
-    package internal(set) var natsSubscriptionsPerConnection = 2_000_000
+    package var natsSubscriptionsPerConnection = 2_000_000
     /// How long a client may leave its output unread before it is disconnected.
-    package internal(set) var slowReader = Instant.Span.seconds(10)
+    package var slowReader = Instant.Span.seconds(10)
     /// How long a client may take to finish a line that it has begun, or a large message while
     /// others wait for its memory.
     package internal(set) var halfLine = Instant.Span.seconds(60)

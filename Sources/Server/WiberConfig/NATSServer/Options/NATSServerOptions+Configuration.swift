@@ -19,15 +19,19 @@ extension NATSServerOptions {
         cluster.http.isMonitoringOnlyWithoutUsers = !opensHTTPAPI
         cluster.tls = try tls.settings()
         cluster.access = try authorization.policy(mapsCertificates: tls.mapsUsers)
-        if !cluster.access.isEnabled, cluster.tls.clients?.requiresCertificate == true,
+        if !cluster.access.protectsData, cluster.tls.clients?.requiresCertificate == true,
             httpPort != nil
         {
             // Certificates are the only authentication, and the HTTP API must not bypass them.
-            let user = User(name: "client", proof: .none)
-            cluster.access = AccessPolicy(users: [user], anonymousUser: user.name.text)
+            if !cluster.access.isEnabled {
+                let user = User(name: "client", proof: .none)
+                cluster.access = AccessPolicy(users: [user], anonymousUser: user.name.text)
+            }
+            cluster.access.protectsData = true
         }
+        cluster.warnings = screen.notes + adjustments + authorization.warnings
         if cluster.access.users.contains(where: Self.hasPlainPassword) {
-            cluster.warnings = ["A password is plain text. Use the hash from `wiber passwd`."]
+            cluster.warnings.append("A password is plain text. Use the hash from `wiber passwd`.")
         }
         return cluster
     }

@@ -1,38 +1,30 @@
-import Foundation
-
 /// The configuration file.
 extension NATSServerOptions {
-    /// The longest file, in bytes.
-    private static let fileLengthMax = 1 << 20
-
-    /// Reads a file of settings.
-    init(file path: String) throws(OptionError) {
-        let data: Data
-        do {
-            let file = try FileHandle(forReadingFrom: URL(filePath: path))
-            data = try file.read(upToCount: Self.fileLengthMax + 1) ?? Data()
-        } catch {
+    /// Reads a file of settings, with the files and environment variables that it refers to.
+    init(file path: String, source: SettingsSource = .process) throws(OptionError) {
+        guard let bytes = source.read(path) else {
             throw OptionError("Cannot read the configuration file \(path). Check the path of -c.")
         }
-        guard data.count <= Self.fileLengthMax, let text = String(data: data, encoding: .utf8)
-        else { throw OptionError("\(path) must be UTF-8 text of at most 1 MiB.") }
-        try self.init(text: text, path: path)
+        try self.init(try SettingsParser.parse(bytes, path: path, source: source), path: path)
     }
 
-    /// Parses the text of a file; `path` appears only in errors.
+    /// Parses the text of a file, which can refer to no other file and no environment variable.
     package init(text: String, path: String) throws(OptionError) {
-        let file = SettingValue.map(try SettingsParser.parse(text))
+        try self.init(try SettingsParser.parse(Array(text.utf8), path: path), path: path)
+    }
+
+    private init(_ settings: [Setting], path: String) throws(OptionError) {
         self.init()
+        let file = try screen.screen(.map(settings), as: .server)
         do {
             try file.read { try set($0, to: $1) }
         } catch {
             let name = error.keys.joined(separator: ".")
-            let position = "\(path):\(error.line ?? 1)"
+            let position = "\(error.file ?? path):\(error.line ?? 1)"
             guard error.isUnsupported else {
                 throw OptionError("\(position): Invalid `\(name)`: \(error).")
             }
-            let reason = MissingFeature(named: name)?.reason ?? error.description
-            throw OptionError("\(position): Wiber does not support the key `\(name)`. \(reason)")
+            throw OptionError("\(position): Wiber does not support the key `\(name)`. \(error)")
         }
     }
 }

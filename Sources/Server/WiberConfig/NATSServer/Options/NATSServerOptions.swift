@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 import WiberShardContext
 
 /// The settings from nats-server's flags and configuration file.
@@ -20,32 +20,44 @@ package struct NATSServerOptions: Equatable, Sendable {
     var domain = ""
     package var storeDirectory: String?
     var diskQuota: UInt64?
-    package var logFile: String?
-    package var isDebug = false
-    package var isTrace = false
+    /// The value of `client_advertise`, whose port may be missing.
+    private var advertised: String?
+    /// The placement tags, sorted.
+    package private(set) var tags: [String] = []
+    package var process = ProcessOptions()
     var limits = ClientLimits()
     var lameDuck = LameDuckConfiguration()
     var tls = TLSOptions()
     var authorization = AuthorizationOptions()
+    /// Knows the keys and flags that have no effect.
+    var screen = OptionScreen()
+    /// One sentence for each value that Wiber had to change.
+    private(set) var adjustments: [String] = []
 
-    /// Applies one top-level key, in lower case.
+    /// Applies one top-level key that ``OptionBlock/server`` honors, by its usual name.
     ///
     /// - Returns: `false` if Wiber does not support the key.
     mutating func set(_ key: String, to value: SettingValue) throws(OptionError) -> Bool {
         switch key {
         case "port": setPort(try value.port())
-        case "net", "host": host = try value.host() ?? Self().host
+        case "host": host = try value.host() ?? Self().host
         case "listen":
             let address = try value.address()
             host = address.host ?? host
             setPort(address.port)
-        case "http_port", "monitor_port", "https_port": try setHTTPPort(try value.port(), key: key)
+        case "http_port", "https_port": try setHTTPPort(try value.port(), key: key)
         case "http", "https":
             let address = try value.address()
             httpHost = address.host
             try setHTTPPort(address.port, key: key)
+        case "client_advertise":
+            advertised = try value.optionalString()
+            guard advertised == nil || advertisedAddress(port: Self().port) != nil else {
+                throw OptionError("expected HOST or HOST:PORT")
+            }
         case "http_api": opensHTTPAPI = try value.flag()
-        case "server_name": serverName = try Self.nonEmpty(value)
+        case "server_name": serverName = try value.optionalString()
+        case "server_tags": for item in value.items { addTag(try item.string().lowercased()) }
         case "jetstream":
             guard case .map = value else { return try setJetStream("enabled", to: value) }
             hasJetStream = true
@@ -57,16 +69,22 @@ package struct NATSServerOptions: Equatable, Sendable {
         case "authorization":
             authorization.hasBlock = true
             try value.read { try authorization.set($0, to: $1) }
-        case "no_auth_user": authorization.anonymousUser = try value.nonEmptyString()
-        case "store_dir", "storedir": storeDirectory = try Self.nonEmpty(value)
-        case "log_file", "logfile": logFile = try Self.nonEmpty(value)
-        case "debug": isDebug = try value.flag()
-        case "trace": isTrace = try value.flag()
-        case "lame_duck_duration": lameDuck.duration = try value.duration()
-        case "lame_duck_grace_period": lameDuck.grace = try value.duration()
-        case _: return try setLimit(key, to: value)
+        case "no_auth_user": authorization.anonymousUser = try value.optionalString()
+        case "accounts": try authorization.setAccounts(value)
+        case "system_account": authorization.systemAccount = try value.optionalString()
+        case "store_dir": storeDirectory = try value.optionalString()
+        case "lame_duck_duration": lameDuck.duration = try value.duration(or: lameDuck.duration)
+        case "lame_duck_grace_period": lameDuck.grace = try value.duration(or: lameDuck.grace)
+        case _:
+            if try process.set(key, to: value) { return true }
+            return try setLimit(key, to: value)
         }
         return true
+    }
+
+    /// The address that clients are given, if it differs from the one that the server binds.
+    package func advertisedAddress(port: Int) -> HostPort? {
+        advertised.flatMap { HostPort($0, defaultPort: port) }
     }
 
     /// Applies the key that a flag stands for, which may belong to a block.
@@ -75,21 +93,27 @@ package struct NATSServerOptions: Equatable, Sendable {
         case "tls": tls.isEnabled = try value.flag()
         case "cert_file", "key_file", "ca_file", "verify": _ = try tls.set(key, to: value)
         case "user", "password", "token": _ = try authorization.set(key, to: value)
-        case _: _ = try set(key, to: value)
+        case _:
+            if let option = OptionBlock.server[key], case .ignored = option.treatment {
+                return screen.note(key, option)
+            }
+            _ = try set(key, to: value)
         }
     }
 
     /// Applies one key of the `jetstream` block, like ``set(_:to:)``.
     mutating func setJetStream(_ key: String, to value: SettingValue) throws(OptionError) -> Bool {
         switch key {
-        case "enabled", "enable": hasJetStream = try value.flag()
-        case "store_dir", "storedir", "store": storeDirectory = try Self.nonEmpty(value)
+        case "enabled": hasJetStream = try value.flag()
+        case "store_dir": storeDirectory = try value.optionalString()
         case "domain":
             domain = try value.string()
             if let rule = JetStreamSettings.rule(brokenByDomain: domain) { throw OptionError(rule) }
-        case "max_file_store", "max_file":
+        case "max_file_store":
             let range = Int(ClusterConfiguration.diskQuotaMin)...Int.max
-            diskQuota = value == .text("-1") ? nil : UInt64(try value.integer(in: range))
+            // Zero permits no file streams on nats-server, so it must not mean "unlimited".
+            let size = value == .text("0") ? .text("1") : value
+            diskQuota = try limit(key, size, in: range).map { UInt64($0) }
         case _: return false
         }
         return true
@@ -100,9 +124,10 @@ package struct NATSServerOptions: Equatable, Sendable {
         [
             "listen": "\(host):\(port)", "http": "\(httpHost ?? ""):\(httpPort ?? 0)",
             "http_api": "\(opensHTTPAPI)",
-            "server_name": serverName ?? "", "log_file": logFile ?? "",
+            "server_name": serverName ?? "", "server_tags": "\(tags)",
+            "client_advertise": advertised ?? "",
             "jetstream": "\(hasJetStream) \(domain) \(diskQuota ?? 0)",
-            "store_dir": storeDirectory ?? "", "debug": "\(isDebug || isTrace)",
+            "store_dir": storeDirectory ?? "", "log and process files": "\(process)",
             "lame_duck_duration": "\(lameDuck.duration.nanoseconds)",
             "lame_duck_grace_period": "\(lameDuck.grace.nanoseconds)", "tls": "\(tls)",
         ].mapValues { (text: String) in text.hashValue }
@@ -112,17 +137,53 @@ package struct NATSServerOptions: Equatable, Sendable {
         _ key: String,
         to value: SettingValue
     ) throws(OptionError) -> Bool {
+        let standard = ClientLimits()
         switch key {
         case "max_payload":
-            limits.payloadBytes = try value.integer(in: 1...ClientLimits.payloadBytesMax)
-        case "max_connections", "max_conn":
-            limits.connections = try value.integer(in: 1...ClientLimits.connectionsMax)
-        case "max_pending": limits.pendingBytes = try value.integer(in: (1 << 10)...Int.max)
-        case "ping_interval": limits.pingInterval = try value.duration()
-        case "ping_max": limits.pingsMax = try value.integer(in: 1...1_000)
+            let range = 1...ClientLimits.payloadBytesMax
+            limits.payloadBytes = try limit(key, value, in: range) ?? standard.payloadBytes
+        case "max_connections":
+            // With zero or less, nats-server admits no client.
+            _ = try value.integer(in: 1...Int.max)
+            let range = 1...ClientLimits.connectionsMax
+            limits.connections = try limit(key, value, in: range) ?? standard.connections
+        case "max_pending":
+            let range = (1 << 10)...Int.max
+            limits.pendingBytes = try limit(key, value, in: range) ?? standard.pendingBytes
+        case "max_subscriptions":
+            let most = standard.natsSubscriptionsPerConnection
+            limits.natsSubscriptionsPerConnection = try limit(key, value, in: 1...most) ?? most
+        case "ping_interval": limits.pingInterval = try value.duration(or: standard.pingInterval)
+        case "ping_max": limits.pingsMax = try limit(key, value, in: 1...1_000) ?? standard.pingsMax
+        case "write_deadline": limits.slowReader = try value.duration(or: standard.slowReader)
         case _: return false
         }
         return true
+    }
+
+    /// Reads a limit, and records if Wiber uses the nearest value in `range` instead.
+    private mutating func limit(
+        _ key: String,
+        _ value: SettingValue,
+        in range: ClosedRange<Int>
+    ) throws(OptionError) -> Int? {
+        let nearest = try value.limit(in: range)
+        if let nearest, try nearest != value.limit(in: 1...Int.max) {
+            adjustments.append(
+                "`\(key)` is set to \(nearest), the nearest value that Wiber allows."
+            )
+        }
+        return nearest
+    }
+
+    private mutating func addTag(_ tag: String) {
+        guard !tag.isEmpty, !tags.contains(tag) else { return }
+        guard let refusal = NodeTag.refusal(of: tags + [tag]) else {
+            tags = (tags + [tag]).sorted()
+            return
+        }
+        let note = "One of the `server_tags` is left out. \(refusal)"
+        if adjustments.last != note { adjustments.append(note) }
     }
 
     private mutating func setPort(_ number: Int) { port = number == 0 ? Self().port : number }
@@ -135,10 +196,5 @@ package struct NATSServerOptions: Equatable, Sendable {
         }
         httpPort = number == 0 ? nil : number
         tls.coversHTTP = isSecure && number != 0
-    }
-
-    private static func nonEmpty(_ value: SettingValue) throws(OptionError) -> String? {
-        let text = try value.string()
-        return text.isEmpty ? nil : text
     }
 }

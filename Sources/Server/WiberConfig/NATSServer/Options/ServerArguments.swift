@@ -4,9 +4,10 @@
 /// `=`. A Boolean flag takes a value only after `=`.
 package struct ServerArguments: Sendable {
     /// The task that the flags select.
-    package enum Action: Sendable {
+    package enum Action: Equatable, Sendable {
         case serve
         case checkFile
+        case signal(SignalRequest)
         case printVersion
         case printHelp
     }
@@ -36,6 +37,14 @@ package struct ServerArguments: Sendable {
           --tlsverify                Require TLS and a client certificate.
           --tlscacert <file>         Verify client certificates with this authority.
           -l, --log <file>           Log to this file instead of standard error.
+          --log_size_limit <bytes>   Rotate the log file at this size.
+          -T, --logtime=false        Leave the time out of log lines.
+          -P, --pid <file>           Write the process ID to this file.
+          --ports_file_dir <dir>     List the open ports in a file in this directory.
+          --client_advertise <host:port>
+                                     Give clients this address.
+          -sl, --signal <signal>[=<pid or file>]
+                                     Send reload, reopen, ldm, quit, term or stop to a server.
           -D, --debug, -V, --trace, -VV, -DV, -DVV
                                      Log debug messages.
           -v, --version              Print the nats-server version that Wiber reports to clients.
@@ -43,19 +52,25 @@ package struct ServerArguments: Sendable {
         """
 
     /// The key of the configuration file that each flag with a value sets.
-    private static let valueKeys = [
-        "a": "net", "addr": "net", "net": "net", "p": "port", "port": "port", "m": "http_port",
+    static let valueKeys = [
+        "a": "host", "addr": "host", "net": "host", "p": "port", "port": "port", "m": "http_port",
         "http_port": "http_port", "n": "server_name", "name": "server_name",
         "server_name": "server_name", "sd": "store_dir", "store_dir": "store_dir",
         "l": "log_file", "log": "log_file", "ms": "https_port", "https_port": "https_port",
         "user": "user", "pass": "password", "auth": "token", "tlscert": "cert_file",
         "tlskey": "key_file", "tlscacert": "ca_file",
+        "P": "pid_file", "pid": "pid_file", "ports_file_dir": "ports_file_dir",
+        "client_advertise": "client_advertise", "log_size_limit": "logfile_size_limit",
+        "r": "remote_syslog", "remote_syslog": "remote_syslog", "profile": "prof_port",
+        "max_traced_msg_len": "max_traced_msg_len",
     ]
     /// The key that each Boolean flag sets.
-    private static let switchKeys = [
+    static let switchKeys = [
         "js": "jetstream", "jetstream": "jetstream", "D": "debug", "debug": "debug",
         "DV": "debug", "DVV": "debug", "V": "trace", "VV": "trace", "trace": "trace",
         "tls": "tls", "tlsverify": "verify", "http_api": "http_api",
+        "T": "logtime", "logtime": "logtime", "logtime_utc": "logtime_utc", "s": "syslog",
+        "syslog": "syslog",
     ]
     private static let actions: [String: Action] = [
         "t": .checkFile, "v": .printVersion, "version": .printVersion, "h": .printHelp,
@@ -78,6 +93,11 @@ package struct ServerArguments: Sendable {
                 if let value = joined ?? rest.popFirst() { return value }
                 throw OptionError("The flag \(flag) needs a value.")
             }
+            if argument == "--", rest.isEmpty { break }
+            if ["version", "help"].contains(argument.lowercased()) {
+                action = argument.lowercased() == "help" ? .printHelp : .printVersion
+                continue
+            }
             guard flag.hasPrefix("-") else {
                 // The argument may be a password without its flag, or the rest of one.
                 let isSecret = overrides.contains {
@@ -92,11 +112,14 @@ package struct ServerArguments: Sendable {
                 overrides.append((flag, key, joined ?? "true"))
             } else if name == "c" || name == "config" {
                 file = try value()
+            } else if name == "sl" || name == "signal" {
+                action = .signal(try SignalRequest(try value()))
             } else if let asked = Self.actions[name] {
                 action = asked
             } else {
-                let reason = MissingFeature(named: name)?.reason ?? "See nats-server --help."
-                throw OptionError("Wiber does not support the flag \(flag). \(reason)")
+                throw OptionError(
+                    "Wiber does not support the flag \(flag). See nats-server --help."
+                )
             }
         }
         if action == .checkFile, file == nil { throw OptionError("The flag -t needs -c FILE.") }

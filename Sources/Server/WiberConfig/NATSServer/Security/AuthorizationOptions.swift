@@ -1,7 +1,7 @@
 import WiberAuth
 import WiberBase
 
-/// The `authorization` block, `no_auth_user`, and the flags for credentials.
+/// The `authorization` block, `no_auth_user`, the system account, and the flags for credentials.
 struct AuthorizationOptions: Equatable, Sendable {
     /// A user as the file gives it.
     private struct Entry: Equatable {
@@ -12,10 +12,10 @@ struct AuthorizationOptions: Equatable, Sendable {
 
         mutating func set(_ key: String, to value: SettingValue) throws(OptionError) -> Bool {
             switch key {
-            case "user", "username": name = try value.nonEmptyString()
-            case "pass", "password": password = Secret(try value.string())
+            case "user": name = try value.nonEmptyString()
+            case "password": password = Secret(try value.string())
             case "nkey": nkey = try value.nonEmptyString()
-            case "permissions", "permission", "authorization": permissions = try value.permissions()
+            case "permissions": permissions = try value.permissions()
             case _: return false
             }
             return true
@@ -25,6 +25,10 @@ struct AuthorizationOptions: Equatable, Sendable {
     /// Whether the file has the block, even an empty one.
     var hasBlock = false
     var anonymousUser: String?
+    /// The value of `system_account`.
+    var systemAccount: String?
+    private var accounts: [String] = []
+    private var accountUsers: [Entry] = []
     private var single = Entry()
     private var token: Secret?
     private var entries: [Entry]?
@@ -34,26 +38,88 @@ struct AuthorizationOptions: Equatable, Sendable {
     /// Applies one key, and returns `false` if Wiber does not support it.
     mutating func set(_ key: String, to value: SettingValue) throws(OptionError) -> Bool {
         switch key {
-        case "user", "username", "pass", "password": return try single.set(key, to: value)
+        case "user", "password": return try single.set(key, to: value)
         case "token": token = Secret(try value.nonEmptyString())
-        case "timeout": timeout = try value.duration()
-        case "default_permissions", "default_permission", "permissions":
-            defaultPermissions = try value.permissions()
-        case "users":
-            entries = []
-            for item in value.items {
-                var entry = Entry()
-                try item.read { try entry.set($0, to: $1) }
-                entries?.append(entry)
-            }
+        case "timeout": timeout = try value.duration(or: timeout)
+        case "default_permissions": defaultPermissions = try value.permissions()
+        case "users": entries = try Self.entries(in: value)
         case _: return false
         }
         return true
     }
 
+    /// Reads `accounts`, which is a block of accounts or a list of their names.
+    mutating func setAccounts(_ value: SettingValue) throws(OptionError) {
+        guard case .map(let settings) = value else {
+            for item in value.items { accounts.append(try item.nonEmptyString()) }
+            return
+        }
+        for account in settings {
+            accounts.append(account.key)
+            try account.value.read { key, value in
+                if key == "users" { accountUsers += try Self.entries(in: value) }
+                return key == "users"
+            }
+        }
+    }
+
+    /// The differences from nats-server that the log must mention.
+    var warnings: [String] {
+        guard !accountUsers.isEmpty else { return [] }
+        return [
+            "The users of the system account can log in, but cannot publish or subscribe. Wiber has"
+                + " no `$SYS` services."
+        ]
+    }
+
     /// Checks the users; with `mapsCertificates`, their names are names in certificates.
     func policy(mapsCertificates: Bool) throws(OptionError) -> AccessPolicy {
-        guard self != Self() || mapsCertificates else { return AccessPolicy() }
+        var users = try systemUsers(mapsCertificates: mapsCertificates)
+        let isOpen =
+            !hasBlock && !mapsCertificates && single == Entry() && token == nil && entries == nil
+            && anonymousUser == nil
+        if isOpen, users.isEmpty { return AccessPolicy() }
+        // As on nats-server, a system account alone does not close the server to other clients.
+        let everyone = User(name: "$G", proof: .none)
+        users = (isOpen ? [everyone] : try ownUsers(mapsCertificates: mapsCertificates)) + users
+        var claims = UserClaims()
+        for (number, user) in zip(1..., users) {
+            if let problem = claims.add(user) { throw OptionError("User \(number): \(problem).") }
+        }
+        var policy = AccessPolicy(
+            users: users,
+            anonymousUser: isOpen ? everyone.name.text : anonymousUser
+        )
+        guard anonymousUser == nil || entries != nil && policy.anonymousUser != nil else {
+            throw OptionError("`no_auth_user` must name one of the `users`.")
+        }
+        policy.timeout = timeout
+        policy.protectsData = !isOpen
+        return policy
+    }
+
+    /// The users of the system account, which may use no subject and have no role.
+    private func systemUsers(mapsCertificates: Bool) throws(OptionError) -> [User] {
+        let system = systemAccount ?? "$SYS"
+        if let other = accounts.first(where: { $0 != system }) {
+            throw OptionError(
+                "Wiber does not support the account '\(ConfigurationReader.shown(other))', because"
+                    + " it cannot isolate accounts. Only the system account may be in `accounts`."
+                    + " List the other users under `authorization`."
+            )
+        }
+        guard system == "$SYS" || !accounts.isEmpty else {
+            throw OptionError("`system_account` must name one of the `accounts`.")
+        }
+        let none = Permissions(publish: SubjectRules(allow: []), subscribe: SubjectRules(allow: []))
+        return try accountUsers.map { entry throws(OptionError) in
+            let proof = try Self.proof(of: entry, mapsCertificates: mapsCertificates)
+            return user(entry.name ?? entry.nkey ?? "", proof, none)
+        }
+    }
+
+    /// The users of the `authorization` block and of the flags.
+    private func ownUsers(mapsCertificates: Bool) throws(OptionError) -> [User] {
         guard !mapsCertificates || entries != nil else {
             throw OptionError("`verify_and_map` needs `users` in the `authorization` block.")
         }
@@ -67,16 +133,15 @@ struct AuthorizationOptions: Equatable, Sendable {
             let proof = try Self.proof(of: entry, mapsCertificates: mapsCertificates)
             users.append(user(entry.name ?? entry.nkey ?? "", proof, entry.permissions))
         }
-        var claims = UserClaims()
-        for (number, user) in zip(1..., users) {
-            if let problem = claims.add(user) { throw OptionError("User \(number): \(problem).") }
+        return users
+    }
+
+    private static func entries(in list: SettingValue) throws(OptionError) -> [Entry] {
+        try list.items.map { item throws(OptionError) in
+            var entry = Entry()
+            try item.read { try entry.set($0, to: $1) }
+            return entry
         }
-        var policy = AccessPolicy(users: users, anonymousUser: anonymousUser)
-        guard anonymousUser == nil || entries != nil && policy.anonymousUser != nil else {
-            throw OptionError("`no_auth_user` must name one of the `users`.")
-        }
-        policy.timeout = timeout
-        return policy
     }
 
     /// The file has no roles, so the HTTP port admits the users that may do everything anyway.

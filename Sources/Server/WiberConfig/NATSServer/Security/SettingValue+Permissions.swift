@@ -8,9 +8,9 @@ extension SettingValue {
         var responses: Permissions.Responses?
         try read { key, value in
             switch key {
-            case "publish", "pub": publish = try value.rules(allowsQueue: false)
-            case "subscribe", "sub": subscribe = try value.rules(allowsQueue: true)
-            case "allow_responses", "publish_allow_responses": responses = try value.responses()
+            case "publish": publish = try value.rules(allowsQueue: false)
+            case "subscribe": subscribe = try value.rules(allowsQueue: true)
+            case "allow_responses": responses = try value.responses()
             case _: return false
             }
             return true
@@ -44,11 +44,11 @@ extension SettingValue {
         guard case .map = self else { return try flag() ? responses : nil }
         try read { key, value in
             switch key {
-            case "max", "max_msgs", "max_messages", "max_responses":
+            case "max":
                 // nats-server takes 0 for the default, and -1 for no limit.
                 let count = try value.integer(in: -1...1_000_000_000)
                 if count != 0 { responses.count = count < 0 ? .max : count }
-            case "expires", "expiration", "ttl": responses.lifetime = try value.duration()
+            case "expires": responses.lifetime = try value.duration(or: responses.lifetime)
             case _: return false
             }
             return true

@@ -19,11 +19,24 @@ struct TLSOptions: Equatable, Sendable {
         switch key {
         case "cert_file": port.certificateFile = try value.nonEmptyString()
         case "key_file": port.keyFile = try value.nonEmptyString()
-        case "ca_file": port.authorityFile = try value.nonEmptyString()
+        case "ca_file": port.authorityFile = try value.optionalString()
         case "verify": port.requiresCertificate = try value.flag()
         case "verify_and_map": mapsUsers = try value.flag()
-        case "timeout": timing.timeout = try value.duration()
-        case "handshake_first", "first", "immediate":
+        case "timeout": timing.timeout = try value.duration(or: timing.timeout)
+        case "min_version":
+            guard ["1.2", "1.3"].contains(try value.string()) else {
+                throw OptionError("expected \"1.2\" or \"1.3\"")
+            }
+            port.requiresVersion13 = value == .text("1.3")
+        case "certs":
+            guard value.items.count == 1 else {
+                throw OptionError("expected one certificate, which may have several names")
+            }
+            try value.items[0].read {
+                guard ["cert_file", "key_file"].contains($0) else { return false }
+                return try set($0, to: $1)
+            }
+        case "handshake_first":
             guard let handshake = TLSSettings.Handshake(try value.string()) else {
                 throw OptionError(TLSSettings.Handshake.syntax)
             }

@@ -8,16 +8,26 @@ extension SettingValue {
             let key = setting.key.lowercased()
             var failure = OptionError("Remove it.")
             do {
-                if try apply(key, setting.value) { continue }
+                if try apply(key, setting.value) || setting.isVariable { continue }
                 failure.isUnsupported = true
             } catch {
                 failure = error as? OptionError ?? OptionError("\(error)")
             }
-            failure.keys.insert(String(key.prefix(64)), at: 0)
+            failure.keys.insert(setting.followsSecret ? "…" : String(key.prefix(64)), at: 0)
             failure.line = failure.line ?? setting.line
+            if failure.file == nil, !setting.file.isEmpty { failure.file = setting.file }
             throw failure
         }
     }
+
+    /// The value of a key in lower case, if this is a block that has it.
+    subscript(key: String) -> SettingValue? {
+        guard case .map(let settings) = self else { return nil }
+        return settings.last { $0.key.lowercased() == key }?.value
+    }
+
+    /// Whether this is empty text, an empty list or an empty block.
+    var isEmpty: Bool { [.text(""), .list([]), .map([])].contains(self) }
 
     /// The items of a list, or else the value itself.
     var items: [SettingValue] { if case .list(let items) = self { items } else { [self] } }

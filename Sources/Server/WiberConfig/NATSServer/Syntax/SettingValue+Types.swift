@@ -8,13 +8,16 @@ extension SettingValue {
     private static let units: [String: Int] = {
         var units = ["": 1]
         var (decimal, binary) = (1, 1)
-        for letter in ["k", "m", "g", "t", "p"] {
+        for letter in ["k", "m", "g", "t", "p", "e"] {
             (decimal, binary) = (decimal * 1_000, binary << 10)
             units[letter] = decimal
             for suffix in ["b", "i", "ib"] { units[letter + suffix] = binary }
         }
         return units
     }()
+
+    /// The durations that settings may have, in nanoseconds.
+    private static let durations = 1e8...86_400e9
 
     func string() throws(OptionError) -> String {
         guard case .text(let text) = self, text.utf8.count <= 1_024,
@@ -27,6 +30,12 @@ extension SettingValue {
         guard self != .text("") else { throw OptionError("expected non-empty text") }
         return try string()
     }
+
+    /// The text, or `nil` if it is empty.
+    func optionalString() throws(OptionError) -> String? { self == .text("") ? nil : try string() }
+
+    /// Whether this is a Boolean that is false.
+    var isFalse: Bool { (try? flag()) == false }
 
     func flag() throws(OptionError) -> Bool {
         switch try string().lowercased() {
@@ -51,15 +60,45 @@ extension SettingValue {
         throw OptionError("expected a whole number from \(range.lowerBound) \(end)")
     }
 
+    /// The nearest number in `range`, or `nil` for zero or less, which select the default.
+    func limit(in range: ClosedRange<Int>) throws(OptionError) -> Int? {
+        guard let number = try? integer(in: Int.min...Int.max) else {
+            throw OptionError("expected a whole number, which may have a unit such as MB")
+        }
+        return number > 0 ? min(max(number, range.lowerBound), range.upperBound) : nil
+    }
+
     /// A duration from 100 ms to 24 hours; a number without a unit means seconds.
     func duration() throws(OptionError) -> Instant.Span {
+        guard let nanoseconds = try nanoseconds(), Self.durations.contains(nanoseconds) else {
+            throw OptionError("expected a duration from 100ms to 24h")
+        }
+        return Instant.Span(nanoseconds: UInt64(nanoseconds.rounded()))
+    }
+
+    /// The nearest duration from 100 ms to 24 hours, or `standard` for zero.
+    func duration(or standard: Instant.Span) throws(OptionError) -> Instant.Span {
+        guard let nanoseconds = try nanoseconds() else {
+            throw OptionError("expected a duration, such as \"10s\"")
+        }
+        let nearest = min(max(nanoseconds, Self.durations.lowerBound), Self.durations.upperBound)
+        return nanoseconds == 0 ? standard : Instant.Span(nanoseconds: UInt64(nearest.rounded()))
+    }
+
+    /// Parses seconds, or terms with units and fractions such as `1m1.5s`.
+    private func nanoseconds() throws(OptionError) -> Double? {
         let text = try string()
-        let bare = Double(text).flatMap { UInt64(exactly: ($0 * 1e9).rounded()) }
-        guard let nanoseconds = bare ?? Quantities.nanoseconds(text),
-            case let span = Instant.Span(nanoseconds: nanoseconds),
-            span >= .milliseconds(100), span <= .seconds(86_400)
-        else { throw OptionError("expected a duration from 100ms to 24h") }
-        return span
+        var rest = (text.contains(where: \.isLetter) ? text : text + "s")[...]
+        var sum = 0.0
+        repeat {
+            let digits = rest.prefix { $0.isNumber || $0 == "." }
+            let unit = rest.dropFirst(digits.count).prefix(while: \.isLetter)
+            guard let number = Double(digits), let factor = Quantities.nanoseconds("1" + unit)
+            else { return nil }
+            sum += number * Double(factor)
+            rest = rest[unit.endIndex...]
+        } while !rest.isEmpty
+        return sum
     }
 
     /// A port; -1 means any free port, and 0 the default.

@@ -12,6 +12,15 @@ struct Setting: Equatable {
     var value: SettingValue
     /// The line of the key, counted from 1.
     var line: Int
+    /// The path of the file that has the key.
+    var file = ""
+    /// Whether the file uses the key as a variable, in which case it need not be an option.
+    var isVariable = false
+    /// Whether the key may be the rest of an unquoted password, which no error must show.
+    var followsSecret = false
+
+    /// The place of the key, for errors.
+    var position: String { "\(file):\(line)" }
 }
 
 /// The reason why the server cannot start with the given flags and file.
@@ -22,6 +31,8 @@ package struct OptionError: Error, CustomStringConvertible {
     var keys: [String] = []
     /// The line of the refused key.
     var line: Int?
+    /// The path of the file that has the refused key.
+    var file: String?
     /// Whether the key itself is refused, and not its value.
     var isUnsupported = false
 

@@ -3,135 +3,218 @@ import WiberAuth
 /// Parses the syntax of nats-server's configuration file, which includes JSON.
 ///
 ///     # A comment. So is a line that starts with two slashes.
-///     port: 4222
-///     server_name = "n1"
-///     jetstream { domain: hub, store_dir: '/var/lib/nats' }
+///     STORE = '/var/lib/nats'
+///     server_name: $HOSTNAME
+///     jetstream { domain: hub; store_dir: $STORE }
+///     include ./users.conf
 ///
-/// Variables are refused. An `include` is read as an ordinary key, which the caller refuses.
+/// 1. A key replaces an earlier key of its block that has exactly the same spelling.
+///
+/// 2. A variable is an earlier key of an enclosing block, or else an environment variable, whose
+///    text is parsed as a value.
+///
+/// 3. An included file adds its keys to the block, and does not see the variables of its parent.
 struct SettingsParser {
-    /// The deepest nesting of maps and lists, which bounds the recursion.
+    /// The deepest nesting of maps, lists, files and environment variables.
     static let depthMax = 32
+    /// The most values in a file, where each use of a variable counts as all its values.
+    static let valuesMax = 1_000_000
+    /// The most times that a file includes another, directly or not.
+    static let includesMax = 1_000
 
-    private var rest: ArraySlice<Unicode.Scalar>
-    private var line = 1
+    private static let secretKeys = ["pass", "password", "token"]
+
+    /// The settings of a block that is still open.
+    private struct Scope {
+        var settings: [Setting] = []
+        var indexOfKey: [String: Int] = [:]
+
+        mutating func add(_ setting: Setting) {
+            let index = indexOfKey[setting.key] ?? settings.count
+            indexOfKey[setting.key] = index
+            if index < settings.count {
+                settings[index] = setting
+            } else {
+                settings.append(setting)
+            }
+        }
+    }
+
+    /// The remaining work that a file and all that it refers to may cause.
+    private struct Budget {
+        var bytes = SettingsSource.lengthMax
+        var values = valuesMax
+        var includes = includesMax
+    }
+
+    private let source: SettingsSource
+    private let path: String
+    private var scanner: SettingsScanner
+    private var budget: Budget
+    /// The open blocks, outermost first.
+    private var scopes = [Scope()]
 
     /// Returns the top-level settings in the order of the file.
-    static func parse(_ text: String) throws(OptionError) -> [Setting] {
-        var parser = SettingsParser(rest: Array(text.unicodeScalars)[...])
-        parser.skipSpace()
-        let settings = try parser.entries(until: parser.take("{") ? "}" : nil, depth: 0)
-        parser.skipSpace()
-        guard parser.rest.isEmpty else { throw parser.expected("the end of the file") }
-        return settings
-    }
-
-    /// Reads settings up to and including `end`, or to the end of the file.
-    private mutating func entries(
-        until end: Unicode.Scalar?,
-        depth: Int
+    static func parse(
+        _ bytes: [UInt8],
+        path: String,
+        source: SettingsSource = SettingsSource()
     ) throws(OptionError) -> [Setting] {
-        var settings: [Setting] = []
+        let scanner = SettingsScanner(bytes, origin: nil)
+        var parser = Self(source: source, path: path, scanner: scanner, budget: Budget())
+        try parser.spend(bytes)
+        return try parser.document(depth: 0)
+    }
+
+    /// Reads settings, any of which may be in braces that open no block of their own.
+    private mutating func document(depth: Int) throws(OptionError) -> [Setting] {
         while true {
-            skipSpace(and: ",;")
-            if end.map({ take($0) }) ?? rest.isEmpty { return settings }
-            let start = line
-            let key = try quoted() ?? word(endingAt: ":={}[],;")
-            guard !key.isEmpty else { throw expected(end == nil ? "a key" : "a key or '}'") }
-            skipSpace()
-            if take(":") || take("=") {
-                skipSpace()
-            } else if let last = settings.last, last.line == start, rest.first != "{",
-                ["pass", "password", "token"].contains(last.key.lowercased())
-            {
-                // The word may be the rest of a secret, which an error about a key would show.
-                throw failure("unexpected text after a password or token. Put it in quotes")
-            }
-            settings.append(Setting(key: key, value: try value(depth: depth), line: start))
+            // nats-server accepts a closing brace too many.
+            scanner.skipGap(and: ",;}")
+            if scanner.isAtEnd { return scopes[0].settings }
+            if scanner.take("{") { try entries(depth: depth) } else { try entry(depth: depth) }
         }
     }
 
-    private mutating func value(depth: Int) throws(OptionError) -> SettingValue {
-        guard depth < Self.depthMax else { throw failure("the values are nested too deeply") }
-        if take("{") { return .map(try entries(until: "}", depth: depth + 1)) }
-        if take("[") { return .list(try items(depth: depth + 1)) }
-        if let text = try quoted() { return .text(text) }
-        let text = word(endingAt: "}],;")
-        guard !text.isEmpty else { throw expected("a value") }
-        guard text != ":", text != "=" else { throw failure("expected a value, found '\(text)'") }
-        guard !text.hasPrefix("$") || Secret(text).isHash else {
-            throw failure(
-                "variables are not supported. Write the value itself, or put it in quotes"
-            )
+    /// Reads settings up to and including a closing brace.
+    private mutating func entries(depth: Int) throws(OptionError) {
+        while true {
+            scanner.skipGap(and: ",;")
+            if scanner.take("}") { return }
+            guard !scanner.isAtEnd else { throw scanner.failure("a block has no closing '}'") }
+            try entry(depth: depth)
         }
-        return .text(text)
+    }
+
+    private mutating func entry(depth: Int) throws(OptionError) {
+        let (line, isQuoted) = (scanner.line, scanner.isAt(anyOf: "\"'"))
+        let key = try scanner.key()
+        if !isQuoted, key.lowercased() == "include", scanner.isAt(anyOf: " \t") {
+            try include(try scanner.fileName(), depth: depth)
+            return try scanner.endValue()
+        }
+        scanner.skipSpace()
+        guard !scanner.isAtEnd else { throw scanner.failure("expected a value") }
+        let hasSeparator = scanner.take(":") || scanner.take("=")
+        // Only inside a block may the value be on the line after its separator.
+        if scopes.count > 1 { scanner.skipSpace() } else { scanner.skipBlanks() }
+        let value = try value(depth: depth, isSecret: Self.secretKeys.contains(key.lowercased()))
+        var setting = Setting(key: key, value: value, line: line, file: path)
+        if !hasSeparator, let last = scopes.last?.settings.last, last.line == line {
+            setting.followsSecret = Self.secretKeys.contains(last.key.lowercased())
+        }
+        scopes[scopes.count - 1].add(setting)
+    }
+
+    private mutating func value(depth: Int, isSecret: Bool) throws(OptionError) -> SettingValue {
+        try spendValue(depth: depth)
+        let value: SettingValue
+        if scanner.take("{") {
+            scopes.append(Scope())
+            try entries(depth: depth + 1)
+            value = .map(scopes.removeLast().settings)
+        } else if scanner.take("[") {
+            value = .list(try items(depth: depth + 1))
+        } else if let text = try scanner.delimitedString() {
+            value = .text(text)
+        } else {
+            guard !scanner.isAt(anyOf: "\r\n]}") else { throw scanner.failure("expected a value") }
+            let isVariable = scanner.isAt(anyOf: "$")
+            let word = try scanner.word()
+            value =
+                isVariable && !Secret(word).isHash
+                ? try variable(String(word.dropFirst()), depth: depth, isSecret: isSecret)
+                : .text(word)
+        }
+        try scanner.endValue()
+        return value
     }
 
     private mutating func items(depth: Int) throws(OptionError) -> [SettingValue] {
         var items: [SettingValue] = []
         while true {
-            skipSpace(and: ",")
-            if take("]") { return items }
-            items.append(try value(depth: depth))
+            scanner.skipGap(and: ",")
+            if scanner.take("]") { return items }
+            guard !scanner.isAtEnd, !scanner.isAt(anyOf: ";") else {
+                throw scanner.failure("expected a value or ']'")
+            }
+            items.append(try value(depth: depth, isSecret: false))
         }
     }
 
-    /// Reads a string in quotes, or returns `nil` if none starts here.
-    ///
-    /// Only double quotes know escapes.
-    private mutating func quoted() throws(OptionError) -> String? {
-        guard let quote = rest.first, take("\"") || take("'") else { return nil }
-        let escapes: [Unicode.Scalar: Unicode.Scalar] = [
-            "n": "\n", "r": "\r", "t": "\t", "\"": "\"", "\\": "\\", "/": "/",
-        ]
-        var text = ""
-        while !take(quote) {
-            guard var next = rest.popFirst(), next != "\n" else {
-                throw failure("a string has no closing quote")
-            }
-            if next == "\\", quote == "\"" {
-                guard let escaped = rest.popFirst().flatMap({ escapes[$0] }) else {
-                    throw failure(#"invalid escape. Use \n, \r, \t, \" or \\"#)
-                }
-                next = escaped
-            }
-            text.unicodeScalars.append(next)
+    private mutating func variable(
+        _ name: String,
+        depth: Int,
+        isSecret: Bool
+    ) throws(OptionError) -> SettingValue {
+        for level in scopes.indices.reversed() {
+            guard let index = scopes[level].indexOfKey[name] else { continue }
+            scopes[level].settings[index].isVariable = true
+            let value = scopes[level].settings[index].value
+            try spend(value, depth: depth)
+            return value
         }
-        return text
+        guard let text = source.environment[name] else {
+            // The name may be a password that starts with a dollar sign.
+            let isShown = !isSecret || name.allSatisfy { $0.isUppercase || $0 == "_" }
+            let shown = isShown ? "$" + ConfigurationReader.shown(name) : "in a password or token"
+            throw scanner.failure(
+                "the variable \(shown) is not set. Set it, or use quotes if it is no variable"
+            )
+        }
+        let bytes = Array("value=\(text)".utf8)
+        let settings = try nested(bytes, path: path, origin: "$" + name, depth: depth)
+        return settings.first?.value ?? .text("")
     }
 
-    /// Reads up to white space or one of `ends`.
-    private mutating func word(endingAt ends: String) -> String {
-        let word = rest.prefix { !$0.properties.isWhitespace && !ends.unicodeScalars.contains($0) }
-        rest = rest.dropFirst(word.count)
-        return String(String.UnicodeScalarView(word))
-    }
-
-    /// Skips white space, comments and the given separators.
-    private mutating func skipSpace(and separators: String = "") {
-        while let next = rest.first {
-            if next == "#" || rest.starts(with: ["/", "/"]) {
-                rest = rest.drop { $0 != "\n" }
-            } else if next.properties.isWhitespace || separators.unicodeScalars.contains(next) {
-                if next == "\n" { line += 1 }
-                rest = rest.dropFirst()
-            } else {
-                return
-            }
+    private mutating func include(_ name: String, depth: Int) throws(OptionError) {
+        budget.includes -= 1
+        guard budget.includes >= 0, depth + 1 < Self.depthMax else {
+            throw scanner.failure("too many included files. Check whether a file includes itself")
+        }
+        let file = SettingsSource.path(of: name, includedBy: path)
+        guard let bytes = source.read(file) else {
+            throw scanner.failure("cannot read the included file \(file)")
+        }
+        for setting in try nested(bytes, path: file, origin: file, depth: depth) {
+            scopes[scopes.count - 1].add(setting)
         }
     }
 
-    private mutating func take(_ scalar: Unicode.Scalar) -> Bool {
-        guard rest.first == scalar else { return false }
-        rest = rest.dropFirst()
-        return true
+    /// Parses another text, with variables of its own and the same budget.
+    private mutating func nested(
+        _ bytes: [UInt8],
+        path: String,
+        origin: String,
+        depth: Int
+    ) throws(OptionError) -> [Setting] {
+        try spend(bytes)
+        let scanner = SettingsScanner(bytes, origin: origin)
+        var parser = Self(source: source, path: path, scanner: scanner, budget: budget)
+        defer { budget = parser.budget }
+        return try parser.document(depth: depth + 1)
     }
 
-    private func expected(_ what: String) -> OptionError {
-        let found = rest.first.map { "'\($0.escaped(asASCII: false))'" } ?? "the end of the file"
-        return failure("expected \(what), found \(found)")
+    private mutating func spend(_ bytes: [UInt8]) throws(OptionError) {
+        budget.bytes -= bytes.count
+        guard budget.bytes >= 0 else { throw scanner.failure("the configuration exceeds 8 MiB") }
     }
 
-    private func failure(_ reason: String) -> OptionError {
-        OptionError("Parse error on line \(line): \(reason).")
+    /// Counts a variable's value as if it were written out, since its readers will walk all of it.
+    private mutating func spend(_ value: SettingValue, depth: Int) throws(OptionError) {
+        try spendValue(depth: depth)
+        switch value {
+        case .text: break
+        case .list(let items): for item in items { try spend(item, depth: depth + 1) }
+        case .map(let settings): for item in settings { try spend(item.value, depth: depth + 1) }
+        }
+    }
+
+    private mutating func spendValue(depth: Int) throws(OptionError) {
+        budget.values -= 1
+        guard budget.values >= 0 else { throw scanner.failure("there are too many values") }
+        guard depth < Self.depthMax else {
+            throw scanner.failure("the values or variables are nested too deeply")
+        }
     }
 }

@@ -497,9 +497,9 @@ targets += folder(
                 "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase", "WiberBench",
                 "WiberClient", "WiberClientProtocols", "WiberConfig", "WiberConsole",
                 "WiberConsumer", "WiberCredentials", "WiberHTTP", "WiberJSON", "WiberJetStream",
-                "WiberLog", "WiberNIO", "WiberNode", "WiberProcess", "WiberServer",
-                "WiberShardContext", "WiberSim", "WiberTime", "ArgumentParser", "HTTPTypes",
-                "Hummingbird", "NIOCore", "NIOPosix", "UnixSignals",
+                "WiberLog", "WiberNIO", "WiberNode", "WiberPeerProtocol", "WiberProcess",
+                "WiberServer", "WiberShardContext", "WiberSim", "WiberTime", "ArgumentParser",
+                "HTTPTypes", "Hummingbird", "NIOCore", "NIOPosix", "UnixSignals",
             ]
         ),
         executable(

@@ -10,7 +10,7 @@ import WiberShardContext
 ///
 /// 2. An accepted file has distinct users, and all paths that its TLS settings need.
 ///
-/// 3. An accepted file that starts with `authorization` requires authentication.
+/// 3. An accepted file whose first key is `authorization` requires authentication.
 enum ConfigurationProbe {
     static func check(_ bytes: UnsafeRawBufferPointer) {
         let text = String(decoding: bytes, as: UTF8.self)
@@ -20,8 +20,10 @@ enum ConfigurationProbe {
         ]
         for case let cluster? in results {
             check(cluster)
-            guard bytes.starts(with: "authorization".utf8) else { continue }
-            invariant(cluster.access.isEnabled, "authorization is never ignored")
+            guard text.prefix(while: { !" :=\t\n".contains($0) }) == "authorization" else {
+                continue
+            }
+            invariant(cluster.access.protectsData, "authorization is never ignored")
         }
     }
 

@@ -156,7 +156,84 @@ extension EndToEnd {
             let client = try NATSSocket(port: port)
             server.signal(SIGUSR2)
             try eventually("INFO with ldm") { try client.line().contains(#""ldm":true"#) }
-            #expect(try server.end(SIGTERM) == .code(0))
+            #expect(try server.end(SIGINT) == .code(0))
+        }
+
+        @Test func `other programs find and signal the server through its files`() throws {
+            let dropIn = try DropIn()
+            let http = try FreePorts.take(1)[0]
+            try dropIn.write("max_payload: 1KB", to: "limits.conf")
+            try dropIn.write(
+                """
+                pid_file: pid, ports_file_dir: ".", logtime: false, max_control_line: 512
+                jetstream { store_dir: $TMPDIR, unique_tag: az }, server_tags: "az:1"
+                lame_duck_grace_period: "100s"
+                include limits.conf
+                """,
+                to: "n.conf"
+            )
+            let (server, port) = try dropIn.start("-c", "n.conf", "-m", "\(http)")
+            let log = try dropIn.read("1.err")
+            #expect(log.hasPrefix("[\(server.pid)] [INF] "))
+            #expect(log.ranges(of: "`max_control_line` has no effect").count == 1)
+            let ports = "nats-server_\(server.pid).ports"
+            try eventually("the ports file") {
+                try dropIn.read(ports).contains(#""nats":["nats://127.0.0.1:\#(port)"]"#)
+            }
+            let pages = [
+                "/varz": #""store_dir":"\#(dropIn.folder.path)""#, "/leafz": #""leafs":[]"#,
+                "/gatewayz": #""inbound_gateways":{}"#, "/accstatz?unused=1": #""acc":"$G""#,
+                "/accountz?acc=%24G": #""jetstream_enabled":true"#,
+            ]
+            for (path, field) in pages {
+                #expect(try HTTP.get(path, port: http).text.contains(field), "\(path)")
+            }
+            let created = try request("$JS.API.STREAM.CREATE.s", #"{"name":"s"}"#, port: port)
+            #expect(created.contains(#""wiber.spread":"az""#), "\(created)")
+
+            try dropIn.write("max_payload: 2KB", to: "limits.conf")
+            #expect(try dropIn.run("--signal", "reload=\(server.pid)").isSuccess)
+            try eventually("the new limit") {
+                try NATSSocket(port: port).info.contains(#""max_payload":2048"#)
+            }
+
+            // Kubernetes runs this command, and then sends SIGTERM.
+            let client = try NATSSocket(port: port)
+            #expect(try dropIn.run("-sl=ldm=pid").isSuccess)
+            try eventually("INFO with ldm") { try client.line().contains(#""ldm":true"#) }
+            server.signal(SIGTERM)
+            #expect(try dropIn.run("-sl=reopen=pid").isSuccess)
+            try eventually("the later signal") { try dropIn.read("1.err").contains("reopened") }
+            try client.send("PING\r\n")
+            try eventually("PONG") { try client.line() == "PONG" }
+            #expect(try server.end(SIGINT) == .code(0))
+            #expect(!FileManager.default.fileExists(atPath: dropIn.path(ports)))
+        }
+
+        @Test func `a system account leaves the server open, and confines its users`() throws {
+            let dropIn = try DropIn()
+            let http = try FreePorts.take(1)[0]
+            let account = "accounts { $SYS { users: [{ user: sys, password: p }] } }"
+            try dropIn.write(account, to: "n.conf")
+            let (server, port) = try dropIn.start("-js", "-c", "n.conf", "-m", "\(http)")
+            #expect(try request("$JS.API.INFO", port: port).contains("account_info_response"))
+            #expect(try HTTP.get("/varz", port: http).text.contains("in_msgs"))
+            #expect(try HTTP.get("/api/logs", port: http).status == 403)
+            let login = #"CONNECT {"verbose":false,"user":"sys","pass":"p"}"# + "\r\n"
+            let system = try NATSSocket(port: port, connect: login)
+            for command in ["SUB > 1\r\n", "PUB $JS.API.INFO _INBOX.r 0\r\n\r\n"] {
+                try system.send(command)
+                #expect(try system.line().contains("Permissions Violation"))
+            }
+
+            try dropIn.write(account + "\nauthorization { token: t }", to: "n.conf")
+            server.signal(SIGHUP)
+            try eventually("the login") { try HTTP.get("/api/logs", port: http).status == 401 }
+            try dropIn.write(account, to: "n.conf")
+            server.signal(SIGHUP)
+            try eventually("the warning") { try dropIn.read("1.err").contains("old users stay") }
+            #expect(throws: (any Error).self) { try NATSSocket(port: port) }
+            try server.end(SIGTERM)
         }
 
         @Test func `users close both ports, and SIGHUP replaces them`() throws {
@@ -275,7 +352,8 @@ extension EndToEnd {
                 "[FTL] Error listening on port: 0.0.0.0:\(port)": try dropIn.run("-p", "\(port)"),
                 "nats-server: Parse error on line 1": try dropIn.run("-c", "file"),
                 "storage directory is not a directory": try dropIn.run("-p=-1", "-js", "-sd=file"),
-                "flag --routes": try dropIn.run("--routes", "nats://127.0.0.1:1"),
+                "flag --colour": try dropIn.run("--colour"),
+                "Could not write pidfile": try dropIn.run("-p=-1", "-P", "file/pid"),
             ]
             for (words, command) in failures {
                 #expect(command.exit == .code(1) && command.errors.contains(words), "\(command)")

@@ -51,6 +51,8 @@ struct HTTPRouteCase {
 
     private static let reader: [Self] = [
         Self("GET /metrics"), Self("GET /varz"), Self("GET /routez"), Self("GET /timez"),
+        Self("GET /gatewayz"), Self("GET /leafz"), Self("GET /accountz"), Self("GET /accstatz"),
+        Self("GET /subscriptionsz"),
         Self("GET /connz", query: "?state=any&auth=1&subs=detail"),
         Self("GET /subsz", query: "?subs=1"), Self("GET /jsz", query: "?consumers=1&config=1"),
         Self("GET /api/routes"), Self("GET /api/console"), Self("GET /api/cluster"),

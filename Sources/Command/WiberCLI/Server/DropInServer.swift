@@ -1,8 +1,11 @@
 import Foundation
+import WiberAuth
 import WiberClientProtocols
 import WiberConfig
+import WiberCredentials
 import WiberLog
 import WiberNIO
+import WiberPeerProtocol
 import WiberServer
 import WiberShardContext
 
@@ -22,8 +25,9 @@ struct DropInServer {
             case .printHelp: print(ServerArguments.usage)
             case .printVersion: print("\(programName): v\(ServerInfo.protocolVersion)")
             case .checkFile:
-                _ = try arguments.options()
+                try check(try arguments.options().configuration())
                 printError("\(programName): configuration file \(arguments.file ?? "") is valid")
+            case .signal(let request): try ServerProcess.send(request)
             case .serve:
                 return await Self(arguments: arguments, options: try arguments.options()).serve()
             }
@@ -34,6 +38,15 @@ struct DropInServer {
         }
     }
 
+    /// Loads the certificates, as nats-server does for `-t`, and prints the warnings.
+    private static func check(_ cluster: ClusterConfiguration) throws {
+        var tls = cluster.tls
+        // Whether a node's certificate fits depends on the cluster that it joins.
+        tls.peers = nil
+        _ = try TLSContexts(tls, node: NodeIdentity(cluster: "", node: ""), access: cluster.access)
+        for warning in cluster.warnings { printError("\(programName): warning: \(warning)") }
+    }
+
     private func serve() async -> Int32 {
         do {
             let client = try ReservedPort(address(options.host, options.port, .clients))
@@ -41,7 +54,7 @@ struct DropInServer {
                 try ReservedPort(address(options.httpHost ?? options.host, $0, .http))
             }
             defer { withExtendedLifetime((client, http)) {} }
-            try await withStore { try await runner(in: $0, client.address, http?.address).run() }
+            try await withStore { try await run(try runner(in: $0, client.address, http?.address)) }
             return 0
         } catch {
             ExitDeadline.set(seconds: 2)
@@ -51,6 +64,25 @@ struct DropInServer {
             }
             Self.printError(LogFormat.nats.fatalLine(text))
             return 1
+        }
+    }
+
+    /// Runs the node, and tells other programs its process ID and its ports.
+    private func run(_ runner: NodeRunner) async throws {
+        let process = ServerProcess(options: options.process)
+        try process.writeID()
+        defer { process.removePorts() }
+        let (host, httpHost) = (options.host, options.httpHost ?? options.host)
+        let tls = runner.configuration.tls
+        try await runner.run { ports in
+            let scheme = tls.clients == nil ? "nats" : "tls"
+            var urls = ["nats": [ServerProcess.url(scheme, host: host, port: ports.client)]]
+            if ports.http != 0 {
+                let scheme = tls.http == nil ? "http" : "https"
+                urls["monitoring"] = [ServerProcess.url(scheme, host: httpHost, port: ports.http)]
+            }
+            urls["cluster"] = ports.peer.map { [ServerProcess.url("nats", host: host, port: $0)] }
+            try process.writePorts(urls)
         }
     }
 
@@ -97,8 +129,11 @@ struct DropInServer {
         cluster.nodes[0].listen = client.host
         cluster.nodes[0].port = client.port
         cluster.nodes[0].httpPort = http?.port ?? 0
+        cluster.nodes[0].advertised.client = options.advertisedAddress(port: client.port)
         var node = try cluster.node(cluster.nodes[0].name)
         node.serverName = options.serverName ?? "wiber-\(client.port)"
+        node.tags = options.tags
+        node.storeDirectory = options.storeDirectory ?? folder
         var runner = NodeRunner(
             configuration: node,
             directory: folder + "/" + node.nodeName,
@@ -111,6 +146,10 @@ struct DropInServer {
         runner.complete(from: cluster)
         runner.readConfiguration = { [arguments] _ in try arguments.options().configuration() }
         runner.logFile = options.process.logFile
+        if let size = options.process.logFileSizeMax { runner.logRotation.sizeMax = size }
+        if let count = options.process.logFilesMax { runner.logRotation.filesMax = count }
+        runner.logsTime = options.process.logsTime
+        runner.finishesLameDuck = true
         runner.listeners.http = http.map { .at($0.host) } ?? .off
         runner.listeners.waitsUntilReady = true
         runner.listeners.isDualStack = true

@@ -12,7 +12,7 @@ struct RouteRule: Sendable {
         (role, isAudited) =
             if Self.open.contains(route) {
                 (nil, false)
-            } else if Self.reading.contains(route) {
+            } else if Self.reading.contains(route) || Self.natsPages.contains(route) {
                 (.reader, false)
             } else if Self.writing.contains(route) {
                 (.operator, false)
@@ -27,14 +27,17 @@ struct RouteRule: Sendable {
     /// Whether a route changes nothing, starts no process, and reveals no message and no log line.
     ///
     /// An unlisted route does not count as such.
-    static func isMonitoring(_ route: String) -> Bool { monitoring.contains(route) }
+    static func isMonitoring(_ route: String) -> Bool {
+        monitoring.contains(route) || natsPages.contains(route)
+    }
+
+    private static let natsPages = Set(MonitoringRoutes.natsPaths.map { "GET " + $0 })
 
     private static let monitoring: Set<String> = [
         notFound, "GET /healthz", "GET /livez", "GET /readyz",
         "GET /", "GET /console.js", "GET /console.css",
         "GET /api/console", "GET /api/login", "GET /api/routes",
-        "GET /metrics", "GET /varz", "GET /connz", "GET /subsz", "GET /routez", "GET /jsz",
-        "GET /timez", "GET /api/stats", "GET /api/cluster",
+        "GET /metrics", "GET /timez", "GET /api/stats", "GET /api/cluster",
         "GET /api/nodes/{name}/stats", "GET /api/nodes/{name}/connz", "GET /api/nodes/{name}/timez",
         "GET /api/topics", "GET /api/topics/{name}",
         "GET /api/consumers", "GET /api/topics/{name}/consumers",
@@ -49,8 +52,7 @@ struct RouteRule: Sendable {
 
     private static let reading: Set<String> = [
         notFound, "GET /api/routes", "GET /api/console",
-        "GET /metrics", "GET /varz", "GET /connz", "GET /subsz", "GET /routez", "GET /jsz",
-        "GET /timez", "GET /api/stats", "GET /api/logs", "GET /api/cluster",
+        "GET /metrics", "GET /timez", "GET /api/stats", "GET /api/logs", "GET /api/cluster",
         "GET /api/nodes/{name}/stats", "GET /api/nodes/{name}/logs",
         "GET /api/nodes/{name}/connz", "GET /api/nodes/{name}/timez",
         "GET /api/topics", "GET /api/topics/{name}", "GET /api/topics/{name}/history",

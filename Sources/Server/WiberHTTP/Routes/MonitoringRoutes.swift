@@ -23,6 +23,12 @@ final class RequestCounts: Sendable {
 
 /// The monitoring pages: those that nats-server's tools read, and `/timez`.
 struct MonitoringRoutes: Sendable {
+    /// The pages that nats-server also has, apart from its health probe.
+    static let natsPaths = [
+        "/varz", "/connz", "/subsz", "/subscriptionsz", "/routez", "/jsz", "/gatewayz", "/leafz",
+        "/accountz", "/accstatz",
+    ]
+
     let host: ShardHost
     let api: JetStreamCalls
     let requests: RequestCounts
@@ -36,7 +42,10 @@ struct MonitoringRoutes: Sendable {
         page("/routez", router) { _ in .json(try await host.inspect { $0.routezJSON() }) }
         page("/timez", router) { _ in .json(try await host.inspect { $0.timeJSON() }) }
         page("/connz", router) { query in .json(try await host.inspect { $0.connzJSON(query) }) }
-        page("/subsz", router) { query in .json(try await host.inspect { $0.subszJSON(query) }) }
+        for path in ["/subsz", "/subscriptionsz"] {
+            page(path, router) { query in .json(try await host.inspect { $0.subszJSON(query) }) }
+        }
+        addAccountPages(to: router)
         router.get("/jsz") { request, _ in
             requests.count("/jsz")
             return try await JetStreamFailure.responding {
@@ -44,6 +53,33 @@ struct MonitoringRoutes: Sendable {
                 let summary = try await host.inspect { $0.jetStreamSummary() }
                 return .json(try await page.json(summary, api))
             }
+        }
+    }
+
+    private func addAccountPages(to router: Router<BasicRequestContext>) {
+        @Sendable func summary(for path: String) async throws -> AccountSummary {
+            requests.count(path)
+            return try await host.inspect { $0.accountSummary() }
+        }
+        router.get("/gatewayz") { _, _ in
+            Response.json(try await summary(for: "/gatewayz").gatewayzJSON)
+        }
+        router.get("/leafz") { _, _ in Response.json(try await summary(for: "/leafz").leafzJSON) }
+        router.get("/accstatz") { request, _ -> Response in
+            let unused = request.uri.queryParameters["unused"]?.lowercased() ?? ""
+            let includesUnused = ["1", "t", "true"].contains(unused)
+            return .json(
+                try await summary(for: "/accstatz").accstatzJSON(includesUnused: includesUnused)
+            )
+        }
+        router.get("/accountz") { request, _ -> Response in
+            let name = request.uri.queryParameters["acc"] ?? ""
+            guard name.isEmpty || name == AccountSummary.accountName else {
+                return .error(.badRequest, "The account does not exist. The only account is $G.")
+            }
+            return .json(
+                try await summary(for: "/accountz").accountzJSON(isDetailed: !name.isEmpty)
+            )
         }
     }
 

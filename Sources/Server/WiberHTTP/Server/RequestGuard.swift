@@ -17,7 +17,7 @@ package struct RequestGuard: RouterMiddleware {
     /// These paths reveal no message contents.
     private static let exemptPaths = HealthRoutes.paths + ["/metrics"]
     /// In place of nats-server, exporters reach these under the name of a container or a service.
-    private static let natsPaths = ["/varz", "/connz", "/subsz", "/routez", "/jsz"]
+    private static let natsPaths = MonitoringRoutes.natsPaths
     private static let policy =
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:;"
         + " connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"

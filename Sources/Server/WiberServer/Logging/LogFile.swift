@@ -1,25 +1,28 @@
 import Glibc
 
+/// When a log file is rotated, and how many files are kept.
+package struct LogRotation: Sendable {
+    /// The size at which a file is rotated, in bytes.
+    package var sizeMax = 16 << 20
+    /// The files that are kept, the newest included; at least 2.
+    package var filesMax = 4
+}
+
 /// A log file that is rotated by size: `NAME` is the newest, `NAME.1` the one before it.
 ///
-/// At most ``filesMax`` files of about ``fileSizeMax`` bytes are kept.
+/// ``LogRotation`` limits the number and the size of the files.
 struct LogFile: ~Copyable {
-    /// The size at which a file is rotated, in bytes.
-    static let fileSizeMax = 16 << 20
-    /// The files that are kept, the newest included.
-    static let filesMax = 4
-
     private let path: String
-    private let sizeMax: Int
+    private let rotation: LogRotation
     private var descriptor: Int32
     private var size: Int
 
     /// Opens the file for appending, and creates it if necessary.
     ///
     /// - Throws: ``LogFileError``
-    init(path: String, sizeMax: Int = LogFile.fileSizeMax) throws(LogFileError) {
+    init(path: String, rotation: LogRotation = LogRotation()) throws(LogFileError) {
         self.path = path
-        self.sizeMax = sizeMax
+        self.rotation = rotation
         descriptor = Self.open(path)
         guard descriptor >= 0 else {
             throw LogFileError(path: path, code: errno)
@@ -36,7 +39,7 @@ struct LogFile: ~Copyable {
     /// Appends complete lines.
     mutating func write(_ bytes: [UInt8]) {
         size += writeAll(bytes, to: descriptor)
-        if size >= sizeMax { rotate() }
+        if size >= rotation.sizeMax { rotate() }
     }
 
     /// Reopens the path, which may now be a different file.
@@ -54,7 +57,7 @@ struct LogFile: ~Copyable {
     }
 
     private mutating func rotate() {
-        for number in stride(from: Self.filesMax - 1, to: 0, by: -1) {
+        for number in stride(from: rotation.filesMax - 1, to: 0, by: -1) {
             rename(number == 1 ? path : "\(path).\(number - 1)", "\(path).\(number)")
         }
         size = 0

@@ -28,6 +28,8 @@ struct LogLine {
     var message: String
     /// The key-value pairs, in display order.
     var fields: [(key: String, value: String)]
+    /// Whether the format of nats-server has the time (`logtime`).
+    var showsTime = true
 
     func rendered(as format: LogFormat) -> String {
         switch format {
@@ -41,7 +43,7 @@ struct LogLine {
         let tags = ["debug": "DBG", "warning": "WRN", "error": "ERR", "critical": "FTL"]
         // The first 26 characters of the time end with the microseconds.
         let clock = time.rfc3339.prefix(26).map { $0 == "-" ? "/" : $0 == "T" ? " " : $0 }
-        return "[\(getpid())] \(String(clock)) [\(tags[level] ?? "INF")]"
+        return "[\(getpid())] \(showsTime ? String(clock) + " " : "")[\(tags[level] ?? "INF")]"
     }
 
     /// The message and the fields.

@@ -23,10 +23,16 @@ final class LogSink: Sendable {
     /// A path in `only` replaces both standard error and `console.log`.
     ///
     /// - Throws: ``LogFileError``
-    init(directory: String, format: LogFormat = .text, only: String? = nil) throws(LogFileError) {
+    init(
+        directory: String,
+        format: LogFormat = .text,
+        only: String? = nil,
+        rotation: LogRotation = LogRotation()
+    ) throws(LogFileError) {
         let opened = try OpenLogFile(
             path: only ?? directory + "/console.log",
-            directory: only == nil ? directory : nil
+            directory: only == nil ? directory : nil,
+            rotation: rotation
         )
         let notice: @Sendable (UInt64) -> String = { count in
             Self.warning("log lines were dropped here", [("lines", "\(count)")], format)
@@ -95,20 +101,26 @@ final class OpenLogFile: Sendable {
     private let path: String
     /// The directory to create for the file, if any.
     private let directory: String?
+    private let rotation: LogRotation
     /// `nil` until the disk has had space for the file.
     private let file: Mutex<LogFile?>
 
-    init(path: String, directory: String?) throws(LogFileError) {
+    init(
+        path: String,
+        directory: String?,
+        rotation: LogRotation = LogRotation()
+    ) throws(LogFileError) {
         self.path = path
         self.directory = directory
-        file = Mutex(try Self.open(path, in: directory))
+        self.rotation = rotation
+        file = Mutex(try Self.open(path, in: directory, rotation))
     }
 
     func write(_ bytes: [UInt8]) {
         file.withLock { file in
             if file == nil {
                 do throws(LogFileError) {
-                    file = try Self.open(path, in: directory)
+                    file = try Self.open(path, in: directory, rotation)
                 } catch {
                     return  // Standard error has these lines, and logging must not stop a node.
                 }
@@ -124,13 +136,14 @@ final class OpenLogFile: Sendable {
 
     private static func open(
         _ path: String,
-        in directory: String?
+        in directory: String?,
+        _ rotation: LogRotation
     ) throws(LogFileError) -> sending LogFile? {
         do throws(LogFileError) {
             if let directory, mkdir(directory, 0o700) != 0, errno != EEXIST {
                 throw LogFileError(path: directory, code: errno)
             }
-            return try LogFile(path: path)
+            return try LogFile(path: path, rotation: rotation)
         } catch {
             guard error.code == ENOSPC || error.code == EDQUOT else { throw error }
             return nil

@@ -7,12 +7,14 @@ import WiberShardContext
 struct NodeLogHandler: LogHandler {
     let sink: LogSink
     let format: LogFormat
+    let showsTime: Bool
     var metadata: Logger.Metadata = [:]
     var logLevel: Logger.Level
 
-    init(sink: LogSink, format: LogFormat, level: Logger.Level = .info) {
+    init(sink: LogSink, format: LogFormat, level: Logger.Level = .info, showsTime: Bool = true) {
         self.sink = sink
         self.format = format
+        self.showsTime = showsTime
         logLevel = level
     }
 
@@ -28,7 +30,8 @@ struct NodeLogHandler: LogHandler {
             time: Timestamp(wiber_wall_nanoseconds()),
             level: "\(event.level)",
             message: "\(event.message)",
-            fields: fields.map { ($0.key, "\($0.value)") }
+            fields: fields.map { ($0.key, "\($0.value)") },
+            showsTime: showsTime
         )
         sink.write(line.rendered(as: format))
     }

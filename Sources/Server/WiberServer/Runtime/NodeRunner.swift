@@ -45,6 +45,12 @@ package struct NodeRunner: Sendable {
     }
     /// A file that gets all log lines, in place of standard error and `console.log`.
     package var logFile: String?
+    /// The rotation of ``logFile`` or `console.log`.
+    package var logRotation = LogRotation()
+    /// Whether log lines in the format of nats-server have the time.
+    package var logsTime = true
+    /// Whether SIGTERM waits for the end of lame duck mode, which SIGINT never does.
+    package var finishesLameDuck = false
     /// When and where the node listens.
     package var listeners = ListenerSettings()
     /// The sizes of the files in the data directory.
@@ -82,8 +88,10 @@ package struct NodeRunner: Sendable {
     ///
     /// SIGHUP reloads the limits, users and certificates, and SIGUSR1 reopens the log file.
     ///
+    /// - Parameter ready: Gets the bound ports once the node listens. Its error is only logged.
     /// - Throws: an error whose description is one line that says what to do.
-    package func run() async throws {
+    package func run(ready: @escaping @Sendable (NodePorts) throws -> Void = { _ in }) async throws
+    {
         // A closed terminal or pipe must not kill the node.
         signal(SIGPIPE, SIG_IGN)
         let stops = AsyncStream<StopRequest>.makeStream()
@@ -92,7 +100,11 @@ package struct NodeRunner: Sendable {
             trapping: [.sigterm, .sigint, .sigusr2, .sighup, .sigusr1]
         )
         let waiting = Task {
+            var isLameDuck = false
             for await signal in signals {
+                // Kubernetes sends SIGTERM right after the hook that begins lame duck mode.
+                if signal == .sigterm, isLameDuck, finishesLameDuck { continue }
+                if signal == .sigusr2 { isLameDuck = true }
                 if signal == .sighup || signal == .sigusr1 {
                     maintenance.continuation.yield(signal == .sighup ? .reload : .reopenLog)
                 } else {
@@ -102,7 +114,7 @@ package struct NodeRunner: Sendable {
             }
         }
         defer { waiting.cancel() }
-        try await run(until: stops.stream, maintenance: maintenance.stream)
+        try await run(until: stops.stream, maintenance: maintenance.stream, ready: ready)
     }
 
     /// Serves until `stops` yields a request, and passes the bound ports to `ready`.
@@ -111,19 +123,24 @@ package struct NodeRunner: Sendable {
     func run(
         until stops: AsyncStream<StopRequest>,
         maintenance: AsyncStream<MaintenanceRequest> = AsyncStream { $0.finish() },
-        ready: @escaping @Sendable (NodePorts) -> Void = { _ in }
+        ready: @escaping @Sendable (NodePorts) throws -> Void = { _ in }
     ) async throws {
         let data = try DataDirectory(path: directory)
         // A hung disk call may still write, so it keeps the directory locked.
         var isDiskHung = false
         defer { if isDiskHung { data.removeProcessID() } else { data.release() } }
         try DirectoryRecovery(path: directory).requireFinished()
-        let sink = try LogSink(directory: directory + "/logs", format: logFormat, only: logFile)
+        let sink = try LogSink(
+            directory: directory + "/logs",
+            format: logFormat,
+            only: logFile,
+            rotation: logRotation
+        )
         defer { sink.flush() }
         let format = logFormat
         let level: Logger.Level = isVerbose ? .debug : .info
         var logger = Logger(label: "wiber") { _ in
-            NodeLogHandler(sink: sink, format: format, level: level)
+            NodeLogHandler(sink: sink, format: format, level: level, showsTime: logsTime)
         }
         // JSON logs are often aggregated from many nodes.
         if format == .json { logger[metadataKey: "node_id"] = "\(configuration.nodeName)" }
@@ -150,7 +167,7 @@ package struct NodeRunner: Sendable {
             defer { reloading.cancel() }
             let ports = try await node.start()
             started.continuation.yield()
-            ready(ports)
+            do { try ready(ports) } catch { logger.error("\(error)") }
             try await node.serve(until: stops)
         } catch {
             isDiskHung = error is StopError

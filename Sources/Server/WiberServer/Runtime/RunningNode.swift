@@ -23,11 +23,11 @@ enum NodeEvent: Sendable {
 }
 
 /// The ports that a node has bound.
-struct NodePorts: Sendable {
-    var client: Int
-    var peer: Int?
+package struct NodePorts: Sendable {
+    package var client: Int
+    package var peer: Int?
     /// Zero if the node has no HTTP port.
-    var http: Int
+    package var http: Int
 }
 
 /// The node did not stop within its time limit.

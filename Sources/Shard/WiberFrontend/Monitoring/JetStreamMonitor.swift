@@ -38,6 +38,7 @@ package final class JetStreamMonitor {
             now: shard.time.wall,
             settings: shard.configuration.jetStream,
             storageMax: shard.configuration.diskQuota,
+            storeDirectory: shard.configuration.storeDirectory,
             requests: jetStream.requestCounts
         )
         for (slot, group) in zip(groups.indices, groups) where !group.isVacant {

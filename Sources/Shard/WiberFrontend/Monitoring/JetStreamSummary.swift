@@ -9,6 +9,7 @@ public struct JetStreamSummary: Sendable {
     let now: Timestamp
     let settings: JetStreamSettings
     let storageMax: UInt64?
+    let storeDirectory: String?
     let requests: (total: UInt64, errors: UInt64)
     /// The meta group; `nil` on a single node.
     var cluster: (name: String, leader: String?, size: Int)?
@@ -67,6 +68,7 @@ public struct JetStreamSummary: Sendable {
         json.object("config") { json in
             json.field("max_memory", signed: -1)
             json.field("max_storage", signed: storageMax.map { Int64(clamping: $0) } ?? -1)
+            if let storeDirectory { json.field("store_dir", storeDirectory) }
             json.field("sync_always", true)
             if !settings.domain.isEmpty { json.field("domain", settings.domain) }
         }

@@ -192,6 +192,7 @@ package final class NATSMonitor {
             json.field("git_commit", "wiber-\(shard.configuration.version)")
             json.field("proto", UInt64(1))
             writeSettings(process, into: &json)
+            writeOtherSettings(into: &json)
             json.field("start", wall(of: shard.startedAt))
             json.field("now", shard.time.wall)
             json.field("uptime", ElapsedText.uptime(shard.now.since(shard.startedAt)))
@@ -243,6 +244,7 @@ package final class NATSMonitor {
         json.field("ping_max", UInt64(clamping: shard.limits.clients.pingsMax))
         json.field("http_host", own?.listen ?? "")
         json.field("http_port", UInt64(clamping: own?.httpPort ?? 0))
+        json.field("https_port", UInt64(clamping: tls.http == nil ? 0 : own?.httpPort ?? 0))
         json.field("max_control_line", UInt64(NATSLimits.controlLineMax))
         json.field("max_payload", UInt64(clamping: shard.limits.clients.payloadBytes))
         json.field("max_pending", UInt64(clamping: shard.limits.clients.pendingBytes))
@@ -269,6 +271,31 @@ package final class NATSMonitor {
         if !announcer.clientURLs.isEmpty {
             json.array("connect_urls", announcer.clientURLs) { $0.string($1) }
         }
+    }
+
+    /// Writes the time limits, the tags, and empty blocks for the features that Wiber lacks.
+    private func writeOtherSettings(into json: inout JSONWriter) {
+        let (tls, tags) = (shard.configuration.tls, shard.configuration.tags)
+        json.field("auth_timeout", thousandths: sessions.policy.timeout.nanoseconds / 1_000_000)
+        json.field("tls_timeout", thousandths: tls.timeout.nanoseconds / 1_000_000)
+        if tls.clients?.requiresCertificate == true { json.field("tls_verify", true) }
+        json.field("http_base_path", "")
+        if !tags.isEmpty { json.array("tags", tags) { $0.string($1) } }
+        for name in ["gateway", "leaf", "mqtt"] { json.object(name) { _ in } }
+    }
+
+    /// The figures of `/accountz`, `/accstatz`, `/gatewayz` and `/leafz`.
+    package func accountSummary() -> AccountSummary {
+        AccountSummary(
+            serverID: shard.serverID,
+            now: shard.time.wall,
+            hasJetStream: shard.configuration.jetStream.isEnabled,
+            connections: UInt64(sessions.count),
+            subscriptions: UInt64(router.hub.subscriberCount),
+            slowConsumers: sessions.counters.slowConsumers,
+            sent: (sessions.counters.natsMessagesOut, sessions.counters.natsBytesOut),
+            received: (sessions.counters.natsMessagesIn, sessions.counters.natsBytesIn)
+        )
     }
 
     private func writeTraffic(into json: inout JSONWriter) {

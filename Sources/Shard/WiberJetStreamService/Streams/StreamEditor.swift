@@ -81,8 +81,10 @@ final class StreamEditor {
         switch request.endpoint {
         case .streamCreate:
             let settings = try StreamConfiguration(payload, for: request.stream)
-            let replicas = shard.configuration.jetStream.defaultReplicas
-            return .create(try settings.newTopic(defaultReplicas: replicas))
+            let defaults = shard.configuration.jetStream
+            var topic = try settings.newTopic(defaultReplicas: defaults.defaultReplicas)
+            topic.placement.spread = topic.placement.spread ?? defaults.defaultSpread
+            return .create(topic)
         case .streamUpdate: return .update(try StreamConfiguration(payload, for: request.stream))
         case .streamDelete:
             try StreamDeleteRequest.check(payload)

@@ -102,6 +102,9 @@ extension ShardCore {
     /// The JSON of `/subsz`.
     public func subszJSON(_ query: MonitoringQuery) -> [UInt8] { frontend.monitor.subszJSON(query) }
 
+    /// The figures of `/accountz`, `/accstatz`, `/gatewayz` and `/leafz`.
+    public func accountSummary() -> AccountSummary { frontend.monitor.accountSummary() }
+
     /// The JSON of `/routez`.
     public func routezJSON() -> [UInt8] { frontend.monitor.routezJSON() }
 }

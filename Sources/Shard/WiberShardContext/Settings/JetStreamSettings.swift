@@ -6,6 +6,8 @@ public struct JetStreamSettings: Equatable, Sendable {
     public var domain = ""
     /// The number of replicas of a stream that asks for none (`jetstream.default_replicas`).
     public var defaultReplicas = 1
+    /// The tag key over which new streams spread their replicas (nats-server's `unique_tag`).
+    public var defaultSpread: String?
 
     /// Creates the defaults.
     public init() {}

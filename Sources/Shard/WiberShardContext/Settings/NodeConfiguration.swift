@@ -46,6 +46,8 @@ public struct NodeConfiguration: Sendable {
     public var cleanup = CleanupSettings()
     /// The settings of the JetStream API.
     public var jetStream = JetStreamSettings()
+    /// The `store_dir` that the monitoring pages report; `nil` unless it replaces nats-server.
+    public var storeDirectory: String?
     /// The users, until a reload replaces them.
     public var access = AccessPolicy()
     /// The TLS settings, with the paths of this node's files.

@@ -60,6 +60,34 @@ struct SecurityOptionsTests {
         #expect(try read("authorization { users: [] }").access.isEnabled)
     }
 
+    @Test(arguments: [
+        ("", true), ("authorization { users: [{ user: app }] }", false),
+        ("authorization { token: t }", false), ("tls { \(files), verify: true }", true),
+    ])
+    func `users of the system account get no subject and no role`(
+        rest: String,
+        admitsAnyone: Bool
+    ) throws {
+        let access = try read(
+            """
+            accounts { SYS { users: [{ user: sys, password: p, permissions { publish: ">" } }] } }
+            system_account: SYS, http_port: 8
+            \(rest)
+            """
+        ).access
+        let user = try #require(access["sys"])
+        #expect(user.role == nil && user.permissions.responses == nil)
+        #expect(user.permissions.publish.allow == [] && user.permissions.subscribe.allow == [])
+        #expect((access.anonymousUser?.permissions.isUnrestricted == true) == admitsAnyone)
+        #expect(access.isEnabled && access.protectsData == !rest.isEmpty)
+    }
+
+    @Test func `a list with one certificate and the lowest TLS version are read`() throws {
+        let file = "tls { certs: [{ cert_file: c, key_file: k }], min_version: '1.3' }, ocsp: false"
+        let port = try read(file).tls.clients
+        #expect(port?.certificateFile == "c" && port?.requiresVersion13 == true)
+    }
+
     @Test func `the keys of the tls block are read`() throws {
         let cluster = try read(
             """
@@ -77,13 +105,26 @@ struct SecurityOptionsTests {
 
     @Test(arguments: [
         (
-            "tls {\n cipher_suites: [] }",
-            "n.conf:2: Wiber does not support the key `tls.cipher_suites`"
+            "tls {\n pinned_certs: [ab] }",
+            "n.conf:2: Wiber does not support the key `tls.pinned_certs`"
         ),
-        ("authorization { auth_callout {} }", "`authorization.auth_callout`"),
-        ("authorization { users: [{ user: a, pass: hunter2, x: 1 }] }", "`authorization.users.x`"),
-        ("authorization { permissions { pub: 'a q' } }", "Invalid `authorization.permissions.pub`"),
-        ("authorization { token: my hunter2\n timeout: 1 }", "Put it in quotes"),
+        ("authorization { auth_callout { issuer: a } }", "`authorization.auth_callout`"),
+        (
+            "authorization { users: [{ user: a, pass: hunter2, x: 1 }] }",
+            "\"x\" in `authorization.users`"
+        ),
+        (
+            "authorization { permissions { pub: 'a q' } }",
+            "Invalid `authorization.default_permissions.publish`"
+        ),
+        ("authorization { token: my hunter2\n timeout: 1 }", "use quotes"),
+        ("authorization { token: my,hunter2 x }", "Put it in quotes"),
+        ("authorization { users: [{ user: a, clients: [WEBSOCKET] }] }", "on every port"),
+        ("accounts { A {} }", "account 'A'"), ("accounts: [A]", "account 'A'"),
+        ("accounts { $SYS {}, S {} }, system: S", "account '$SYS'"), ("system: S", "must name"),
+        ("accounts { $SYS { users: [{ user: a }, { user: a }] } }", "Duplicate user"),
+        ("jetstream { unique_tag: az }", "`server_tags`"),
+        ("tls { certs: [{}, {}] }", "one certificate"),
         ("authorization { users: [{ nkey: hunter2 }] }", "User 1: Invalid nkey"),
         ("authorization { users: [] }, no_auth_user: a", "must name"),
         ("authorization {}", "exactly one"), ("--user a --auth hunter2", "exactly one"),

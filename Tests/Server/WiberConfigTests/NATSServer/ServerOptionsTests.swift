@@ -31,14 +31,13 @@ struct ServerOptionsTests {
         var expected = NATSServerOptions()
         (expected.port, expected.host, expected.httpPort) = (-1, "::1", 8)
         (expected.hasJetStream, expected.storeDirectory) = (true, "d=e")
-        (expected.serverName, expected.logFile, expected.isDebug) = ("x", "f", true)
+        expected.serverName = "x"
+        expected.process = try options(file: "log_file: f, debug: true").process
         #expect(try options(flags: flags) == expected)
     }
 
     @Test(arguments: [
-        ("--cluster nats://h:1", "flag --cluster. Under the name nats-server, it runs a single"),
-        ("-routes=nats://h:1", "flag -routes. Under"),
-        ("--profile 1", "flag --profile. See"),
+        ("--colour 1", "flag --colour. See"), ("-sl halt", "Unknown signal 'halt'"),
         ("-p", "-p needs a value"), ("-p 65536", "Invalid value for -p"),
         ("-js true", "Unexpected argument 'true'"), ("-t", "needs -c"),
         ("-c /nonexistent", "Cannot read the configuration file /nonexistent"),
@@ -78,21 +77,74 @@ struct ServerOptionsTests {
     }
 
     @Test(arguments: [
-        ("port: 1\ncluster {}", "n.conf:2: Wiber does not support the key `cluster`. Under"),
-        ("accounts {}", "`accounts`. Accounts"),
-        ("include ./other.conf", "the key `include`"),
-        (
-            "jetstream {\n cipher: aes }",
-            "n.conf:2: Wiber does not support the key `jetstream.cipher`"
-        ),
+        ("port: 1\nleaf { port: 2 }", "n.conf:2: Wiber does not support the key `leaf`. Leaf"),
+        ("jetstream {\n key: 0 }", "n.conf:2: Wiber does not support the key `jetstream.key`"),
+        ("max_paylod: 1", #"n.conf:1: unknown field "max_paylod". Did you mean `max_payload`?"#),
+        ("UNUSED: 1", "unknown field"), ("jetstream { limits { a: 1 } }", "in `jetstream.limits`"),
         ("jetstream { domain: a.b }", "Invalid `jetstream.domain`: use 1 to 255"),
-        ("max_payload: 65MB", "Invalid `max_payload`: expected a whole number from 1 to 67108864"),
+        ("max_connections: 0", "Invalid `max_connections`: expected a whole number from 1"),
         ("max_pending: 9999999999PB", "Invalid `max_pending`"),
         ("ping_interval: -1", "Invalid `ping_interval`"), ("port: [1]", "Invalid `port`"),
     ])
     func `a key is refused by its name`(file: String, words: String) {
         let error = #expect(throws: OptionError.self) { try options(file: file) }
         #expect(error?.description.contains(words) == true)
+    }
+
+    @Test func `a file like that of the Helm chart starts, and notes keys without effect`() throws {
+        let file = """
+            {
+              "http_port": 8222,
+              "jetstream": { "max_file_store": 10Gi, "max_memory_store": 0, "unique_tag": "az:" },
+              "pid_file": "/run/nats.pid",
+              "server_name": $SERVER_NAME,
+              "server_tags": ["SSD", "az:1"],
+              "leafnodes": {},
+              include limits.conf;
+            }
+            """
+        let limits = #"SUBS: 7, max_subs: $SUBS, write_deadline: "1m1.5s", client_advertise: a.b"#
+        let source = SettingsSource(environment: ["SERVER_NAME": "nats-0"]) { path in
+            Array((path == "/etc/limits.conf" ? limits : file).utf8)
+        }
+        let options = try NATSServerOptions(file: "/etc/nats.conf", source: source)
+        #expect(options.serverName == "nats-0" && options.process.pidFile == "/run/nats.pid")
+        #expect(options.tags == ["az:1", "ssd"])
+        #expect(options.advertisedAddress(port: 5) == HostPort(host: "a.b", port: 5))
+        let cluster = try options.configuration()
+        #expect(cluster.diskQuota == 10 << 30 && cluster.jetStream.defaultSpread == "az")
+        #expect(cluster.limits.natsSubscriptionsPerConnection == 7)
+        #expect(cluster.limits.slowReader == .milliseconds(61_500))
+        let note = "`jetstream.max_memory_store` has no effect. Every stream is stored on disk."
+        #expect(cluster.warnings == [note])
+    }
+
+    @Test func `a limit outside Wiber's range becomes the nearest one, with a warning`() throws {
+        let file = "max_payload: 1GB, ping_max: 0, jetstream { max_file: 0 }"
+        let cluster = try options(file: file).configuration()
+        #expect(cluster.limits.payloadBytes == 64 << 20 && cluster.diskQuota == 512 << 20)
+        #expect(cluster.limits.pingsMax == 2 && cluster.warnings.count == 2)
+        #expect(try options(file: "jetstream { max_file: -1 }").diskQuota == nil)
+    }
+
+    @Test func `a flag without effect is noted`() throws {
+        #expect(try options(flags: "--profile 1 -s").configuration().warnings.count == 2)
+    }
+
+    @Test(
+        arguments: [
+            ("reload=7", [12, 31], [7]), ("ldm", [12], [12]), ("stop=1*", [13, 31, 12], [12, 13]),
+            ("quit", [12, 31], nil), ("quit", [], nil), ("term=0", [], nil), ("term=-1", [], nil),
+            ("stop=/dev/null", [12], nil),
+        ] as [(String, [Int32], [Int32]?)]
+    )
+    func `a signal goes only to the servers that it names`(
+        value: String,
+        running: [Int32],
+        expected: [Int32]?
+    ) throws {
+        let request = try SignalRequest(value)
+        #expect((try? request.processes { running }) == expected)
     }
 
     @Test func `a flag overrides the file, wherever it stands`() throws {

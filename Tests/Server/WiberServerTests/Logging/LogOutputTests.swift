@@ -55,10 +55,10 @@ struct LogOutputTests {
     @Test func `files are rotated by size, and old ones are deleted`() throws {
         let folder = try TestFolder()
         let path = folder.path + "/console.log"
-        var file = try LogFile(path: path, sizeMax: 100)
+        var file = try LogFile(path: path, rotation: LogRotation(sizeMax: 100))
         for number in 100..<200 { file.write(Array("line \(number)\n".utf8)) }
         let names = try FileManager.default.contentsOfDirectory(atPath: folder.path).sorted()
-        #expect(names == ["console.log"] + (1..<LogFile.filesMax).map { "console.log.\($0)" })
+        #expect(names == ["console.log"] + (1..<LogRotation().filesMax).map { "console.log.\($0)" })
         let newest = try String(contentsOfFile: path + ".1", encoding: .utf8)
         #expect(newest.split(separator: "\n").count == 12)
         let all = try names.sorted().map {

@@ -11,6 +11,12 @@ extension NATSServerOptions {
         cluster.autoCreateTopics = false
         cluster.jetStream.isEnabled = hasJetStream
         cluster.jetStream.domain = domain
+        if let uniqueTag, NodeTag.value(of: uniqueTag, in: tags) == nil {
+            throw OptionError(
+                "`unique_tag` must be the key of one of the `server_tags`, such as az for az:1."
+            )
+        }
+        cluster.jetStream.defaultSpread = uniqueTag
         cluster.diskQuota = diskQuota
         cluster.limits = limits
         cluster.lameDuck = lameDuck

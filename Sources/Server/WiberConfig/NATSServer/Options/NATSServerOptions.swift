@@ -18,6 +18,8 @@ package struct NATSServerOptions: Equatable, Sendable {
     package var serverName: String?
     package var hasJetStream = false
     var domain = ""
+    /// The key of `unique_tag`, without its colon.
+    var uniqueTag: String?
     package var storeDirectory: String?
     var diskQuota: UInt64?
     /// The value of `client_advertise`, whose port may be missing.
@@ -109,6 +111,9 @@ package struct NATSServerOptions: Equatable, Sendable {
         case "domain":
             domain = try value.string()
             if let rule = JetStreamSettings.rule(brokenByDomain: domain) { throw OptionError(rule) }
+        case "unique_tag":
+            let prefix = try value.optionalString()?.lowercased()
+            uniqueTag = prefix.map { $0.hasSuffix(":") ? String($0.dropLast()) : $0 }
         case "max_file_store":
             let range = Int(ClusterConfiguration.diskQuotaMin)...Int.max
             // Zero permits no file streams on nats-server, so it must not mean "unlimited".
@@ -126,7 +131,7 @@ package struct NATSServerOptions: Equatable, Sendable {
             "http_api": "\(opensHTTPAPI)",
             "server_name": serverName ?? "", "server_tags": "\(tags)",
             "client_advertise": advertised ?? "",
-            "jetstream": "\(hasJetStream) \(domain) \(diskQuota ?? 0)",
+            "jetstream": "\(hasJetStream) \(domain) \(uniqueTag ?? "") \(diskQuota ?? 0)",
             "store_dir": storeDirectory ?? "", "log and process files": "\(process)",
             "lame_duck_duration": "\(lameDuck.duration.nanoseconds)",
             "lame_duck_grace_period": "\(lameDuck.grace.nanoseconds)", "tls": "\(tls)",

@@ -7,15 +7,12 @@ extension OptionBlock {
         .honored("max_file_store max_file", "The `disk_quota`, which is at least 512 MiB."),
         .ignored("max_memory_store max_mem_store max_mem", "Every stream is stored on disk."),
         .ignored("sync_interval sync", "Every message is synced before it is acknowledged."),
-        .ignored("strict", "Requests are always checked strictly."),
+        .ignored("strict", "Wiber has one way to check requests."),
         .refused("key ek encryption_key", noEncryption),
         .refused("prev_key prev_ek prev_encryption_key", noEncryption),
         .refused("tpm", noEncryption),
         .ignored("cipher", "It applies only with `key`."),
-        .refused(
-            "unique_tag",
-            "Replicas could share a zone. Set `placement.spread` on each topic instead."
-        ),
+        .honored("unique_tag", "The key in `server_tags` over which new streams are spread."),
         .ignored("extension_hint", "It applies only to leaf nodes."),
         .ignored("limits", "See its keys.", .jetStreamLimits),
         .ignored("max_outstanding_catchup", "Wiber paces the catch-up of replicas itself."),

@@ -1,0 +1,103 @@
+import Foundation
+import Testing
+
+@testable import WiberConfig
+
+@Suite("The table of nats-server's options")
+struct OptionTableTests {
+    /// Each block, with its heading on the reference page, and a file with `%` for its keys.
+    private static let blocks: [(title: String, block: OptionBlock, file: String)] = [
+        ("The top level", .server, "%"),
+        ("`jetstream`", .jetStream, "jetstream { % }"),
+        ("`jetstream.limits`", .jetStreamLimits, "jetstream { limits { % } }"),
+        ("`tls`", .tls, "tls { % }"),
+        ("`authorization`", .authorization, "authorization { % }"),
+        ("A user", .user, "authorization { users: [{ % }] }"),
+        ("`permissions`", .permissions, "authorization { permissions { % } }"),
+        (
+            "`allow_responses`", .responses,
+            "authorization { permissions { allow_responses { % } } }"
+        ),
+        ("The system account", .account, "accounts { $SYS { % } }"),
+    ]
+
+    private static let introduction = """
+        # Options of nats-server
+
+        This page lists what Wiber does with each key and flag when it
+        [runs in place of nats-server](../how-to/run-in-place-of-nats-server.md). Keys may be in any case.
+
+        | Class | Meaning |
+        |---|---|
+        | Honored | Wiber applies the key. If a limit is outside Wiber's range, it uses the nearest value. |
+        | No effect | The server starts, and logs the key once. |
+        | Refused | The server does not start, unless the value is empty or turns the feature off. Ignoring the key would weaken security or durability, or lose messages. |
+
+        The page is generated from the table in the code. To update it, run
+        `WIBER_REWRITE=1 swift test --filter OptionTableTests`.
+
+        """
+
+    @Test func `every name of every key is treated as its class says`() throws {
+        // These blocks have readers and tests of their own.
+        let separate = ["cluster", "websocket", "mappings"]
+        for (_, block, file) in Self.blocks {
+            let names = block.options.flatMap(\.names)
+            #expect(Set(names).count == names.count)
+            for option in block.options where !separate.contains(option.name) {
+                for name in option.names {
+                    check(option, in: file.replacing("%", with: "\(name.uppercased()): x"), name)
+                }
+            }
+        }
+    }
+
+    @Test func `the reference page is current`() throws {
+        let root = (1...5).reduce(URL(filePath: #filePath)) { url, _ in
+            url.deletingLastPathComponent()
+        }
+        let file = root.appending(path: "docs/reference/nats-server-options.md")
+        let page = Self.introduction + Self.blocks.map { section($0.title, $0.block) }.joined()
+        if ProcessInfo.processInfo.environment["WIBER_REWRITE"] != nil {
+            try Data(page.utf8).write(to: file)
+        }
+        let isCurrent = try String(contentsOf: file, encoding: .utf8) == page
+        #expect(isCurrent, "\(file.lastPathComponent) is stale. Rerun with WIBER_REWRITE=1.")
+    }
+
+    private func check(_ option: ServerOption, in file: String, _ name: String) {
+        var (notes, failure) = ([String](), "")
+        do {
+            notes = try NATSServerOptions(text: file, path: "n.conf").screen.notes
+        } catch {
+            failure = error.description
+        }
+        switch option.treatment {
+        case .honored: #expect(notes.isEmpty && (failure.isEmpty || failure.contains("Invalid")))
+        case .ignored:
+            #expect(failure.isEmpty && notes.count == (option.block == nil ? 1 : 0), "\(name)")
+        case .refused: #expect(failure.hasSuffix("\(name)`. \(option.explanation)"), "\(name)")
+        }
+    }
+
+    private func section(_ title: String, _ block: OptionBlock) -> String {
+        let rows = block.options.map { option in
+            let names = (option.names + flags(of: option, under: title)).map { "`\($0)`" }
+            let kind =
+                switch option.treatment {
+                case .honored: "Honored"
+                case .ignored: "No effect"
+                case .refused: "Refused"
+                }
+            return "| \(names.joined(separator: ", ")) | \(kind) | \(option.explanation) |\n"
+        }
+        return "\n## \(title)\n\n| Keys and flags | Class | Notes |\n|---|---|---|\n"
+            + rows.joined()
+    }
+
+    private func flags(of option: ServerOption, under title: String) -> [String] {
+        guard ["The top level", "`tls`", "`authorization`"].contains(title) else { return [] }
+        let keys = Array(ServerArguments.valueKeys) + Array(ServerArguments.switchKeys)
+        return keys.filter { $0.value == option.name }.map { "-" + $0.key }.sorted()
+    }
+}

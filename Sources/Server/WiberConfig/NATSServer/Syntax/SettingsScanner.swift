@@ -69,7 +69,7 @@ struct SettingsScanner {
 
     /// Reads a key, in which a backslash is an ordinary character.
     mutating func key() throws(OptionError) -> String {
-        if let key = try literal(in: "\"") ?? literal(in: "'") { return key }
+        if let key = try literal() { return key }
         guard !isAtEnd, !isAt(anyOf: ":=]}") else { throw failure("expected a key") }
         return try text(advance(length(before: " \t\r\n:=")))
     }
@@ -77,8 +77,8 @@ struct SettingsScanner {
     /// Reads the name of an included file.
     mutating func fileName() throws(OptionError) -> String {
         skipBlanks()
-        let name =
-            try literal(in: "\"") ?? literal(in: "'") ?? text(advance(length(before: " \t\r\n;}")))
+        if let name = try literal() { return name }
+        let name = try text(advance(length(before: " \t\r\n;}")))
         guard !name.isEmpty else { throw failure("expected the name of a file after `include`") }
         return name
     }
@@ -86,7 +86,7 @@ struct SettingsScanner {
     /// Reads a string in quotes or in parentheses, or returns `nil` if none starts here.
     mutating func delimitedString() throws(OptionError) -> String? {
         if take("(") { return try blockString() }
-        guard take("\"") else { return try literal(in: "'") }
+        guard take("\"") else { return try literal() }
         let string = try escapedString(before: "\"")
         guard take("\"") else { throw failure("a string has no closing quote") }
         return string
@@ -118,7 +118,9 @@ struct SettingsScanner {
         bytes.starts(with: "#".utf8) || bytes.starts(with: "//".utf8)
     }
 
-    private mutating func literal(in quote: String) throws(OptionError) -> String? {
+    /// Reads text in either kind of quotes, without escapes.
+    private mutating func literal() throws(OptionError) -> String? {
+        let quote = isAt(anyOf: "'") ? "'" : "\""
         guard take(quote) else { return nil }
         let bytes = advance(length(before: quote))
         guard take(quote) else { throw failure("a string has no closing quote") }

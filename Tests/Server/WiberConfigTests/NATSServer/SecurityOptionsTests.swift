@@ -82,6 +82,11 @@ struct SecurityOptionsTests {
         #expect(access.isEnabled && access.protectsData == !rest.isEmpty)
     }
 
+    @Test func `a variable may be named PASS`() throws {
+        let file = "authorization { PASS: p, users: [{ user: a, password: $PASS }] }"
+        #expect(try read(file).access.users.map(\.proof) == [.password(Secret("p"))])
+    }
+
     @Test func `a list with one certificate and the lowest TLS version are read`() throws {
         let file = "tls { certs: [{ cert_file: c, key_file: k }], min_version: '1.3' }, ocsp: false"
         let port = try read(file).tls.clients

@@ -71,6 +71,7 @@ struct ServerOptionsTests {
     @Test(arguments: [
         ("jetstream: enabled", true), ("jetstream {}", true), ("jetstream: false", false),
         ("jetstream { enabled: false }", false), ("store_dir: d", false),
+        ("jetstream { domain: '' }", true),
     ])
     func `JetStream is enabled by a word or a block`(file: String, isEnabled: Bool) throws {
         #expect(try options(file: file).hasJetStream == isEnabled)

@@ -110,7 +110,9 @@ package struct NATSServerOptions: Equatable, Sendable {
         case "store_dir": storeDirectory = try value.optionalString()
         case "domain":
             domain = try value.string()
-            if let rule = JetStreamSettings.rule(brokenByDomain: domain) { throw OptionError(rule) }
+            if !domain.isEmpty, let rule = JetStreamSettings.rule(brokenByDomain: domain) {
+                throw OptionError(rule)
+            }
         case "unique_tag":
             let prefix = try value.optionalString()?.lowercased()
             uniqueTag = prefix.map { $0.hasSuffix(":") ? String($0.dropLast()) : $0 }

@@ -123,7 +123,9 @@ struct AuthorizationOptions: Equatable, Sendable {
         guard !mapsCertificates || entries != nil else {
             throw OptionError("`verify_and_map` needs `users` in the `authorization` block.")
         }
-        guard [single != Entry(), token != nil, entries != nil].count(where: { $0 }) == 1 else {
+        // Beside `users`, a password without a user is usually a variable named PASS.
+        let hasSingle = entries == nil ? single != Entry() : single.name != nil
+        guard [hasSingle, token != nil, entries != nil].count(where: { $0 }) == 1 else {
             throw OptionError(
                 "Authorization needs exactly one of `user` (--user), `token` (--auth) and `users`."
             )

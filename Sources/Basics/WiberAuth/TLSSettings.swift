@@ -43,6 +43,16 @@ public struct TLSSettings: Equatable, Sendable {
         case firstOrAfter(Instant.Span)
     }
 
+    /// The names that the certificates of nodes must have, beyond a trusted authority.
+    public enum PeerNames: Equatable, Sendable {
+        /// Each certificate names its node, with a `wiber://` URI.
+        case nodes
+        /// A node that is dialed at one of these hosts must have a certificate for that host.
+        case hosts([String])
+    }
+
+    /// The names that the certificates of nodes must have.
+    public var peerNames = PeerNames.nodes
     /// The client port.
     public var clients: Port?
     /// The HTTP port.

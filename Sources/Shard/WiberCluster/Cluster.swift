@@ -12,6 +12,7 @@ package import WiberTransport
 package final class Cluster {
     package let meta: MetaStore
     package let topicSync: TopicSync
+    package let discovery: Discovery
     package let membership: Membership
     package let formation: Formation
     package let levels: FeatureLevels
@@ -47,11 +48,12 @@ package final class Cluster {
         )
         meta = MetaStore(lower)
         topicSync = TopicSync(lower, meta)
-        membership = Membership(lower, meta)
-        formation = Formation(lower, meta, membership)
+        discovery = Discovery(lower, meta)
+        membership = Membership(lower, meta, discovery)
+        formation = Formation(lower, meta, discovery, membership)
         levels = FeatureLevels(lower, meta)
         handshake = Handshake(lower, meta, membership, formation, levels)
-        readiness = Readiness(lower, meta, topicSync, membership, formation, handshake)
+        readiness = Readiness(lower, meta, topicSync, discovery, membership, formation, handshake)
         lookups = TopicLookups(lower, readiness)
         leadership = Leadership(lower, meta)
         firstElection = FirstElection(lower, topicSync)
@@ -60,7 +62,7 @@ package final class Cluster {
         barrier = ApplyBarrier(lower, meta)
         commands = CommandRouter(lower, meta, readiness, leadership, placement, reports, barrier)
         reassigner = Reassigner(lower, meta, topicSync, levels, leadership, placement, commands)
-        controller = Controller(lower, meta, topicSync, formation, levels, placement, commands)
+        controller = Controller(lower, meta, topicSync, discovery, formation, levels, placement, commands)
         checkpoints = MetaCheckpoints(lower, meta, topicSync)
     }
 
@@ -84,7 +86,7 @@ package final class Cluster {
         checkpoints.write()
         controller.decide()
         if commands.hasQueued { reassigner.sweepMembers() }
-        commands.proposeQueued()
+        commands.proposeQueued(isHeld: discovery.awaitsFounders)
     }
 
     /// The sizes and limits of the bounded queues of all components.

@@ -20,6 +20,7 @@ package final class Controller {
     private let groups: GroupTable
     private let meta: MetaStore
     private let topicSync: TopicSync
+    private let discovery: Discovery
     private let formation: Formation
     private let levels: FeatureLevels
     private let placement: TopicPlacement
@@ -40,6 +41,7 @@ package final class Controller {
         _ lower: ClusterDependencies,
         _ meta: MetaStore,
         _ topicSync: TopicSync,
+        _ discovery: Discovery,
         _ formation: Formation,
         _ levels: FeatureLevels,
         _ placement: TopicPlacement,
@@ -52,6 +54,7 @@ package final class Controller {
         groups = lower.replicas.groups
         self.meta = meta
         self.topicSync = topicSync
+        self.discovery = discovery
         self.formation = formation
         self.levels = levels
         self.placement = placement
@@ -66,6 +69,7 @@ package final class Controller {
         formation.proposeFormation()
         formation.bindStores()
         recordAddresses()
+        discovery.addNodes()
         createConfiguredTopics()
         createRequestedTopics()
         placement.moveMisplaced()

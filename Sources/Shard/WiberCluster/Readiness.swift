@@ -15,6 +15,7 @@ package final class Readiness {
     private let groups: GroupTable
     private let meta: MetaStore
     private let topicSync: TopicSync
+    private let discovery: Discovery
     private let membership: Membership
     private let formation: Formation
     private let handshake: Handshake
@@ -23,6 +24,7 @@ package final class Readiness {
         _ lower: ClusterDependencies,
         _ meta: MetaStore,
         _ topicSync: TopicSync,
+        _ discovery: Discovery,
         _ membership: Membership,
         _ formation: Formation,
         _ handshake: Handshake
@@ -34,6 +36,7 @@ package final class Readiness {
         groups = lower.replicas.groups
         self.meta = meta
         self.topicSync = topicSync
+        self.discovery = discovery
         self.membership = membership
         self.formation = formation
         self.handshake = handshake
@@ -43,9 +46,13 @@ package final class Readiness {
     package func problem() -> String? {
         if let reason = reasonForLeaving ?? disk.fullDisk?.summary { return reason }
         if let refusal = handshake.versionRefusal { return refusal }
+        guard !shard.configuration.isMesh else { return nil }
         guard membership.joining == nil else { return "this node is joining the cluster" }
         guard log.superblock.clusterID != .zero else {
             if let refusal = handshake.joinRefusal { return refusal }
+            if shard.configuration.routes != nil {
+                return "the cluster is not formed yet: the log says what this node is waiting for"
+            }
             if shard.configuration.onlyJoins {
                 return explained("no cluster to join has been found yet")
             }
@@ -61,6 +68,7 @@ package final class Readiness {
         guard meta.state.node(shard.selfID) != nil else {
             return "this node is joining the cluster and waiting for the meta log"
         }
+        if let reason = discovery.problem { return reason }
         guard topicSync.areTopicsKnown, !topicSync.isCreatingConfiguredTopics else {
             return "this node has just started and is still syncing the topic list"
         }
@@ -97,6 +105,7 @@ package final class Readiness {
 
     /// The next step for a client whose request failed for lack of a meta leader.
     package var leaderlessAdvice: String {
+        guard !shard.configuration.isMesh else { return "Enable JetStream to store messages." }
         guard log.superblock.clusterID == .zero, let reason = problem() else {
             return RecoveryAdvice.lostMajority
         }

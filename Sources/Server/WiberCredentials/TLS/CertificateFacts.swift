@@ -59,6 +59,20 @@ struct CertificateFacts {
         return names + (subject.map { [$0] } ?? [])
     }
 
+    /// Whether an alternative name matches a host name or an IP address (RFC 6125 §6.4).
+    func covers(_ host: String) -> Bool {
+        let alternatives = try? certificate.extensions.subjectAlternativeNames
+        var address = [UInt8](repeating: 0, count: host.contains(":") ? 16 : 4)
+        let isAddress = inet_pton(address.count == 4 ? AF_INET : AF_INET6, host, &address) == 1
+        let labels = host.lowercased().split(separator: ".")
+        return (alternatives ?? SubjectAlternativeNames()).contains { name in
+            if case .ipAddress(let own) = name { return isAddress && own.bytes == address[...] }
+            guard case .dnsName(let text) = name, !isAddress else { return false }
+            let own = text.lowercased().split(separator: ".")
+            return own == labels || own.first == "*" && own.dropFirst() == labels.dropFirst()
+        }
+    }
+
     /// `nil` if an attribute is not text, because the rest alone could match another user.
     private var subject: CertificateName? {
         var parts: [Set<CertificateName.Attribute>] = []

@@ -76,7 +76,7 @@ public final class TLSContexts: Sendable {
         for name in TLSSettings.PortName.allCases {
             if let port = settings[name] { files[name] = try PortFiles(port) }
         }
-        try files[.peers]?.requireIdentity(own)
+        if settings.peerNames == .nodes { try files[.peers]?.requireIdentity(own) }
         let new = try Self.load(files, at: time(nil))
         let certificates = LoadedCertificate.all(in: files)
         loaded.withLock { $0 = new }
@@ -98,6 +98,11 @@ public final class TLSContexts: Sendable {
             return []
         }
         return facts.names
+    }
+
+    /// Whether a certificate was issued for a host name or an IP address.
+    public static func certificate(_ certificate: NIOSSLCertificate, covers host: String) -> Bool {
+        CertificateFacts(certificate)?.covers(host) ?? false
     }
 
     /// The node of this cluster that a verified certificate names, or `nil` unless there is just one.

@@ -10,6 +10,8 @@ import WiberShardContext
 final class Acceptor: @unchecked Sendable {
     /// The connections to the peer port that the shard knows.
     var peerCount = 0
+    /// Admits connections to the peer port; `nil` unless the node uses routes.
+    var greeter: Greeter?
     /// The connections to the peer port whose handshake may be incomplete, oldest first.
     private var unverifiedPeers: [TLSGate] = []
     private var listeners: [(origin: ConnectionHandler.Origin, channel: any Channel)] = []
@@ -102,6 +104,9 @@ final class Acceptor: @unchecked Sendable {
             try TLSGate(.client, on: channel, port: clientTLS, owner: handler)
         } else if origin == .peer, let peerTLS {
             unverifiedPeers.append(try TLSGate(.peer, on: channel, port: peerTLS, owner: handler))
+        }
+        if origin == .peer, let gate = greeter?.gate(accepting: handler, limit: files.peers) {
+            try channel.pipeline.syncOperations.addHandler(gate)
         }
         try channel.pipeline.syncOperations.addHandler(handler)
     }

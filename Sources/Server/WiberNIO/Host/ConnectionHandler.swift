@@ -24,6 +24,8 @@ final class ConnectionHandler: ChannelInboundHandler {
     let origin: Origin
     /// Whether there was a write since the last flush.
     var isUnflushed = false
+    /// Whether a ``RouteGate`` decides when the shard hears of the connection.
+    var awaitsGreeting = false
     /// `nil` on a port without TLS.
     weak var gate: TLSGate?
     /// `nil` unless the other end is in this process.
@@ -51,7 +53,7 @@ final class ConnectionHandler: ChannelInboundHandler {
     func channelActive(context: ChannelHandlerContext) {
         channel = context.channel
         // The shard hears of a node only once its certificate is verified.
-        if origin == .client || gate == nil { host.opened(self, address: address) }
+        if origin == .client || gate == nil && !awaitsGreeting { host.opened(self, address: address) }
         if let inProcess { identified(.inProcess(inProcess.user)) }
         context.fireChannelActive()
     }
@@ -61,6 +63,9 @@ final class ConnectionHandler: ChannelInboundHandler {
         if origin != .client { host.opened(self, address: address) }
         if origin != .dialed { host.handle(.identified(connection, identity)) }
     }
+
+    /// Reports that the greetings of a peer link have been exchanged.
+    func greeted() { host.opened(self, address: address) }
 
     /// Notes why the connection is about to close.
     func failed(_ reason: String) {

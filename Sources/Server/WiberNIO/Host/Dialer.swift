@@ -1,6 +1,7 @@
 import Glibc
 import NIOCore
 import NIOPosix
+import WiberBase
 import WiberCredentials
 import WiberShardContext
 
@@ -9,7 +10,9 @@ import WiberShardContext
 final class Dialer: @unchecked Sendable {
     private struct Dial {
         let connection: ConnectionID
-        let node: String
+        /// The name that the other side's certificate is checked against.
+        let expected: String
+        let name: String
         let port: Int
         let host: ShardHost
     }
@@ -28,18 +31,21 @@ final class Dialer: @unchecked Sendable {
         self.tls = TLSPort(.dialed, tls, loop: loop, trace: trace)
     }
 
+    /// Dials a node, or with `nil` any node behind the name.
     func dial(
         _ connection: ConnectionID,
-        node: String,
+        node: String?,
         at name: String,
         port: Int,
         for host: ShardHost
     ) {
         dialing.insert(connection)
-        let dial = Dial(connection: connection, node: node, port: port, host: host)
+        let dial = Dial(connection: connection, expected: host.greeter == nil ? node ?? name : name, name: name, port: port, host: host)
         names.resolve(name) { found in
             switch found {
-            case .success(let addresses): self.connect(dial, addresses[...])
+            case .success(let addresses):
+                // One name may stand for several nodes, including this one.
+                self.connect(dial, (node == nil ? addresses.shuffled() : addresses)[...])
             case .failure(let failure): host.dialFailed(connection, failure.reason)
             }
         }
@@ -88,7 +94,12 @@ final class Dialer: @unchecked Sendable {
                         origin: .dialed
                     )
                     if let tls = self.tls {
-                        try TLSGate(.dialed(dial.node), on: channel, port: tls, owner: handler)
+                        try TLSGate(.dialed(dial.expected), on: channel, port: tls, owner: handler)
+                    }
+                    if let greeter = dial.host.greeter {
+                        let address = HostPort(host: dial.name, port: dial.port)
+                        let gate = RouteGate(dialed: address, owner: handler, greeter: greeter)
+                        try channel.pipeline.syncOperations.addHandler(gate)
                     }
                     try channel.pipeline.syncOperations.addHandler(handler)
                 }

@@ -6,6 +6,9 @@ import WiberShardContext
 
 /// Reports the events of connections to the shard.
 extension ShardHost {
+    /// `nil` unless the node uses routes.
+    var greeter: Greeter? { acceptor.greeter }
+
     /// An even ID, because the shard gives odd ones to the connections that it dials.
     func newConnectionID() -> ConnectionID {
         defer { nextConnection += 2 }
@@ -13,7 +16,10 @@ extension ShardHost {
     }
 
     func dialFailed(_ connection: ConnectionID, _ reason: String) {
-        if dialer.finish(connection) { handle(.dialFailed(connection, reason: reason)) }
+        guard dialer.finish(connection), greeter?.dialFailed(connection, reason) != true else {
+            return
+        }
+        handle(.dialFailed(connection, reason: reason))
     }
 
     func opened(_ handler: ConnectionHandler, address: String) {

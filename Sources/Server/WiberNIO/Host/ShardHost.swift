@@ -110,7 +110,7 @@ public final class ShardHost: @unchecked Sendable {
     var nextInspection = Instant.zero
     private var timer: (at: Instant, task: Scheduled<Void>)?
 
-    /// Takes ownership of a shard, which does not run before ``start(client:peer:)``.
+    /// Takes ownership of a shard, which does not run before ``start(client:peer:isDualStack:)``.
     public init(
         core: sending ShardCore,
         disk: any Disk,
@@ -133,21 +133,25 @@ public final class ShardHost: @unchecked Sendable {
         self.authenticator = authenticator
         self.callbacks = callbacks
         watchdog = Watchdog(disk: disk as? PosixDisk, loop: loop)
+        acceptor.greeter = Greeter(self)
     }
 
     /// Binds the ports and starts the shard.
+    ///
+    /// With `isDualStack`, a fixed port on 0.0.0.0 also accepts IPv6, if that is possible.
     ///
     /// - Returns: The bound ports, which differ from the requested ones if those were 0.
     /// - Throws: ``ListenError`` if a port cannot be bound.
     @discardableResult
     public func start(
         client: ListenAddress,
-        peer: ListenAddress?
+        peer: ListenAddress?,
+        isDualStack: Bool = false
     ) async throws(ListenError) -> Ports {
         threads.start()
         var ports = Ports(client: 0, peer: nil)
-        if let peer { ports.peer = try await acceptor.listen(peer, .peer, for: self) }
-        ports.client = try await acceptor.listen(client, .client, for: self)
+        if let peer { ports.peer = try await listen(peer, .peer, isDualStack) }
+        ports.client = try await listen(client, .client, isDualStack)
         startTurns()
         return ports
     }
@@ -171,12 +175,20 @@ public final class ShardHost: @unchecked Sendable {
         {
             try? await Task.sleep(for: .milliseconds(1))
         }
-        if isDualStack, client.host == "0.0.0.0", client.port != 0 {
+        return Ports(client: try await listen(client, .client, isDualStack), peer: nil)
+    }
+
+    private func listen(
+        _ address: ListenAddress,
+        _ origin: ConnectionHandler.Origin,
+        _ isDualStack: Bool
+    ) async throws(ListenError) -> Int {
+        if isDualStack, address.host == "0.0.0.0", address.port != 0 {
             // This fails on a machine without IPv6.
-            let ipv6 = ListenAddress(host: "::", port: client.port)
-            _ = try? await acceptor.listen(ipv6, .client, for: self, isIPv6Only: true)
+            let ipv6 = ListenAddress(host: "::", port: address.port)
+            _ = try? await acceptor.listen(ipv6, origin, for: self, isIPv6Only: true)
         }
-        return Ports(client: try await acceptor.listen(client, .client, for: self), peer: nil)
+        return try await acceptor.listen(address, origin, for: self)
     }
 
     private func startTurns() {
@@ -184,6 +196,7 @@ public final class ShardHost: @unchecked Sendable {
             self.watchClock()
             self.startWatchdog()
             self.buffers.tidy(on: self)
+            self.greeter?.start()
             self.scheduleTurn()
         }
     }
@@ -223,6 +236,7 @@ public final class ShardHost: @unchecked Sendable {
         try? await all.get()
         timeout.cancel()
         await authenticator.cancelAll()
+        await greeter?.authenticator?.cancelAll()
         await threads.stop()
         try? await group.shutdownGracefully()
     }

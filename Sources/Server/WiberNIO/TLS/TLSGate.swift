@@ -19,7 +19,7 @@ final class TLSGate: ChannelDuplexHandler {
     enum Role: Equatable {
         case client
         case peer
-        /// This node has dialed the node with this ID.
+        /// This node has dialed the node with this ID, or with routes this host.
         case dialed(String)
     }
 
@@ -237,6 +237,9 @@ final class TLSGate: ChannelDuplexHandler {
     /// Checks the other side's identity, before any of its data is decrypted.
     func handshakeCompleted() {
         guard state == .handshaking, let ssl else { return }
+        if role != .client, case .hosts(let hosts) = port.contexts.settings.peerNames {
+            return checkHost(among: hosts, in: ssl.peerCertificate)
+        }
         let identity: ConnectionIdentity
         if role == .client {
             let names = ssl.peerCertificate.map(TLSContexts.names) ?? []
@@ -253,6 +256,18 @@ final class TLSGate: ChannelDuplexHandler {
         owner?.identified(identity)
         if state == .handshaking { open(.encrypted) }
         if owner?.needsLogin != true { release() }
+    }
+
+    /// Opens a connection between nodes with routes, whose greetings then identify the nodes.
+    private func checkHost(among hosts: [String], in certificate: NIOSSLCertificate?) {
+        guard let certificate else { return fail("the other side has no certificate") }
+        if case .dialed(let host) = role, hosts.contains(host),
+            !TLSContexts.certificate(certificate, covers: host)
+        {
+            return fail("the other side's certificate is not for \(host)")
+        }
+        open(.encrypted)
+        release()
     }
 
     /// Stops counting the connection among the port's unauthenticated ones.

@@ -16,7 +16,7 @@ package struct ListenerSettings: Sendable {
     package var http = HTTPAddress.shared
     /// Whether the ports open only once the node is ready, which suits a node without peers.
     package var waitsUntilReady = false
-    /// Whether a client port on 0.0.0.0 also accepts IPv6; it requires ``waitsUntilReady``.
+    /// Whether a client port or a peer port on 0.0.0.0 also accepts IPv6.
     package var isDualStack = false
     /// The time that clients have at shutdown to read their last replies and disconnect.
     package var drainTime = ShardHost.drainTime

@@ -303,6 +303,7 @@ package struct NodeRunner: Sendable {
         )
         return RunningNode(
             address: address,
+            peerHost: configuration.routes?.listen ?? address.listen,
             listeners: listeners,
             host: host,
             certificates: CertificateWatch(host: host, logger: logger),
@@ -328,7 +329,7 @@ package struct NodeRunner: Sendable {
         _ clientsMax: Int
     ) throws -> sending ShardCore {
         var options = storage
-        options.hasReplicas = configuration.nodes.count > 1
+        options.hasReplicas = configuration.hasPeers
         let (store, recovery) = try LogStore.open(disk, options: options, identity: identity)
         report(recovery, logger)
         var random = SystemRandomNumberGenerator()

@@ -45,6 +45,8 @@ struct RunningNode: Sendable {
     private static let readyTime = Duration.seconds(3)
 
     let address: NodeAddress
+    /// The IP address of the peer port.
+    let peerHost: String
     let listeners: ListenerSettings
     let host: ShardHost
     let certificates: CertificateWatch
@@ -109,7 +111,9 @@ struct RunningNode: Sendable {
         }
         let bound = { HostPort(host: address.listen, port: $0) }
         logger.info("Listening for client connections on \(bound(ports.client))")
-        if let peer = ports.peer { logger.info("Listening for peer connections on \(bound(peer))") }
+        if let peer = ports.peer {
+            logger.info("Listening for peer connections on \(HostPort(host: peerHost, port: peer))")
+        }
         var metadata: Logger.Metadata = ["node": "\(address.name)"]
         if let httpAddress {
             logger.info("Listening for HTTP connections on \(httpAddress)")
@@ -122,10 +126,10 @@ struct RunningNode: Sendable {
     private func startHost() async throws -> ShardHost.Ports {
         let client = ListenAddress(host: address.listen, port: address.port, purpose: .clients)
         let peer = address.rpcPort.map {
-            ListenAddress(host: address.listen, port: $0, purpose: .nodes)
+            ListenAddress(host: peerHost, port: $0, purpose: .nodes)
         }
         guard listeners.waitsUntilReady, peer == nil else {
-            return try await host.start(client: client, peer: peer)
+            return try await host.start(client: client, peer: peer, isDualStack: listeners.isDualStack)
         }
         return try await host.start(
             client: client,

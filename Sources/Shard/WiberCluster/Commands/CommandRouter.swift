@@ -295,12 +295,14 @@ package final class CommandRouter {
     ///
     /// Commands go back to their senders if this node no longer leads, or if they have waited too
     /// long. This must not be called while the effects of a Raft step are being processed.
-    func proposeQueued() {
+    /// With `isHeld`, commands only wait.
+    func proposeQueued(isHeld: Bool) {
         while let entry = queue.first {
             let isOverdue = shard.now.since(entry.since) > Self.queueTimeout
-            guard isOverdue || !acceptsCommands || meta.mayDecide else { return }
+            let mayPropose = meta.mayDecide && !isHeld
+            guard isOverdue || !acceptsCommands || mayPropose else { return }
             _ = queue.popFirst()
-            if acceptsCommands, meta.mayDecide {
+            if acceptsCommands, mayPropose {
                 propose(Self.decode(entry.command), entry.origin)
             } else {
                 answer(entry.origin, .notNow)

@@ -27,17 +27,19 @@ package final class Formation {
     private let peers: PeerTable
     private let groups: GroupTable
     private let meta: MetaStore
+    private let discovery: Discovery
     private let membership: Membership
 
     var bootstrap = Bootstrap()
 
-    init(_ lower: ClusterDependencies, _ meta: MetaStore, _ membership: Membership) {
+    init(_ lower: ClusterDependencies, _ meta: MetaStore, _ discovery: Discovery, _ membership: Membership) {
         shard = lower.shard
         writer = lower.writer
         log = lower.storage.log
         peers = lower.transport.peers
         groups = lower.replicas.groups
         self.meta = meta
+        self.discovery = discovery
         self.membership = membership
     }
 
@@ -162,7 +164,11 @@ package final class Formation {
                 return Self.metaConfiguration(of: cluster.founderCount)
             }
         }
-        return self.log.superblock.clusterID == .zero && !shard.configuration.onlyJoins
+        // With routes, only a founder can have a log before it has a cluster ID.
+        let isFounder =
+            shard.configuration.routes == nil
+            ? !shard.configuration.onlyJoins : discovery.isFounding || !log.isEmpty
+        return self.log.superblock.clusterID == .zero && isFounder
             ? Self.metaConfiguration(of: shard.configuration.nodes.count)
             : Configuration(voters: [])
     }

@@ -88,7 +88,7 @@ package final class Handshake {
     private func refuse(_ hello: Hello, _ code: HelloRefusal, _ text: String, _ id: ConnectionID) {
         reply(to: hello, code, text, id)
         let facts = [("node", hello.node), ("why", text)]
-        shard.trace(TraceEvent.Level(code), "peer handshake rejected", facts)
+        shard.trace(TraceEvent.Level(code, shard.configuration), "peer handshake rejected", facts)
         shard.emit(.close(id, reason: text))
     }
 
@@ -116,7 +116,8 @@ package final class Handshake {
     /// The reason to refuse a sender whose certificate is not for the node that it names, or `nil`.
     private func certificateRefusal(of hello: Hello, _ connection: ConnectionID) -> String? {
         let name = links.certifiedName(of: connection)
-        guard shard.configuration.tls.peers != nil, name != hello.node else { return nil }
+        let tls = shard.configuration.tls
+        guard tls.peers != nil, tls.peerNames == .nodes, name != hello.node else { return nil }
         let presented = name.map { "the certificate of \($0)" } ?? "no node certificate"
         return "Node \(hello.node) presented \(presented). Set its cert_file to a certificate"
             + " that was issued for \(hello.node)."
@@ -215,6 +216,9 @@ package final class Handshake {
             )
         }
         guard let peerIndex else {
+            guard shard.configuration.routes == nil else {
+                return (.unknownNode, "Node \(hello.node) is not known as a member yet.")
+            }
             return (
                 .unknownNode,
                 ownCluster == .zero || meta.state.nodes.isEmpty
@@ -412,7 +416,7 @@ package final class Handshake {
             peers.didFindInCluster(peerIndex)
         }
         shard.trace(
-            TraceEvent.Level(refusal),
+            TraceEvent.Level(refusal, shard.configuration),
             "handshake rejected by peer",
             [("by", peers[peerIndex].address.name), ("why", text)]
         )

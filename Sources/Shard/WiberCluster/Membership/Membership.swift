@@ -22,6 +22,7 @@ package final class Membership {
     private let clocks: TopicClocks
     private let lifecycle: ReplicaLifecycle
     private let meta: MetaStore
+    private let discovery: Discovery
     unowned var delegate: (any ClusterDelegate)?
 
     /// The node list that a member sent in a handshake.
@@ -36,7 +37,7 @@ package final class Membership {
     /// Whether the node list has changed since it was last compared with the configuration file.
     private var mustCompareNodes = false
 
-    init(_ lower: ClusterDependencies, _ meta: MetaStore) {
+    init(_ lower: ClusterDependencies, _ meta: MetaStore, _ discovery: Discovery) {
         shard = lower.shard
         writer = lower.writer
         log = lower.storage.log
@@ -46,6 +47,7 @@ package final class Membership {
         clocks = lower.replicas.clocks
         lifecycle = lower.replicas.lifecycle
         self.meta = meta
+        self.discovery = discovery
     }
 
     // MARK: The node list
@@ -89,7 +91,12 @@ package final class Membership {
             let configured = shard.configuration.nodes.first { $0.name == record.name }
             let address = isOther ? NodeAddress(record) : shard.ownAddress ?? NodeAddress(record)
             let other = isOther && !record.isLeaving ? configured : nil
-            peers.didList(peerIndex, at: address, configured: configured, other: other)
+            if isOther, !record.isLeaving, let found = discovery.address(of: record.name) {
+                // A node with routes may only have guessed the address in its record.
+                peers.didList(peerIndex, at: found, configured: found, other: address)
+            } else {
+                peers.didList(peerIndex, at: address, configured: configured, other: other)
+            }
         }
         groups.placeMeta(on: peers.present.map(\.id))
         delegate?.reachableNodesChanged()
@@ -133,6 +140,7 @@ package final class Membership {
             listen: hello.host
         )
         address.advertised = hello.advertised
+        address = discovery.address(of: hello.node) ?? address
         guard !peers.contains(where: { $0.isPresent && $0.address == address }) else { return }
         peers.addGuess(address)
     }

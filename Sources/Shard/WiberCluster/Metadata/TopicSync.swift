@@ -26,9 +26,9 @@ package final class TopicSync {
     private static let retryInterval = Instant.Span.milliseconds(300)
 
     /// Whether this node has applied every meta entry that was committed before it started.
-    package private(set) var areTopicsKnown = false
+    package private(set) var areTopicsKnown: Bool
     /// Whether client requests that involve topics must wait.
-    package private(set) var holdsRequests = true
+    package private(set) var holdsRequests: Bool
     /// The start of the wait: the first call of ``releaseRequests()``.
     private var holdingSince: Instant?
     /// Whether this node started without a cluster, and so waits for the configured topics.
@@ -49,6 +49,9 @@ package final class TopicSync {
         groups = lower.replicas.groups
         readIndex = lower.replicas.readIndex
         self.meta = meta
+        // A mesh has no topics.
+        areTopicsKnown = shard.configuration.isMesh
+        holdsRequests = !areTopicsKnown
     }
 
     // MARK: Confirming the topic list

@@ -37,6 +37,8 @@ package final class InfoAnnouncer {
         info.clientAddress = address
         if let own = peers.first(where: { $0.id == shard.selfID })?.address {
             (info.host, info.port) = (own.forClients.host, own.forClients.port)
+            // Like nats-server, report a wildcard address as it is.
+            info.host = shard.configuration.routes?.hostInInfo ?? info.host
             (info.listenPort, info.httpPort) = (own.port, own.httpPort)
             info.httpAdvertise = own.advertised.http
         }
@@ -62,12 +64,15 @@ package final class InfoAnnouncer {
     /// The client addresses of the nodes that this node can reach, including its own.
     ///
     /// A node that cannot reach a majority lists all nodes, because it cannot tell which of them
-    /// are up. A node that has announced its shutdown is never listed.
+    /// are up. A mesh needs no majority. A node that has announced its shutdown is never listed.
     var clientURLs: [String] {
         let peers = self.peers.present
         guard peers.count > 1, shard.configuration.advertisesNodes else { return [] }
         let reached = peers.filter { $0.id == shard.selfID || $0.openLink != nil }
-        let known = reached.count * 2 > peers.count ? reached : peers
+        let isMesh = shard.configuration.isMesh
+        // Announcing only this node would delay the announcement of its first link.
+        guard !isMesh || reached.count > 1 || !announcedURLs.isEmpty else { return [] }
+        let known = isMesh || reached.count * 2 > peers.count ? reached : peers
         let staying = known.filter { $0.id == shard.selfID ? !shard.isLameDuck : !$0.saidGoodbye }
         return staying.map { $0.address.forClients.description }
     }

@@ -60,6 +60,12 @@ extension ShardCore {
     /// The addresses of the cluster's current nodes, including this node.
     public func nodeAddresses() -> [NodeAddress] { transport.peers.present.map(\.address) }
 
+    /// The settings with which the node started.
+    public var configuration: NodeConfiguration { shard.configuration }
+
+    /// This node's description of itself for other nodes; `nil` unless it uses routes.
+    public var ownDescription: DiscoveredNode? { cluster.discovery.own }
+
     /// The JSON of `/api/cluster`.
     public func clusterJSON() -> [UInt8] { status.clusterJSON() }
 

@@ -144,6 +144,9 @@ public final class ShardCore {
             transport.links.accept(connection, from: address)
         case .dialed(let connection): transport.links.connected(connection)
         case .dialFailed(let connection, let reason): transport.links.dialFailed(connection, reason)
+        case .discovered(let node):
+            if cluster.discovery.record(node) { cluster.membership.nodesChanged() }
+        case .foundCluster: cluster.discovery.foundCluster()
         case .closed(let connection, let wasReset):
             if !frontend.closed(connection) {
                 transport.links.closed(connection, wasReset: wasReset)

@@ -58,7 +58,7 @@ package final class ReplicaLifecycle: TopicComponent {
     package func load(_ recovery: Recovery) {
         if !log.groups.isRegistered(.meta) { writer.register(.meta, name: "meta") }
         for group in recovery.groups { recoveredGroups[group.id] = group }
-        if !recovery.impaired.isEmpty, !recovery.impairedBy.isEmpty, peers.present.count == 1 {
+        if !recovery.impaired.isEmpty, !recovery.impairedBy.isEmpty, !shard.configuration.hasPeers {
             // No other node has a copy, so the damage cannot be repaired.
             shard.emit(.fatal("\(LogError.damaged(recovery.impairedBy))"))
         }

@@ -23,6 +23,10 @@ public enum ShardEvent: Sendable {
     case dialed(ConnectionID)
     /// A `.dial` failed.
     case dialFailed(ConnectionID, reason: String)
+    /// The host has exchanged greetings with a node, at the address that the event has.
+    indirect case discovered(DiscoveredNode)
+    /// The host has found that all nodes are empty, and that this one must found their cluster.
+    case foundCluster
     /// A connection has closed.
     case closed(ConnectionID, wasReset: Bool)
     /// A client has closed its sending side, but still reads.

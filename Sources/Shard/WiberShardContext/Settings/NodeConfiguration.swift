@@ -18,6 +18,8 @@ public struct NodeConfiguration: Sendable {
     public var nodes: [NodeAddress]
     /// Whether the node only joins an existing cluster, and never helps to form one.
     public var onlyJoins = false
+    /// How the node finds the other nodes; `nil` if ``nodes`` lists them.
+    public var routes: RouteSettings?
     /// Whether the node may form a new cluster while some of the configured nodes are missing.
     public var forcesBootstrap = false
     /// Why nodes on other machines cannot connect to this one; `nil` if no cause is known.
@@ -90,9 +92,16 @@ public struct NodeConfiguration: Sendable {
         NodeID(UInt64((nodes.firstIndex { $0.name == nodeName } ?? -1) + 1))
     }
 
+    /// Whether the node has routes but no JetStream, and so only passes core messages on.
+    package var isMesh: Bool { routes != nil && !jetStream.isEnabled }
+
+    /// Whether other nodes may have copies of this node's data.
+    package var hasPeers: Bool { nodes.count > 1 || routes != nil }
+
     /// A hash of the list, so that nodes with different lists do not form a cluster
     /// (docs/invariants.md, "Cluster formation").
     package var listHash: UInt64 {
+        guard !isMesh else { return 0 }  // Each node of a mesh lists only itself.
         var text = cluster
         for node in nodes { text += "|\(node.name) \(node.host) \(node.port) \(node.rpcPort ?? 0)" }
         let bytes = Array(text.utf8)

@@ -18,6 +18,12 @@ extension PeerTable {
         peers[index].otherAddress = other
     }
 
+    /// Records the address of a node of a mesh, which may take over the entry of another node.
+    package func didDiscover(_ index: PeerIndex, at address: NodeAddress) {
+        peers[index].take(address)
+        peers[index].advertise(address.advertised)
+    }
+
     /// Marks the entry of a node that is not a member as unused.
     package func didRemove(_ index: PeerIndex) { peers[index].isPresent = false }
 

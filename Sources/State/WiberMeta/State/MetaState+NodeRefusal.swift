@@ -7,7 +7,8 @@ extension MetaState {
         guard name.utf8.count <= 63, TopicConfiguration.isPlainName(Array(name.utf8)) else {
             return "Invalid node ID: use 1 to 63 letters, digits, `_` or `-`."
         }
-        guard record.hasAddress, record.port > 0, record.httpPort > 0,
+        // A node that runs in place of nats-server may have no HTTP port.
+        guard record.hasAddress, record.port > 0,
             Set([record.port, record.rpcPort, record.httpPort]).count == 3
         else {
             return

@@ -60,7 +60,7 @@ package final class Cluster {
         placement = TopicPlacement(lower, meta)
         reports = TopicReports(lower, leadership)
         barrier = ApplyBarrier(lower, meta)
-        commands = CommandRouter(lower, meta, readiness, leadership, placement, reports, barrier)
+        commands = CommandRouter(lower, meta, discovery, readiness, leadership, placement, reports, barrier)
         reassigner = Reassigner(lower, meta, topicSync, levels, leadership, placement, commands)
         controller = Controller(lower, meta, topicSync, discovery, formation, levels, placement, commands)
         checkpoints = MetaCheckpoints(lower, meta, topicSync)
@@ -86,7 +86,7 @@ package final class Cluster {
         checkpoints.write()
         controller.decide()
         if commands.hasQueued { reassigner.sweepMembers() }
-        commands.proposeQueued(isHeld: discovery.awaitsFounders)
+        commands.proposeQueued()
     }
 
     /// The sizes and limits of the bounded queues of all components.

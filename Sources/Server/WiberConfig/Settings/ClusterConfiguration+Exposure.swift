@@ -52,7 +52,7 @@ extension ClusterConfiguration {
     }
 
     /// Names other than `localhost` do not count, because each machine resolves them differently.
-    private static func isLoopback(_ host: String) -> Bool {
+    static func isLoopback(_ host: String) -> Bool {
         var address = in_addr()
         return ["localhost", "::1"].contains(host.lowercased())
             || host.hasPrefix("127.") && inet_pton(AF_INET, host, &address) == 1

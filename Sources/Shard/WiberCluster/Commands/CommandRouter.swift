@@ -24,6 +24,7 @@ package final class CommandRouter {
     private let links: PeerTransport
     let groups: GroupTable
     let meta: MetaStore
+    private let discovery: Discovery
     private let readiness: Readiness
     let leadership: Leadership
     let placement: TopicPlacement
@@ -60,6 +61,7 @@ package final class CommandRouter {
     init(
         _ lower: ClusterDependencies,
         _ meta: MetaStore,
+        _ discovery: Discovery,
         _ readiness: Readiness,
         _ leadership: Leadership,
         _ placement: TopicPlacement,
@@ -73,6 +75,7 @@ package final class CommandRouter {
         links = lower.transport.links
         groups = lower.replicas.groups
         self.meta = meta
+        self.discovery = discovery
         self.readiness = readiness
         self.leadership = leadership
         self.placement = placement
@@ -295,11 +298,10 @@ package final class CommandRouter {
     ///
     /// Commands go back to their senders if this node no longer leads, or if they have waited too
     /// long. This must not be called while the effects of a Raft step are being processed.
-    /// With `isHeld`, commands only wait.
-    func proposeQueued(isHeld: Bool) {
+    func proposeQueued() {
         while let entry = queue.first {
             let isOverdue = shard.now.since(entry.since) > Self.queueTimeout
-            let mayPropose = meta.mayDecide && !isHeld
+            let mayPropose = meta.mayDecide && !discovery.awaitsFounders
             guard isOverdue || !acceptsCommands || mayPropose else { return }
             _ = queue.popFirst()
             if acceptsCommands, mayPropose {

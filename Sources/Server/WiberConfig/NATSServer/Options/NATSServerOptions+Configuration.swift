@@ -39,6 +39,7 @@ extension NATSServerOptions {
         if cluster.access.users.contains(where: Self.hasPlainPassword) {
             cluster.warnings.append("A password is plain text. Use the hash from `wiber passwd`.")
         }
+        try self.cluster.apply(to: &cluster, serverName: serverName)
         return cluster
     }
 

@@ -30,6 +30,7 @@ package struct NATSServerOptions: Equatable, Sendable {
     var limits = ClientLimits()
     var lameDuck = LameDuckConfiguration()
     var tls = TLSOptions()
+    package var cluster = ClusterOptions()
     var authorization = AuthorizationOptions()
     /// Knows the keys and flags that have no effect.
     var screen = OptionScreen()
@@ -67,6 +68,7 @@ package struct NATSServerOptions: Equatable, Sendable {
         case "tls":
             tls.isEnabled = true
             try value.read { try tls.set($0, to: $1) }
+        case "cluster": try value.read { try cluster.set($0, to: $1) }
         case "allow_non_tls": tls.allowsPlainClients = try value.flag()
         case "authorization":
             authorization.hasBlock = true
@@ -95,6 +97,12 @@ package struct NATSServerOptions: Equatable, Sendable {
         case "tls": tls.isEnabled = try value.flag()
         case "cert_file", "key_file", "ca_file", "verify": _ = try tls.set(key, to: value)
         case "user", "password", "token": _ = try authorization.set(key, to: value)
+        case _ where key.hasPrefix("cluster."):
+            let name = String(key.dropFirst("cluster.".count))
+            if let option = OptionBlock.cluster[name], case .ignored = option.treatment {
+                return screen.note(key, option)
+            }
+            try cluster.override(name, with: value)
         case _:
             if let option = OptionBlock.server[key], case .ignored = option.treatment {
                 return screen.note(key, option)

@@ -36,6 +36,13 @@ package struct ServerArguments: Sendable {
           --tlskey <file>            Read the certificate's private key from this file.
           --tlsverify                Require TLS and a client certificate.
           --tlscacert <file>         Verify client certificates with this authority.
+          --cluster, --cluster_listen <url>
+                                     Accept other servers at this URL, such as nats://0.0.0.0:6222.
+          --routes <url>,<url>       Form a cluster with these servers.
+          --cluster_name <name>      Require this cluster name of other servers.
+          --cluster_advertise <host:port>
+                                     Give other servers this address.
+          --no_advertise             Do not tell clients the addresses of other servers.
           -l, --log <file>           Log to this file instead of standard error.
           --log_size_limit <bytes>   Rotate the log file at this size.
           -T, --logtime=false        Leave the time out of log lines.
@@ -63,6 +70,9 @@ package struct ServerArguments: Sendable {
         "client_advertise": "client_advertise", "log_size_limit": "logfile_size_limit",
         "r": "remote_syslog", "remote_syslog": "remote_syslog", "profile": "prof_port",
         "max_traced_msg_len": "max_traced_msg_len",
+        "cluster": "cluster.listen", "cluster_listen": "cluster.listen", "routes": "cluster.routes",
+        "cluster_name": "cluster.name", "cluster_advertise": "cluster.advertise",
+        "connect_retries": "cluster.connect_retries",
     ]
     /// The key that each Boolean flag sets.
     static let switchKeys = [
@@ -70,7 +80,7 @@ package struct ServerArguments: Sendable {
         "DV": "debug", "DVV": "debug", "V": "trace", "VV": "trace", "trace": "trace",
         "tls": "tls", "tlsverify": "verify", "http_api": "http_api",
         "T": "logtime", "logtime": "logtime", "logtime_utc": "logtime_utc", "s": "syslog",
-        "syslog": "syslog",
+        "syslog": "syslog", "no_advertise": "cluster.no_advertise",
     ]
     private static let actions: [String: Action] = [
         "t": .checkFile, "v": .printVersion, "version": .printVersion, "h": .printHelp,
@@ -101,7 +111,7 @@ package struct ServerArguments: Sendable {
             guard flag.hasPrefix("-") else {
                 // The argument may be a password without its flag, or the rest of one.
                 let isSecret = overrides.contains {
-                    ["user", "password", "token"].contains($0.key)
+                    ["user", "password", "token", "cluster.routes"].contains($0.key)
                 }
                 let shown = isSecret ? "number \(arguments.count - rest.count)" : "'\(argument)'"
                 throw OptionError("Unexpected argument \(shown). See nats-server --help.")

@@ -50,7 +50,7 @@ extension OptionBlock {
         .ignored("server_metadata", "Wiber does not report metadata of servers."),
         .honored("jetstream", "`true`, `false`, `enabled`, `disabled` or a block.", .jetStream),
         .honored("store_dir storedir", "The directory of the streams."),
-        .honored("cluster", "The other servers of the cluster.", .listener),
+        .honored("cluster", "The other servers of the cluster.", .cluster),
         .honored("websocket ws", "The port for WebSocket clients.", .listener),
         .honored("mappings maps", "Subject mappings."),
         .honored("accounts", "Only the system account may be listed.", .accounts),

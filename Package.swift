@@ -317,8 +317,8 @@ targets += folder(
             "WiberNIO",
             [
                 "CWiber", "WiberAuth", "WiberBase", "WiberCredentials", "WiberDedup", "WiberLog",
-                "WiberNode", "WiberShardContext", "WiberTopic", "Crypto", "NIOCore", "NIOPosix",
-                "NIOSSL", "NIOTLS",
+                "WiberNode", "WiberPeerProtocol", "WiberShardContext", "WiberTopic", "Crypto",
+                "NIOCore", "NIOPosix", "NIOSSL", "NIOTLS",
             ]
         ),
         library(
@@ -373,8 +373,8 @@ targets += folder(
         tests(
             "WiberNIOTests",
             [
-                "WiberBase", "WiberDedup", "WiberLog", "WiberNIO", "WiberNode", "WiberShardContext",
-                "WiberTopic", "NIOCore", "NIOPosix",
+                "WiberAuth", "WiberBase", "WiberDedup", "WiberLog", "WiberNIO", "WiberNode",
+                "WiberPeerProtocol", "WiberShardContext", "WiberTopic", "NIOCore", "NIOPosix",
             ]
         ),
         tests(
@@ -497,9 +497,9 @@ targets += folder(
                 "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase", "WiberBench",
                 "WiberClient", "WiberClientProtocols", "WiberConfig", "WiberConsole",
                 "WiberConsumer", "WiberCredentials", "WiberHTTP", "WiberJSON", "WiberJetStream",
-                "WiberLog", "WiberNIO", "WiberNode", "WiberPeerProtocol", "WiberProcess",
-                "WiberServer", "WiberShardContext", "WiberSim", "WiberTime", "ArgumentParser",
-                "HTTPTypes", "Hummingbird", "NIOCore", "NIOPosix", "UnixSignals",
+                "WiberLog", "WiberMeta", "WiberNIO", "WiberNode", "WiberPeerProtocol",
+                "WiberProcess", "WiberServer", "WiberShardContext", "WiberSim", "WiberTime",
+                "ArgumentParser", "HTTPTypes", "Hummingbird", "NIOCore", "NIOPosix", "UnixSignals",
             ]
         ),
         executable(

@@ -60,9 +60,27 @@ package final class Cluster {
         placement = TopicPlacement(lower, meta)
         reports = TopicReports(lower, leadership)
         barrier = ApplyBarrier(lower, meta)
-        commands = CommandRouter(lower, meta, discovery, readiness, leadership, placement, reports, barrier)
+        commands = CommandRouter(
+            lower,
+            meta,
+            discovery,
+            readiness,
+            leadership,
+            placement,
+            reports,
+            barrier
+        )
         reassigner = Reassigner(lower, meta, topicSync, levels, leadership, placement, commands)
-        controller = Controller(lower, meta, topicSync, discovery, formation, levels, placement, commands)
+        controller = Controller(
+            lower,
+            meta,
+            topicSync,
+            discovery,
+            formation,
+            levels,
+            placement,
+            commands
+        )
         checkpoints = MetaCheckpoints(lower, meta, topicSync)
     }
 

@@ -3,7 +3,7 @@ import Glibc
 import Testing
 
 /// A folder with a link named `nats-server`, which is also the servers' temporary directory.
-private final class DropIn {
+final class DropIn {
     let folder = Leftovers.newFolder()
     private var starts = 0
 

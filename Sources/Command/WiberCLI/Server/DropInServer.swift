@@ -40,10 +40,11 @@ struct DropInServer {
 
     /// Loads the certificates, as nats-server does for `-t`, and prints the warnings.
     private static func check(_ cluster: ClusterConfiguration) throws {
-        var tls = cluster.tls
-        // Whether a node's certificate fits depends on the cluster that it joins.
-        tls.peers = nil
-        _ = try TLSContexts(tls, node: NodeIdentity(cluster: "", node: ""), access: cluster.access)
+        _ = try TLSContexts(
+            cluster.tls,
+            node: NodeIdentity(cluster: "", node: ""),
+            access: cluster.access
+        )
         for warning in cluster.warnings { printError("\(programName): warning: \(warning)") }
     }
 
@@ -53,8 +54,13 @@ struct DropInServer {
             let http = try options.httpPort.map {
                 try ReservedPort(address(options.httpHost ?? options.host, $0, .http))
             }
-            defer { withExtendedLifetime((client, http)) {} }
-            try await withStore { try await run(try runner(in: $0, client.address, http?.address)) }
+            let peer = try options.cluster.port.map {
+                try ReservedPort(address(options.cluster.host, $0, .nodes))
+            }
+            defer { withExtendedLifetime((client, http, peer)) {} }
+            try await withStore {
+                try await run(try runner(in: $0, client.address, http?.address, peer?.address))
+            }
             return 0
         } catch {
             ExitDeadline.set(seconds: 2)
@@ -81,7 +87,9 @@ struct DropInServer {
                 let scheme = tls.http == nil ? "http" : "https"
                 urls["monitoring"] = [ServerProcess.url(scheme, host: httpHost, port: ports.http)]
             }
-            urls["cluster"] = ports.peer.map { [ServerProcess.url("nats", host: host, port: $0)] }
+            urls["cluster"] = ports.peer.map {
+                [ServerProcess.url("nats", host: options.cluster.host, port: $0)]
+            }
             try process.writePorts(urls)
         }
     }
@@ -122,7 +130,8 @@ struct DropInServer {
     private func runner(
         in folder: String,
         _ client: ListenAddress,
-        _ http: ListenAddress?
+        _ http: ListenAddress?,
+        _ peer: ListenAddress?
     ) throws -> NodeRunner {
         var cluster = try options.configuration()
         cluster.nodes[0].host = client.host
@@ -134,6 +143,7 @@ struct DropInServer {
         node.serverName = options.serverName ?? "wiber-\(client.port)"
         node.tags = options.tags
         node.storeDirectory = options.storeDirectory ?? folder
+        try DropInNode(options: options, folder: folder, peer: peer).complete(&node)
         var runner = NodeRunner(
             configuration: node,
             directory: folder + "/" + node.nodeName,

@@ -53,7 +53,9 @@ final class ConnectionHandler: ChannelInboundHandler {
     func channelActive(context: ChannelHandlerContext) {
         channel = context.channel
         // The shard hears of a node only once its certificate is verified.
-        if origin == .client || gate == nil && !awaitsGreeting { host.opened(self, address: address) }
+        if origin == .client || gate == nil && !awaitsGreeting {
+            host.opened(self, address: address)
+        }
         if let inProcess { identified(.inProcess(inProcess.user)) }
         context.fireChannelActive()
     }

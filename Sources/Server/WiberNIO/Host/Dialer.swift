@@ -40,7 +40,13 @@ final class Dialer: @unchecked Sendable {
         for host: ShardHost
     ) {
         dialing.insert(connection)
-        let dial = Dial(connection: connection, expected: host.greeter == nil ? node ?? name : name, name: name, port: port, host: host)
+        let dial = Dial(
+            connection: connection,
+            expected: host.greeter == nil ? node ?? name : name,
+            name: name,
+            port: port,
+            host: host
+        )
         names.resolve(name) { found in
             switch found {
             case .success(let addresses):

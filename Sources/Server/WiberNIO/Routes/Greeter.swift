@@ -218,8 +218,11 @@ final class Greeter: @unchecked Sendable {
         log(.warning, "route rejected", [("address", address), ("why", text)])
     }
 
-    private func log(_ level: TraceEvent.Level, _ message: StaticString, _ facts: [(String, String)])
-    {
+    private func log(
+        _ level: TraceEvent.Level,
+        _ message: StaticString,
+        _ facts: [(String, String)]
+    ) {
         if periodEnd <= .now() { (logged, periodEnd) = ([], .now() + Self.logPeriod) }
         guard logged.count < Self.linesPerPeriodMax, logged.insert(facts.map(\.1)).inserted else {
             return

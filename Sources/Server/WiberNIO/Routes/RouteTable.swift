@@ -36,7 +36,9 @@ struct RouteTable {
     }
 
     /// The pause between greetings while a cluster is forming, and once it has formed.
-    private static let pauses = (forming: TimeAmount.milliseconds(200), formed: TimeAmount.seconds(5))
+    private static let pauses = (
+        forming: TimeAmount.milliseconds(200), formed: TimeAmount.seconds(5)
+    )
     /// The age up to which a reply counts for founding a cluster.
     private static let replyLifetime = TimeAmount.seconds(5)
     /// The time for which a greeting reserves its sender's name.

@@ -129,7 +129,11 @@ struct RunningNode: Sendable {
             ListenAddress(host: peerHost, port: $0, purpose: .nodes)
         }
         guard listeners.waitsUntilReady, peer == nil else {
-            return try await host.start(client: client, peer: peer, isDualStack: listeners.isDualStack)
+            return try await host.start(
+                client: client,
+                peer: peer,
+                isDualStack: listeners.isDualStack
+            )
         }
         return try await host.start(
             client: client,

@@ -32,7 +32,12 @@ package final class Formation {
 
     var bootstrap = Bootstrap()
 
-    init(_ lower: ClusterDependencies, _ meta: MetaStore, _ discovery: Discovery, _ membership: Membership) {
+    init(
+        _ lower: ClusterDependencies,
+        _ meta: MetaStore,
+        _ discovery: Discovery,
+        _ membership: Membership
+    ) {
         shard = lower.shard
         writer = lower.writer
         log = lower.storage.log

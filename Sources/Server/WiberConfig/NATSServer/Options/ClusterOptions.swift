@@ -37,7 +37,8 @@ package struct ClusterOptions: Equatable, Sendable {
         case "routes": try setRoutes(value.items)
         case "advertise":
             advertised = try value.optionalString()
-            guard advertised.map({ HostPort($0, defaultPort: Self.usualPort) != nil }) ?? true else {
+            guard advertised.map({ HostPort($0, defaultPort: Self.usualPort) != nil }) ?? true
+            else {
                 throw OptionError("expected HOST or HOST:PORT")
             }
         case "no_advertise": advertisesNodes = try !value.flag()
@@ -118,8 +119,12 @@ package struct ClusterOptions: Equatable, Sendable {
         var rest = url.firstRange(of: "://").map { url[$0.upperBound...] } ?? url[...]
         if rest.hasSuffix("/") { rest = rest.dropLast() }
         guard let at = rest.lastIndex(of: "@") else { return (String(rest), nil) }
-        let parts = rest[..<at].split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
-            .map { $0.removingPercentEncoding }
+        let parts = rest[..<at].split(
+            separator: ":",
+            maxSplits: 1,
+            omittingEmptySubsequences: false
+        )
+        .map { $0.removingPercentEncoding }
         guard let user = parts[0], let password = parts.count > 1 ? parts[1] : "" else {
             throw OptionError("expected %25 for a percent sign in a user or password")
         }
@@ -132,11 +137,14 @@ package struct ClusterOptions: Equatable, Sendable {
     // MARK: The result
 
     /// Adds the cluster's name, its TLS settings and its warnings to the configuration of a server.
-    func apply(to configuration: inout ClusterConfiguration, serverName: String?) throws(OptionError)
-    {
+    func apply(
+        to configuration: inout ClusterConfiguration,
+        serverName: String?
+    ) throws(OptionError) {
         configuration.cluster = name ?? configuration.cluster
         configuration.advertisesNodes = advertisesNodes
-        configuration.startupSettings["cluster"] = "\(self)".hashValue
+        configuration.startupSettings["cluster"] =
+            "\(self)".hashValue
             ^ ([password] + routes.map(\.credentials?.password)).map(\.?.revealed.text).hashValue
         guard port != nil else {
             guard !hasRoutesFlag else { throw OptionError("The flag --routes needs --cluster.") }

@@ -18,6 +18,12 @@ struct OptionTableTests {
             "`allow_responses`", .responses,
             "authorization { permissions { allow_responses { % } } }"
         ),
+        ("`cluster`", .cluster, "cluster { % }"),
+        ("`cluster.authorization`", .routeAuthorization, "cluster { authorization { % } }"),
+        (
+            "`cluster.tls`, where it differs from `tls`", .routeTLSChanges,
+            "cluster { tls { cert_file: a, key_file: b, ca_file: c, % } }"
+        ),
         ("The system account", .account, "accounts { $SYS { % } }"),
     ]
 
@@ -40,7 +46,7 @@ struct OptionTableTests {
 
     @Test func `every name of every key is treated as its class says`() throws {
         // These blocks have readers and tests of their own.
-        let separate = ["cluster", "websocket", "mappings"]
+        let separate = ["websocket", "mappings"]
         for (_, block, file) in Self.blocks {
             let names = block.options.flatMap(\.names)
             #expect(Set(names).count == names.count)
@@ -96,8 +102,11 @@ struct OptionTableTests {
     }
 
     private func flags(of option: ServerOption, under title: String) -> [String] {
-        guard ["The top level", "`tls`", "`authorization`"].contains(title) else { return [] }
+        guard ["The top level", "`tls`", "`authorization`", "`cluster`"].contains(title) else {
+            return []
+        }
+        let key = (title == "`cluster`" ? "cluster." : "") + option.name
         let keys = Array(ServerArguments.valueKeys) + Array(ServerArguments.switchKeys)
-        return keys.filter { $0.value == option.name }.map { "-" + $0.key }.sorted()
+        return keys.filter { $0.value == key }.map { "-" + $0.key }.sorted()
     }
 }

@@ -1,6 +1,6 @@
 import Foundation
 import WiberAuth
-import WiberBase
+package import WiberBase
 package import WiberShardContext
 
 /// The `cluster` block, and the flags that override it.

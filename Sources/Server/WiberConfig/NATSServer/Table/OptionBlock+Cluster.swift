@@ -22,7 +22,7 @@ extension OptionBlock {
         .ignored("write_timeout", ownHeartbeats),
     ])
 
-    private static let routeAuthorization = OptionBlock([
+    static let routeAuthorization = OptionBlock([
         .honored("user username", "The user in the route URLs."),
         .honored("password pass", "That user's password, as text or as a bcrypt hash."),
         .ignored("timeout", "Another server always has 10 seconds to send its credentials."),
@@ -32,17 +32,19 @@ extension OptionBlock {
         .refused("default_permissions default_permission permissions", noRoutePermissions),
     ])
 
-    private static let routeTLS: OptionBlock = {
-        let own: [ServerOption] = [
-            .honored("insecure", "Accept a certificate that is not for the route's host."),
-            .refused("verify_and_map", "A server's certificate does not select a user.") {
-                $0.isFalse
-            },
-            .ignored("handshake_first first immediate", "Servers always start with the handshake."),
-            .ignored("timeout", "Servers always have at least 5 seconds for a handshake."),
-        ]
-        return OptionBlock(own + tls.options.filter { !own.map(\.name).contains($0.name) })
-    }()
+    /// The keys of `cluster.tls` that differ from those of `tls`.
+    static let routeTLSChanges = OptionBlock([
+        .honored("insecure", "Accept a certificate that is not for the route's host."),
+        .refused("verify_and_map", "A server's certificate does not select a user.") {
+            $0.isFalse
+        },
+        .ignored("handshake_first first immediate", "Servers always start with the handshake."),
+        .ignored("timeout", "Servers always have at least 5 seconds for a handshake."),
+    ])
+
+    private static let routeTLS = OptionBlock(
+        routeTLSChanges.options + tls.options.filter { routeTLSChanges[$0.name] == nil }
+    )
 
     private static let noRoutePermissions =
         "Wiber does not restrict the subjects between servers. Give the users permissions instead."

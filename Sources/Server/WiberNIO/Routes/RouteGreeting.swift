@@ -123,7 +123,7 @@ struct RouteGreeting: Equatable, Sendable {
         let (store, cluster) = (try UniqueID.decode(&reader), try UniqueID.decode(&reader))
         let clusterName = try reader.string(limit: 1_024)
         let sender = try contact(&reader)
-        let client = try address(&reader)
+        let client = try Self.address(&reader)
         var address = NodeAddress(
             name: sender.name,
             host: sender.address.host,

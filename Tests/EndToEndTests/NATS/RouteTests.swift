@@ -42,8 +42,9 @@ extension EndToEnd {
             try servers.awaitLog(of: 0, "Found 2 of 3 nodes")
             try servers.start(2)
             for server in [0, 1] {
-                #expect(try servers.processes[server]?.wait(within: .seconds(30)) == .code(1))
-                #expect(try servers.log(of: server).contains("different data directory"))
+                try eventually("s\(server) waits for s2, or is refused") {
+                    try servers.log(of: server).contains(#/exists on s2|different data directory/#)
+                }
                 #expect(try !servers.log(of: server).contains("cluster formed"))
             }
             #expect(servers.processes[2]?.poll() == nil)

@@ -38,6 +38,7 @@ let libraries = [
     "swift-log": ["Logging"],
     "swift-nio": [
         "NIOConcurrencyHelpers", "NIOCore", "NIOEmbedded", "NIOHTTP1", "NIOPosix", "NIOTLS",
+        "NIOWebSocket",
     ],
     "swift-nio-ssl": ["NIOSSL"],
     "swift-service-lifecycle": ["UnixSignals"],
@@ -107,7 +108,7 @@ var targets = folder(
             name: "CWiber",
             cSettings: [.unsafeFlags(["-std=c17", "-Wall", "-Werror"])],
             // Link statically, so that the binary needs only the C and C++ runtimes.
-            linkerSettings: [.linkedLibrary(":libzstd.a"), .linkedLibrary(":libcrypt.a")]
+            linkerSettings: [":libzstd.a", ":libz.a", ":libcrypt.a"].map { .linkedLibrary($0) }
         ),
         pure("WiberBase", ["CWiber"]),
         pure("WiberTime", ["WiberBase"]),
@@ -316,16 +317,17 @@ targets += folder(
         library(
             "WiberNIO",
             [
-                "CWiber", "WiberAuth", "WiberBase", "WiberCredentials", "WiberDedup", "WiberLog",
-                "WiberNode", "WiberPeerProtocol", "WiberShardContext", "WiberTopic", "Crypto",
-                "NIOCore", "NIOPosix", "NIOSSL", "NIOTLS",
+                "CWiber", "WiberAuth", "WiberBase", "WiberCredentials", "WiberDedup",
+                "WiberFrontend", "WiberLog", "WiberNode", "WiberPeerProtocol", "WiberShardContext", "WiberSubject",
+                "WiberTopic", "Crypto", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL", "NIOTLS",
+                "NIOWebSocket",
             ]
         ),
         library(
             "WiberConfig",
             [
                 "WiberAuth", "WiberBase", "WiberNATSProtocol", "WiberPeerProtocol",
-                "WiberShardContext", "WiberTime", "Yams",
+                "WiberShardContext", "WiberSubject", "WiberTime", "Yams",
             ]
         ),
         library(
@@ -351,8 +353,8 @@ targets += folder(
             [
                 "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
                 "WiberConfig", "WiberCredentials", "WiberDedup", "WiberHTTP", "WiberJSON",
-                "WiberLog", "WiberNIO", "WiberNode", "WiberShardContext", "Hummingbird", "Logging",
-                "UnixSignals",
+                "WiberLog", "WiberNIO", "WiberNode", "WiberShardContext", "WiberSubject",
+                "Hummingbird", "Logging", "UnixSignals",
             ]
         ),
         library(
@@ -505,7 +507,7 @@ targets += folder(
         executable(
             "wiber",
             ["WiberCLI"],
-            // Keeps libz.so.1, which the binary never calls, out of its required libraries.
+            // Keeps libz.so.1 out of the required libraries, since zlib is linked statically.
             linking: [.unsafeFlags(["-L", Context.packageDirectory + "/packaging/stubs"])]
         ),
         tests(

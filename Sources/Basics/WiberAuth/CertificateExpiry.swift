@@ -5,7 +5,7 @@ public import WiberBase
 ///     byte  size  field
 ///     0     8     time   nanoseconds since 1970
 ///     8     1     kind   0 own, 1 chain, 2 authority
-///     9     1     ports  a bit for each port: 1 clients, 2 HTTP, 4 peers
+///     9     1     ports  a bit for each port: 1 clients, 2 HTTP, 4 peers, 8 WebSocket
 public struct CertificateExpiry: Equatable, Sendable {
     /// The place of a certificate in a port's files.
     public enum Kind: String, CaseIterable, Sendable {

@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// The TLS settings of a node's three ports, each `nil` if the port is not encrypted.
+/// The TLS settings of a node's ports, each `nil` if the port is not encrypted.
 public struct TLSSettings: Equatable, Sendable {
     /// The settings of one port.
     public struct Port: Equatable, Sendable {
@@ -31,6 +31,8 @@ public struct TLSSettings: Equatable, Sendable {
         case http
         /// The peer port.
         case peers
+        /// The WebSocket port.
+        case webSocket = "websocket"
     }
 
     /// When a client starts its handshake (`handshake_first`).
@@ -59,6 +61,8 @@ public struct TLSSettings: Equatable, Sendable {
     public var http: Port?
     /// The peer port, and the connections that this node dials.
     public var peers: Port?
+    /// The WebSocket port.
+    public var webSocket: Port?
     /// When a client starts its handshake.
     public var handshake = Handshake.afterInfo
     /// Whether the client port also accepts plain text (`allow_non_tls`).
@@ -75,6 +79,7 @@ public struct TLSSettings: Equatable, Sendable {
         case .clients: clients
         case .http: http
         case .peers: peers
+        case .webSocket: webSocket
         }
     }
 }

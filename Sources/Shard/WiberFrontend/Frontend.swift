@@ -96,15 +96,20 @@ package final class Frontend {
     // MARK: Connections
 
     /// Accepts a client connection and sends it INFO, or refuses it at `max_connections`.
-    package func openSession(_ connection: ConnectionID, _ address: String, nonce: String?) {
+    package func openSession(
+        _ connection: ConnectionID,
+        _ address: String,
+        nonce: String?,
+        port: ClientPort
+    ) {
         guard sessions.count < shard.limits.clients.connections else {
-            return refuseSession(connection)
+            return refuseSession(connection, port)
         }
-        let session = sessions.open(connection, address: address)
+        let session = sessions.open(connection, address: address, port: port)
         session.infoVersion = announcer.infoVersion
         gate.open(session, nonce: nonce)
         sessions.withOutput(of: connection) { out in
-            announcer.info(connection, address, nonce: nonce).write(into: &out)
+            announcer.info(connection, address, on: port, nonce: nonce).write(into: &out)
         }
         clients.touch(connection)
     }
@@ -199,9 +204,9 @@ package final class Frontend {
     }
 
     /// Closes a connection that exceeds `max_connections`, with nats-server's error message.
-    private func refuseSession(_ connection: ConnectionID) {
-        shard.emit(.write(connection, announcer.refusalOfClient()))
-        shard.emit(.close(connection, reason: "max_connections is reached"))
+    private func refuseSession(_ connection: ConnectionID, _ port: ClientPort) {
+        shard.emit(.write(connection, announcer.refusalOfClient(on: port)))
+        shard.emit(.close(connection, reason: CloseReason.connections.rawValue))
         sessions.counters.connectionsRefused += 1
         shard.budgets.noteRefusal(by: .connections)
     }
@@ -318,7 +323,8 @@ package final class Frontend {
         shard.reload(new)
         sessions.clientMemory.limit = new.memoryBytes
         for client in router.hub.clients.values where !client.ping.isFirst {
-            client.ping.next = min(client.ping.next, shard.now + new.pingInterval)
+            let interval = new.pingInterval(on: client.session.port)
+            client.ping.next = min(client.ping.next, shard.now + interval)
         }
     }
 
@@ -384,6 +390,14 @@ package final class Frontend {
         proxy.topicDeleted(id, named: name, text)
         for session in sessions.values { session.subscribedTopics.remove(id) }
         router.endCapture(id)
+    }
+
+    /// The topic that stores the publishes to a literal subject, after any mapping.
+    ///
+    /// - Returns: `nil` unless the same topic captures every destination.
+    package func topicName(storing subject: String) -> ByteString? {
+        let names = Set(sessions.mapper.destinations(of: subject).map(listing.topicName))
+        return names.count == 1 ? names.first ?? nil : nil
     }
 
     // MARK: Status

@@ -1,4 +1,4 @@
-// CRC-32C with CPU instructions, zstd, and the system calls that Swift lacks.
+// CRC-32C with CPU instructions, zstd, DEFLATE, and the system calls that Swift lacks.
 #pragma once
 
 #include <stddef.h>
@@ -53,6 +53,20 @@ size_t wiber_zstd_compress(void *frame, size_t capacity, const void *bytes, size
 /// Decompresses a zstd frame into at most `capacity` bytes.
 /// Returns their number, or -1 if the frame is damaged or does not fit.
 long wiber_zstd_expand(void *bytes, size_t capacity, const void *frame, size_t count);
+
+/// Compresses `count` bytes, below 4 GiB, into one WebSocket message of less than `capacity` bytes.
+/// Returns the length of the message, or 0 if it does not fit or compression fails.
+size_t wiber_deflate(void *message, size_t capacity, const void *bytes, size_t count);
+
+/// Returns the state for expanding one DEFLATE stream, or NULL without memory.
+void *wiber_inflater_create(void);
+
+/// Frees the result of `wiber_inflater_create`.
+void wiber_inflater_destroy(void *inflater);
+
+/// Expands up to `*count` bytes into at most `capacity` bytes, and sets `*count` to those it used.
+/// Returns the number of bytes written, or -1 if the stream is damaged.
+long wiber_inflate(void *inflater, void *bytes, size_t capacity, const void *input, size_t *count);
 
 /// Writes a bcrypt setting with a random salt to `setting`, which has 64 bytes. Returns 0 or -1.
 int wiber_bcrypt_salt(int cost, char *setting);

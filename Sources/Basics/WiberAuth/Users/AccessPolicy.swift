@@ -20,6 +20,8 @@ public struct AccessPolicy: Equatable, Sendable {
     /// Whether a user has an NKey, so that INFO must carry a nonce.
     public let needsNonce: Bool
     private let indexOfName: [ByteString: Int]
+    /// The policy of the WebSocket port if it differs, in an array because the type is recursive.
+    private var webSocket: [AccessPolicy] = []
 
     /// Creates a policy, which requires authentication unless `users` is `nil`.
     public init(users: [User]? = nil, anonymousUser: String? = nil) {
@@ -29,6 +31,21 @@ public struct AccessPolicy: Equatable, Sendable {
         self.anonymousUser = anonymousUser.flatMap { name in users?.first { $0.name == name } }
         needsNonce = self.users.contains { if case .nkey = $0.proof { true } else { false } }
         indexOfName = Dictionary(zip(self.users.map(\.name), 0...)) { first, _ in first }
+    }
+
+    /// The policy for the clients of a port.
+    public func on(_ port: ClientPort) -> AccessPolicy {
+        port == .webSocket ? webSocket.first ?? self : self
+    }
+
+    /// Gives the WebSocket port a policy of its own.
+    public mutating func setWebSocketPolicy(_ policy: AccessPolicy) { webSocket = [policy] }
+
+    /// The same users and timeout with another `no_auth_user`; `nil` if no user has that name.
+    public func replacingAnonymousUser(with name: String) -> AccessPolicy? {
+        var policy = AccessPolicy(users: users, anonymousUser: name)
+        policy.timeout = timeout
+        return policy.anonymousUser == nil ? nil : policy
     }
 
     /// The user with this name.

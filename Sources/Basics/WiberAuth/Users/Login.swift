@@ -16,12 +16,21 @@ public struct Login: Equatable, Sendable {
     public var nonce: String?
     /// The names in the client's verified certificate.
     public var certificateNames: [CertificateName] = []
+    /// The port on which the client has connected, which selects the users.
+    public var port = ClientPort.standard
 
     /// Creates a login without credentials.
     public init() {}
 
     /// Whether the client sent no credentials, apart from a certificate.
     public var isAnonymous: Bool { user == nil && password == nil && token == nil && nkey == nil }
+
+    /// Adds the credentials from a WebSocket's cookies, unless the client has sent others.
+    public mutating func complete(with cookies: Login) {
+        guard token == nil, nkey == nil else { return }
+        if isAnonymous { token = cookies.token }
+        (user, password) = (user ?? cookies.user, password ?? cookies.password)
+    }
 }
 
 /// The result of checking a ``Login``.

@@ -20,18 +20,20 @@ enum MappingToken: Sendable {
     case wildcard(Int)
     /// A hash of some tokens, or of the whole subject if there are none, modulo `count`.
     case partition(count: UInt32, [Int])
+    /// A random number below `count`.
+    case random(count: UInt32)
     case cut(Cut, Int, size: Int)
     case split(Int, delimiter: [UInt8])
 
     // MARK: Parsing
 
     /// Parses a token; `wildcards` has the position of each `*` in the source.
-    init(_ word: Bytes, wildcards: [Int]) throws(SubjectTransform.Invalid) {
+    init(_ word: Bytes, wildcards: [Int], allowsRandom: Bool) throws(SubjectTransform.Invalid) {
         let call = Call(word, wildcards: wildcards)
         if word.first == UInt8(ascii: "$"), Call.integer(word.dropFirst()) != nil {
             self = .wildcard(try call.position(word.dropFirst()))
         } else if word.count > 4, word.starts(with: "{{".utf8), word.suffix(2) == [0x7d, 0x7d] {
-            self = try call.parse()
+            self = try call.parse(allowsRandom: allowsRandom)
         } else {
             guard word.withUnsafeBytes(Subject.isLiteral) else {
                 throw .destination("invalid subject")
@@ -52,7 +54,7 @@ enum MappingToken: Sendable {
             self.wildcards = wildcards
         }
 
-        func parse() throws(Invalid) -> MappingToken {
+        func parse(allowsRandom: Bool) throws(Invalid) -> MappingToken {
             let text = Self.trimmed(word.dropFirst(2).dropLast(2))
             guard let open = text.firstIndex(of: UInt8(ascii: "(")), text.last == UInt8(ascii: ")")
             else { throw invalid("unknown function") }
@@ -72,6 +74,9 @@ enum MappingToken: Sendable {
                 var positions: [Int] = []
                 for argument in arguments.dropFirst() { positions.append(try position(argument)) }
                 return .partition(count: UInt32(try size(arguments[0])), positions)
+            case "random" where allowsRandom:
+                try expect(1...1, arguments)
+                return .random(count: UInt32(try size(arguments[0])))
             case "split":
                 try expect(2...2, arguments)
                 guard !arguments[1].isEmpty else { throw invalidArgument }
@@ -129,13 +134,18 @@ enum MappingToken: Sendable {
     var pattern: [UInt8] {
         switch self {
         case .literal(let bytes): bytes
-        case .wildcard, .partition, .cut(.left, _, _), .cut(.right, _, _): [Subject.any]
+        case .wildcard, .partition, .random, .cut(.left, _, _), .cut(.right, _, _): [Subject.any]
         case .rest, .cut, .split: [Subject.rest]
         }
     }
 
     /// Appends the result for a subject that matches the source, and has these tokens.
-    func write(_ tokens: [Bytes], of subject: [UInt8], into result: inout [UInt8]) {
+    func write(
+        _ tokens: [Bytes],
+        of subject: [UInt8],
+        into result: inout [UInt8],
+        draw: (UInt32) -> UInt32
+    ) {
         switch self {
         case .literal(let bytes): result += bytes
         case .rest(let position): result += subject[tokens[position].startIndex...]
@@ -147,6 +157,7 @@ enum MappingToken: Sendable {
                 for byte in part { hash = (hash ^ UInt32(byte)) &* 0x0100_0193 }
             }
             result += String(hash % max(1, count)).utf8
+        case .random(let count): result += String(draw(max(1, count))).utf8
         case .cut(let cut, let position, let size):
             let parts = Self.parts(of: tokens[position], cut, size: size)
             result += parts.joined(separator: [Subject.separator])

@@ -21,8 +21,8 @@ public struct SubjectTransform: Sendable {
     /// The destination, or nothing if subjects stay as they are.
     private let tokens: [MappingToken]
 
-    /// Checks a rule.
-    public init(_ rule: TopicConfiguration.Transform) throws(Invalid) {
+    /// Checks a rule, in which `{{random(n)}}` is an unknown function unless `allowsRandom`.
+    public init(_ rule: TopicConfiguration.Transform, allowsRandom: Bool = false) throws(Invalid) {
         let source = Array((rule.source.isEmpty ? ">" : rule.source).utf8)
         guard source.count <= Self.lengthMax, source.withUnsafeBytes(Subject.isValid) else {
             throw .source("invalid subject \(rule.source.text.prefix(256))")
@@ -38,7 +38,9 @@ public struct SubjectTransform: Sendable {
                 hasRest == (words.last == [Subject.rest])
             else { throw .destination("invalid subject") }
             for word in words.dropLast(hasRest ? 1 : 0) {
-                tokens.append(try MappingToken(word, wildcards: wildcards))
+                tokens.append(
+                    try MappingToken(word, wildcards: wildcards, allowsRandom: allowsRandom)
+                )
             }
             if hasRest { tokens.append(.rest(from: patterns.count - 1)) }
         }
@@ -53,8 +55,12 @@ public struct SubjectTransform: Sendable {
 
     /// Returns the new subject, or `nil` if the rule does not apply.
     ///
-    /// A result that is longer than ``lengthMax`` may be incomplete, and must not be used.
-    public func apply(to subject: UnsafeRawBufferPointer) -> [UInt8]? {
+    /// A result that is longer than ``lengthMax`` may be incomplete, and must not be used. `draw`
+    /// returns a random number below its argument.
+    public func apply(
+        to subject: UnsafeRawBufferPointer,
+        draw: (UInt32) -> UInt32 = { _ in 0 }
+    ) -> [UInt8]? {
         guard matches(subject) else { return nil }
         let bytes = Array(subject)
         guard !tokens.isEmpty else { return bytes }
@@ -62,7 +68,7 @@ public struct SubjectTransform: Sendable {
         var result: [UInt8] = []
         for token in tokens where result.count <= Self.lengthMax {
             if !result.isEmpty { result.append(Subject.separator) }
-            token.write(given, of: bytes, into: &result)
+            token.write(given, of: bytes, into: &result, draw: draw)
         }
         return result
     }

@@ -1,5 +1,6 @@
 import Foundation
 import WiberAuth
+import WiberBase
 import WiberClientProtocols
 import WiberConfig
 import WiberCredentials
@@ -57,9 +58,16 @@ struct DropInServer {
             let peer = try options.cluster.port.map {
                 try ReservedPort(address(options.cluster.host, $0, .nodes))
             }
-            defer { withExtendedLifetime((client, http, peer)) {} }
-            try await withStore {
-                try await run(try runner(in: $0, client.address, http?.address, peer?.address))
+            let webSocket = try options.webSocketAddress.map {
+                try ReservedPort(address($0.host, $0.port, .webSocket))
+            }
+            defer { withExtendedLifetime((client, http, peer, webSocket)) {} }
+            try await withStore { folder in
+                var runner = try runner(in: folder, client.address, http?.address, peer?.address)
+                if let bound = webSocket?.address {
+                    options.serveWebSockets(on: bound.host, bound.port, in: &runner.configuration)
+                }
+                try await run(runner)
             }
             return 0
         } catch {
@@ -89,6 +97,10 @@ struct DropInServer {
             }
             urls["cluster"] = ports.peer.map {
                 [ServerProcess.url("nats", host: options.cluster.host, port: $0)]
+            }
+            urls["websocket"] = runner.configuration.webSocket.map {
+                let scheme = tls.webSocket == nil ? "ws" : "wss"
+                return [ServerProcess.url(scheme, host: $0.host ?? host, port: $0.port)]
             }
             try process.writePorts(urls)
         }

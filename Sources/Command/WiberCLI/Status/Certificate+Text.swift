@@ -1,7 +1,9 @@
 import WiberAdminClient
 
 extension ClusterReport.Certificate {
-    private static let portNames = ["clients": "client", "http": "HTTP", "peers": "peer"]
+    private static let portNames = [
+        "clients": "client", "http": "HTTP", "peers": "peer", "websocket": "WebSocket",
+    ]
     private static let kindNames = ["chain": "A chain certificate", "authority": "An authority"]
 
     var isExpired: Bool { state == "expired" }

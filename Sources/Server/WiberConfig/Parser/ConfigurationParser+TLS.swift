@@ -6,9 +6,9 @@ import Yams
 extension ConfigurationParser {
     private static let fileKeys = ["ca_file", "cert_file", "key_file"]
 
-    mutating func parseTLS(_ node: Node?) -> TLSSettings {
+    mutating func parseTLS(_ node: Node?, hasWebSocket: Bool) -> TLSSettings {
         var tls = TLSSettings()
-        let ports = ["clients", "http", "peers"]
+        let ports = ["clients", "http", "peers", "websocket"]
         guard let node,
             let fields = reader.fields(node, "tls", known: Self.fileKeys + ["timeout"] + ports)
         else { return tls }
@@ -29,6 +29,11 @@ extension ConfigurationParser {
         }
         if let own = section(fields, "peers", keys: [], isDefault: isDefault), !isEmbedded {
             tls.peers = parsePort("peers", own, shared: shared, at: node)
+        }
+        if let own = section(fields, "websocket", keys: ["verify"], isDefault: isDefault),
+            hasWebSocket
+        {
+            tls.webSocket = parsePort("websocket", own, shared: shared, at: node)
         }
         return tls
     }

@@ -10,7 +10,10 @@ extension ConfigurationParser {
 
     /// Reads the users; any `authorization` key requires authentication, even an empty one.
     mutating func parseAccess(_ fields: [String: Node], tls: TLSSettings) -> AccessPolicy {
-        var policy = fields["authorization"].map { parseUsers($0, tls: tls) } ?? AccessPolicy()
+        let guest = fields["websocket"]?["no_auth_user"]?.scalar?.string
+        var policy =
+            fields["authorization"].map { parseUsers($0, tls: tls, webSocketGuest: guest) }
+            ?? AccessPolicy()
         policy.timeout = parseTimeout(fields["auth_timeout"], "auth_timeout") ?? policy.timeout
         return policy
     }
@@ -25,7 +28,11 @@ extension ConfigurationParser {
         return span
     }
 
-    private mutating func parseUsers(_ node: Node, tls: TLSSettings) -> AccessPolicy {
+    private mutating func parseUsers(
+        _ node: Node,
+        tls: TLSSettings,
+        webSocketGuest: String?
+    ) -> AccessPolicy {
         let known = ["users", "no_auth_user"]
         let fields = reader.fields(node, "authorization", known: known, hasSecrets: true) ?? [:]
         let anonymous = reader.text(fields["no_auth_user"], "no_auth_user")
@@ -35,7 +42,8 @@ extension ConfigurationParser {
         for entry in entries {
             guard let user = parseUser(entry) else { continue }
             if let problem = claims.add(user) { reader.error(entry, problem + ".") }
-            check(user, at: entry, isAnonymous: anonymous.map { user.name == $0 } == true, tls: tls)
+            let isAnonymous = [anonymous, webSocketGuest].contains(user.name.text)
+            check(user, at: entry, isAnonymous: isAnonymous, tls: tls)
             users.append(user)
         }
         if entries.isEmpty {
@@ -55,7 +63,8 @@ extension ConfigurationParser {
                 node,
                 "The password of '\(name)' is plain text. Use the hash that `wiber passwd` prints."
             )
-        case .certificate where (tls.clients?.authorityFile ?? tls.http?.authorityFile) == nil:
+        case .certificate
+        where [tls.clients, tls.http, tls.webSocket].allSatisfy({ $0?.authorityFile == nil }):
             reader.error(
                 node,
                 "The certificate of '\(name)' cannot be verified. Enable `tls` with a `ca_file`."

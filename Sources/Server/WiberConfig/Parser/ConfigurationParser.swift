@@ -13,6 +13,9 @@ struct ConfigurationParser {
     /// The tags of the nodes that were read, by id.
     private var tags: [String: [String]] = [:]
 
+    /// The WebSocket ports of the nodes that were read, by id.
+    private var webSocketPorts: [String: Int] = [:]
+
     mutating func parse(_ root: Node, path: String) -> ClusterConfiguration {
         var configuration = ClusterConfiguration()
         let known = [
@@ -20,9 +23,9 @@ struct ConfigurationParser {
             "data_dir", "durability", "sync_interval", "auto_create_topics",
             "clock", "lame_duck", "disk_reserve", "disk_quota", "feature_level_max", "archive",
             "dedup_memory", "subject_memory", "ttl_memory", "consumer_memory", "jetstream", "http",
-            "topics", "tls", "insecure_peers",
+            "topics", "tls", "insecure_peers", "websocket",
         ]
-        let excluded = isEmbedded ? ["nodes", "data_dir", "archive"] : []
+        let excluded = isEmbedded ? ["nodes", "data_dir", "archive", "websocket"] : []
         let keys = known.filter { !excluded.contains($0) } + Self.reloadedKeys
         guard let fields = reader.fields(root, "the configuration", known: keys) else {
             return configuration
@@ -47,7 +50,7 @@ struct ConfigurationParser {
         configuration.lameDuck = parseLameDuck(fields["lame_duck"])
         configuration.nodes =
             isEmbedded ? ClusterConfiguration.single().nodes : parseNodes(fields["nodes"], root)
-        configuration.tags = tags
+        (configuration.tags, configuration.webSocketPorts) = (tags, webSocketPorts)
         configuration.advertisesNodes = reader.flag(fields["no_advertise"], "no_advertise") != true
         // Without a usable list of nodes, replica counts are checked only against the upper limit.
         let count = isEmbedded ? 1 : fields["nodes"]?.sequence?.count ?? 0
@@ -55,11 +58,13 @@ struct ConfigurationParser {
         configuration.topics = parseTopics(fields["topics"], nodes: nodeCount)
         configuration.jetStream = parseJetStream(fields["jetstream"], nodes: nodeCount)
         configuration.limits = parseClientLimits(fields, topicCount: configuration.topics.count)
-        configuration.tls = parseTLS(fields["tls"])
+        configuration.tls = parseTLS(fields["tls"], hasWebSocket: !webSocketPorts.isEmpty)
         configuration.access = parseAccess(fields, tls: configuration.tls)
+        configuration.mappings = parseMappings(fields["mappings"])
         configuration.allowsInsecurePeers =
             reader.flag(fields["insecure_peers"], "insecure_peers") == true
         if reader.errors.isEmpty { configuration.startupSettings = Self.startupSettings(fields) }
+        parseWebSocket(fields["websocket"], into: &configuration)
         configuration.warnings = reader.warnings.map {
             "\(path):\($0.line):\($0.column): warning: \($0.text)"
         }
@@ -211,7 +216,7 @@ struct ConfigurationParser {
     private mutating func parseNode(_ node: Node, _ claims: inout NodeClaims) -> NodeAddress? {
         let known = [
             "id", "host", "port", "rpc_port", "http_port", "listen", "advertise", "http_advertise",
-            "tags",
+            "tags", "websocket_port", "websocket_advertise",
         ]
         guard let fields = reader.fields(node, "a node", known: known) else { return nil }
         for key in ["id", "host", "port"] where fields[key] == nil {
@@ -237,6 +242,39 @@ struct ConfigurationParser {
         let http = reader.integer(fields["http_port"], "http_port", in: 1...65_535)
         let listen = reader.host(fields["listen"], "listen")
         if let given = parseTags(fields["tags"]), let name { tags[name] = given }
+        var ports = claimedPorts(fields, port: port, rpc: rpc, http: http)
+        let webSocket = parseWebSocketAddress(fields)
+        if let webSocket {
+            ports.append(NodeClaims.Port(key: "websocket_port", number: webSocket.port))
+            if let name { webSocketPorts[name] = webSocket.port }
+        }
+        for conflict in claims.add(id: name, host: host, ports: ports) {
+            reader.error(node, conflict)
+        }
+        let advertised = parseAdvertised(fields, port: port, httpPort: http)
+        guard let name, let host, let port else { return nil }
+        var address = NodeAddress(
+            name: name,
+            host: host,
+            port: port,
+            rpcPort: rpc ?? port + 1_000,
+            httpPort: http ?? port + 4_000,
+            listen: listen ?? host
+        )
+        address.advertised = advertised
+        address.advertised.webSocket = webSocket.map {
+            $0.advertised ?? HostPort(host: address.forClients.host, port: $0.port)
+        }
+        return address
+    }
+
+    /// The three ports that every node has.
+    private mutating func claimedPorts(
+        _ fields: [String: Node],
+        port: Int?,
+        rpc: Int?,
+        http: Int?
+    ) -> [NodeClaims.Port] {
         var ports: [NodeClaims.Port] = []
         if let port { ports.append(NodeClaims.Port(key: "port", number: port)) }
         for (key, given, distance) in [("rpc_port", rpc, 1_000), ("http_port", http, 4_000)] {
@@ -253,21 +291,7 @@ struct ConfigurationParser {
                 )
             }
         }
-        for conflict in claims.add(id: name, host: host, ports: ports) {
-            reader.error(node, conflict)
-        }
-        let advertised = parseAdvertised(fields, port: port, httpPort: http)
-        guard let name, let host, let port else { return nil }
-        var address = NodeAddress(
-            name: name,
-            host: host,
-            port: port,
-            rpcPort: rpc ?? port + 1_000,
-            httpPort: http ?? port + 4_000,
-            listen: listen ?? host
-        )
-        address.advertised = advertised
-        return address
+        return ports
     }
 
     private mutating func parseAdvertised(

@@ -18,8 +18,8 @@ extension ClusterConfiguration {
 
     /// Warnings about ports that are less protected than the other settings suggest.
     package var exposureWarnings: [String] {
-        guard nodes.contains(where: { !Self.isLoopback($0.listen) }) else { return [] }
-        var warnings: [String] = []
+        var warnings = webSocketWarnings
+        guard nodes.contains(where: { !Self.isLoopback($0.listen) }) else { return warnings }
         if access.protectsData, openPeerAddress != nil {
             warnings.append(
                 "The peer port has no TLS, so anyone who reaches it can bypass `authorization`."
@@ -40,6 +40,36 @@ extension ClusterConfiguration {
                         + " `verify` on it, or add `authorization`."
                 )
             }
+        }
+        return warnings
+    }
+
+    private var webSocketWarnings: [String] {
+        guard !webSocketPorts.isEmpty else { return [] }
+        var warnings: [String] = []
+        let policy = access.on(.webSocket)
+        let hasCookies = webSocket.passwordCookie != nil || webSocket.tokenCookie != nil
+        // A browser connects for any page, so a port on loopback is exposed too.
+        if !webSocket.checksOrigin, hasCookies || !policy.protectsData {
+            warnings.append(
+                "Any web page can use the WebSocket port through its visitors' browsers. Set"
+                    + " `allowed_origins`."
+            )
+        }
+        let hosts = webSocket.host.map { [$0] } ?? nodes.map(\.listen)
+        guard !hosts.allSatisfy(Self.isLoopback) else { return warnings }
+        if policy.protectsData, tls.webSocket == nil {
+            warnings.append(
+                "The WebSocket port accepts credentials without encryption. Require TLS on it."
+            )
+        }
+        if !policy.protectsData, tls.clients?.requiresCertificate == true,
+            tls.webSocket?.requiresCertificate != true
+        {
+            warnings.append(
+                "The WebSocket port is open to clients without a certificate. Require TLS with"
+                    + " `verify` on it, or add `authorization`."
+            )
         }
         return warnings
     }

@@ -2,6 +2,7 @@ package import Foundation
 package import WiberAuth
 package import WiberBase
 package import WiberShardContext
+package import WiberSubject
 package import WiberTime
 import Yams
 
@@ -44,10 +45,16 @@ package struct ClusterConfiguration: Sendable {
     package var clock = ClockSettings()
     /// The allowed host names and the console's access level.
     package var http = HTTPSettings()
+    /// The settings of the WebSocket ports, without their addresses.
+    package var webSocket = WebSocketSettings()
+    /// The WebSocket port of each node that has one, by node ID.
+    package var webSocketPorts: [String: Int] = [:]
     /// The TLS settings, in whose paths `{node}` stands for a node's ID.
     package var tls = TLSSettings()
     /// The users.
     package var access = AccessPolicy()
+    /// The subject mappings, in the order of the file.
+    package var mappings: [SubjectMapping] = []
     /// Whether nodes may run beyond loopback without peer TLS (`insecure_peers`).
     package var allowsInsecurePeers = false
     /// The topics to create.
@@ -217,7 +224,12 @@ package struct ClusterConfiguration: Sendable {
         node.jetStream = jetStream
         node.clock = clock
         node.access = access
+        node.mappings = mappings
         node.tls = tls.resolved(for: name)
+        if let port = webSocketPorts[name] {
+            node.webSocket = webSocket
+            node.webSocket?.port = port
+        }
         node.hasArchive = archiveDirectory != nil
         node.tags = tags[name] ?? []
         node.advertisesNodes = advertisesNodes

@@ -40,4 +40,10 @@ package enum Quantities {
         let (product, overflow) = number.multipliedReportingOverflow(by: factor)
         return overflow || product > UInt64(Int64.max) ? nil : product
     }
+
+    /// A whole number from 0 to 100, with an optional `%`.
+    static func percent(_ text: String) -> Int? {
+        Int(text.hasSuffix("%") ? text.dropLast() : text[...])
+            .flatMap { (0...100).contains($0) ? $0 : nil }
+    }
 }

@@ -18,8 +18,8 @@ public final class Authenticator: Sendable {
 
     private struct State {
         var policy: AccessPolicy
-        /// The users by a keyed digest of their last accepted password or token.
-        var accepted: [Digest: User] = [:]
+        /// The users by a keyed digest of their last accepted password or token on each port.
+        var accepted: [Digest: (user: User, port: ClientPort)] = [:]
     }
 
     private struct Job {
@@ -67,13 +67,16 @@ public final class Authenticator: Sendable {
     /// Replaces the users, also for the logins that are waiting.
     public func reload(_ policy: AccessPolicy) {
         state.withLock {
-            $0 = State(policy: policy, accepted: $0.accepted.compactMapValues(policy.current))
+            let accepted = $0.accepted.compactMapValues { user, port in
+                policy.on(port).current(user).map { (user: $0, port: port) }
+            }
+            $0 = State(policy: policy, accepted: accepted)
         }
     }
 
     /// Returns 128 random bits in hexadecimal, for a client to sign; `nil` without NKey users.
-    public func makeNonce() -> String? {
-        policy.needsNonce ? String(UInt128.random(in: .min ... .max), radix: 16) : nil
+    public func makeNonce(for port: ClientPort = .standard) -> String? {
+        policy.on(port).needsNonce ? String(UInt128.random(in: .min ... .max), radix: 16) : nil
     }
 
     /// Checks a login from the IP address `source`, and calls `completion` on any thread.
@@ -111,10 +114,12 @@ public final class Authenticator: Sendable {
         let digest = check.needsHash ? digest(check) : nil
         let current: User? = state.withLock { state in
             // A reload may have changed the user during the check.
-            guard let user = state.policy.current(user) else { return nil }
+            guard let user = state.policy.on(job.login.port).current(user) else { return nil }
             if let digest {
-                state.accepted = state.accepted.filter { $0.value.name != user.name }
-                state.accepted[digest] = user
+                state.accepted = state.accepted.filter {
+                    $0.value.user.name != user.name || $0.value.port != job.login.port
+                }
+                state.accepted[digest] = (user, job.login.port)
             }
             return user
         }
@@ -124,7 +129,7 @@ public final class Authenticator: Sendable {
     private func remembered(_ check: LoginCheck) -> User? {
         guard check.needsHash else { return nil }
         let digest = digest(check)
-        return state.withLock { $0.accepted[digest] }
+        return state.withLock { $0.accepted[digest]?.user }
     }
 
     private func digest(_ check: LoginCheck) -> Digest {

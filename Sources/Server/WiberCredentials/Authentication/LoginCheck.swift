@@ -7,7 +7,13 @@ import WiberNATSProtocol
 /// Finds the user whose credentials a client has presented.
 struct LoginCheck: Sendable {
     let login: Login
+    /// The users of the client's port.
     let policy: AccessPolicy
+
+    init(login: Login, policy: AccessPolicy) {
+        self.login = login
+        self.policy = policy.on(login.port)
+    }
 
     /// Whether ``user`` computes a bcrypt hash.
     var needsHash: Bool { candidates.contains { $0.expected.isHash } }
@@ -30,7 +36,8 @@ struct LoginCheck: Sendable {
     /// The bytes that identify a login by password or token.
     var fingerprint: [UInt8] {
         let name = login.token == nil ? login.user ?? "" : nil
-        return Array("\(name?.utf8.count ?? -1) ".utf8) + (name?.utf8 ?? []) + secret.revealed.utf8
+        return Array("\(login.port) \(name?.utf8.count ?? -1) ".utf8) + (name?.utf8 ?? [])
+            + secret.revealed.utf8
     }
 
     private var secret: Secret { login.token ?? login.password ?? Secret("") }

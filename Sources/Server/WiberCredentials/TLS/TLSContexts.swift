@@ -13,7 +13,7 @@ public final class TLSContexts: Sendable {
     /// The TLS 1.2 suites with forward secrecy and authenticated encryption, as in TLS 1.3.
     private static let cipherSuites = "ECDHE+AESGCM:ECDHE+CHACHA20"
 
-    /// The contexts of the client port or the HTTP port.
+    /// The contexts of a port for clients.
     private struct Port {
         let usual: NIOSSLContext
         /// Asks for an optional certificate, which makes some browsers show a dialog.
@@ -24,6 +24,7 @@ public final class TLSContexts: Sendable {
         var files: [TLSSettings.PortName: PortFiles] = [:]
         var clients: Port?
         var http: Port?
+        var webSocket: Port?
         var httpClient: TLSConfiguration?
         var peers: NIOSSLContext?
         /// The next time at which an authority becomes valid or expires, in seconds since 1970.
@@ -56,11 +57,13 @@ public final class TLSContexts: Sendable {
     }
 
     /// Whether any port uses TLS.
-    public var isEnabled: Bool { (settings.clients ?? settings.http ?? settings.peers) != nil }
+    public var isEnabled: Bool { TLSSettings.PortName.allCases.contains { settings[$0] != nil } }
     /// The context of the client port, or `nil` if the port is not encrypted.
     public var clients: NIOSSLContext? { choose(current.clients) }
     /// The context of the HTTP port, or `nil` if the port is not encrypted.
     public var http: NIOSSLContext? { choose(current.http) }
+    /// The context of the WebSocket port, or `nil` if the port is not encrypted.
+    public var webSocket: NIOSSLContext? { choose(current.webSocket) }
     /// The settings of requests to other nodes' HTTP ports, or `nil` if those are not encrypted.
     public var httpClient: TLSConfiguration? { current.httpClient }
     /// The context of connections from and to other nodes, or `nil` if they are not encrypted.
@@ -132,6 +135,9 @@ public final class TLSContexts: Sendable {
     ) throws(CertificateProblem) -> Loaded {
         var new = Loaded(files: files)
         if let port = files[.clients] { new.clients = try contexts(port, now, closeTime: .zero) }
+        if let port = files[.webSocket] {
+            new.webSocket = try contexts(port, now, closeTime: .zero)
+        }
         if let port = files[.http] {
             new.http = try contexts(port, now, closeTime: .seconds(1))
             new.httpClient = client(port, now)

@@ -106,14 +106,16 @@ struct TopicDataRoutes: Sendable {
         }
         let wanted = message.subject
         let subject = try await host.inspect { core -> String? in
-            guard let wanted else { return core.defaultSubject(ofTopic: topic)?.text }
-            return core.topicName(capturing: wanted) == ByteString(topic) ? wanted : nil
+            guard let subject = wanted ?? core.defaultSubject(ofTopic: topic)?.text else {
+                return nil
+            }
+            return core.topicName(capturing: subject) == ByteString(topic) ? subject : nil
         }
         guard let subject, SubjectFilter(subject)?.isLiteral == true, subject.utf8.count <= 255
         else {
             let text =
-                "Give a subject that topic \(topic) captures, without wildcards. The message was"
-                + " not stored."
+                "Give a subject that topic \(topic) captures, without wildcards. If a mapping"
+                + " applies, the topic must capture its results. The message was not stored."
             return .error(.badRequest, text)
         }
         return await publishes.respond {

@@ -1,12 +1,13 @@
 import Glibc
 import NIOCore
 import NIOPosix
+import WiberAuth
 import WiberCredentials
 import WiberNode
 import WiberShardContext
 
 // SAFETY: the variables are accessed only on the host's loop.
-/// Listens on the client and peer ports, and keeps their connections within their limits.
+/// Listens for clients and peers, and keeps their connections within their limits.
 final class Acceptor: @unchecked Sendable {
     /// The connections to the peer port that the shard knows.
     var peerCount = 0
@@ -20,14 +21,15 @@ final class Acceptor: @unchecked Sendable {
     private let peerTLS: TLSPort?
 
     init(loop: any EventLoop, tls: TLSContexts, trace: @escaping (TraceEvent) -> Void) {
-        clientTLS = TLSPort(.client, tls, loop: loop, trace: trace)
-        peerTLS = TLSPort(.peer, tls, loop: loop, trace: trace)
+        clientTLS = TLSPort(.clients, tls, loop: loop, trace: trace)
+        peerTLS = TLSPort(.peers, tls, loop: loop, trace: trace)
     }
 
-    /// Binds a port, and returns its number.
+    /// Binds a port, and returns its number; its clients use WebSocket if `webSocket` is set.
     func listen(
         _ address: ListenAddress,
         _ origin: ConnectionHandler.Origin,
+        _ webSocket: WebSocketPort? = nil,
         for host: ShardHost,
         isIPv6Only: Bool = false
     ) async throws(ListenError) -> Int {
@@ -52,7 +54,9 @@ final class Acceptor: @unchecked Sendable {
             .childChannelOption(.recvAllocator, value: SocketBuffers.receiveAllocator)
             .childChannelOption(.maxMessagesPerRead, value: ReceiveBuffer.poolSize)
             .childChannelInitializer { channel in
-                channel.eventLoop.makeCompletedFuture { try self.accept(channel, origin, host) }
+                channel.eventLoop.makeCompletedFuture {
+                    try self.accept(channel, origin, webSocket, host)
+                }
             }
         if isIPv6Only {
             let option = ChannelOptions.Types.SocketOption(level: .ipv6, name: .ipv6_v6only)
@@ -79,18 +83,20 @@ final class Acceptor: @unchecked Sendable {
     private func accept(
         _ channel: any Channel,
         _ origin: ConnectionHandler.Origin,
+        _ webSocket: WebSocketPort?,
         _ host: ShardHost
     ) throws {
+        let port: ClientPort = webSocket == nil ? .standard : .webSocket
         let files = FileLimit.current
         let limit = min(host.clientsMax, files.clients)
         if origin == .client, host.connections.count - peerCount >= limit {
             let text: StaticString = "connection refused: too many connections; raise `ulimit -n`"
             refusals.note(text, limit: limit).map(host.callbacks.trace)
-            let reply = host.core.refusalOfClient()
+            try prepareClient(channel, webSocket, owner: nil)
             return try refusals.refuse(
                 channel,
-                with: reply,
-                tls: clientTLS,
+                with: host.core.refusalOfClient(on: port),
+                handshakeTime: webSocket?.timeout ?? clientTLS?.timeout ?? .zero,
                 lingeringMax: files.refused
             )
         }
@@ -98,10 +104,11 @@ final class Acceptor: @unchecked Sendable {
         let handler = ConnectionHandler(
             host: host,
             connection: host.newConnectionID(),
-            origin: origin
+            origin: origin,
+            port: port
         )
-        if origin == .client, let clientTLS {
-            try TLSGate(.client, on: channel, port: clientTLS, owner: handler)
+        if origin == .client {
+            try prepareClient(channel, webSocket, owner: handler)
         } else if origin == .peer, let peerTLS {
             unverifiedPeers.append(try TLSGate(.peer, on: channel, port: peerTLS, owner: handler))
         }
@@ -109,6 +116,20 @@ final class Acceptor: @unchecked Sendable {
             try channel.pipeline.syncOperations.addHandler(gate)
         }
         try channel.pipeline.syncOperations.addHandler(handler)
+    }
+
+    /// Adds the handlers for TLS and WebSocket that the port needs.
+    private func prepareClient(
+        _ channel: any Channel,
+        _ webSocket: WebSocketPort?,
+        owner: ConnectionHandler?
+    ) throws {
+        guard let webSocket else {
+            if let clientTLS { try TLSGate(.client, on: channel, port: clientTLS, owner: owner) }
+            return
+        }
+        if let tls = webSocket.tls { try TLSGate(.webSocket, on: channel, port: tls, owner: owner) }
+        try WebSocketHandler(on: channel, port: webSocket, owner: owner)
     }
 
     /// A node identifies itself at once, so connections that do not cannot keep it out.

@@ -32,6 +32,9 @@ final class BacklogMeter {
         recentShared.append(shared)
     }
 
+    /// Counts other memory that the host holds for the client, or releases if `bytes` is negative.
+    func hold(_ bytes: Int) { change(bytes, [], by: 1) }
+
     /// Counts the recent writes as backlog if the flush has left any of them in the channel.
     func flushed(_ channel: any Channel) {
         guard recentBytes >= Self.step || !recentShared.isEmpty else { return }

@@ -22,12 +22,15 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     let connection: ConnectionID
     let origin: Origin
+    let port: ClientPort
     /// Whether there was a write since the last flush.
     var isUnflushed = false
     /// Whether a ``RouteGate`` decides when the shard hears of the connection.
     var awaitsGreeting = false
     /// `nil` on a port without TLS.
     weak var gate: TLSGate?
+    /// `nil` on other ports than the WebSocket port.
+    weak var webSocket: WebSocketHandler?
     /// `nil` unless the other end is in this process.
     var inProcess: InProcessClient?
     /// `nil` before the connection is open.
@@ -35,7 +38,7 @@ final class ConnectionHandler: ChannelInboundHandler {
     private(set) var isClosing = false
     private let host: ShardHost
     private var hasInputEnded = false
-    /// Whether all output has been sent since ``close()``.
+    /// Whether all output has been sent since ``close(_:)``.
     private var isDrained = false
     private var unwritableSince: NIODeadline?
     private var wasReset = false
@@ -43,10 +46,11 @@ final class ConnectionHandler: ChannelInboundHandler {
     /// `nil` for connections between nodes, which have flow control of their own.
     private let meter: BacklogMeter?
 
-    init(host: ShardHost, connection: ConnectionID, origin: Origin) {
+    init(host: ShardHost, connection: ConnectionID, origin: Origin, port: ClientPort = .standard) {
         self.host = host
         self.connection = connection
         self.origin = origin
+        self.port = port
         meter = origin == .client ? BacklogMeter(host: host, connection: connection) : nil
     }
 
@@ -60,7 +64,7 @@ final class ConnectionHandler: ChannelInboundHandler {
         context.fireChannelActive()
     }
 
-    /// Reports a complete TLS handshake.
+    /// Reports a complete TLS or WebSocket handshake.
     func identified(_ identity: ConnectionIdentity) {
         if origin != .client { host.opened(self, address: address) }
         if origin != .dialed { host.handle(.identified(connection, identity)) }
@@ -77,7 +81,7 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     /// Whether the connection can do nothing without credentials.
     var needsLogin: Bool {
-        let policy = host.authenticator.policy
+        let policy = host.authenticator.policy.on(port)
         return origin == .client && policy.isEnabled && policy.anonymousUser == nil
     }
 
@@ -93,6 +97,11 @@ final class ConnectionHandler: ChannelInboundHandler {
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         let buffer = unwrapInboundIn(data)
         if gate == nil { noteReceiveBuffer(buffer) }
+        receive(buffer)
+    }
+
+    /// Passes bytes of the protocol to the shard.
+    func receive(_ buffer: ByteBuffer) {
         host.outsideTurn {
             guard !self.isClosing else { return }
             buffer.withUnsafeReadableBytes { self.host.received(self.connection, $0) }
@@ -131,6 +140,19 @@ final class ConnectionHandler: ChannelInboundHandler {
         host.outsideTurn { self.host.closed(self, wasReset: self.wasReset) }
         context.fireChannelInactive()
     }
+
+    /// Resumes or pauses reading.
+    func setReading(_ isReading: Bool) {
+        // This fails only on a closed channel.
+        channel?.setOption(.autoRead, value: isReading).whenFailure { _ in }
+        webSocket?.setReading(isReading)
+    }
+
+    /// Notes output that a handler in the pipeline has added to the latest write.
+    func didAddOutput(_ bytes: Int) { meter?.add(bytes) }
+
+    /// Charges the client for input that a handler in the pipeline holds, or has released.
+    func heldInputChanged(by bytes: Int) { meter?.hold(bytes) }
 
     /// Writes without a flush.
     func write(_ buffer: ByteBuffer) {
@@ -174,9 +196,10 @@ final class ConnectionHandler: ChannelInboundHandler {
     }
 
     /// Closes the connection once its output is sent, or after at most ``lastReadTime``.
-    func close() {
+    func close(_ reason: String) {
         guard !isClosing, let channel else { return }
         isClosing = true
+        webSocket?.close(reason)
         channel.flush()
         let most = origin == .client ? Self.lastReadTime : Self.lingerTime
         let timeout = unwritableSince.map { $0 + Self.lastReadTime - .now() } ?? most

@@ -1,6 +1,7 @@
 import Glibc
 import NIOCore
 import NIOPosix
+import WiberAuth
 import WiberBase
 import WiberCredentials
 import WiberShardContext
@@ -28,7 +29,7 @@ final class Dialer: @unchecked Sendable {
         self.loop = loop
         names = NameResolver(loop: loop)
         connectTimeouts = ConnectTimeouts(loop: loop)
-        self.tls = TLSPort(.dialed, tls, loop: loop, trace: trace)
+        self.tls = TLSPort(.peers, tls, loop: loop, trace: trace)
     }
 
     /// Dials a node, or with `nil` any node behind the name.

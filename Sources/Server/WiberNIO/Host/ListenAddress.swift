@@ -11,6 +11,8 @@ public struct ListenAddress: Sendable, CustomStringConvertible {
         case nodes
         /// Browsers and monitoring.
         case http
+        /// Clients that use WebSocket.
+        case webSocket
 
         /// The key of a node's port in the configuration.
         var key: String {
@@ -18,6 +20,7 @@ public struct ListenAddress: Sendable, CustomStringConvertible {
             case .clients: "port"
             case .nodes: "rpc_port"
             case .http: "http_port"
+            case .webSocket: "websocket_port"
             }
         }
     }

@@ -1,5 +1,6 @@
 import NIOCore
 import WiberBase
+import WiberFrontend
 import WiberNode
 import WiberShardContext
 
@@ -28,20 +29,19 @@ final class Refusals {
     /// Sends `reply` on a connection that was just accepted, and closes it.
     ///
     /// Closing a socket with unread input resets the connection, and the client may then lose the
-    /// reply. So up to `lingeringMax` connections stay open until the client closes its side. With
-    /// `tls`, only those get a handshake, and so more than INFO.
+    /// reply. So up to `lingeringMax` connections stay open until the client closes its side. Only
+    /// those get `handshakeTime` for TLS or WebSocket, without which the reply cannot be sent.
     func refuse(
         _ channel: any Channel,
         with reply: [UInt8],
-        tls: TLSPort?,
+        handshakeTime: TimeAmount,
         lingeringMax: Int
     ) throws {
-        if let tls { try TLSGate(.client, on: channel, port: tls, owner: nil) }
         let lingers = lingering < lingeringMax
         try channel.pipeline.syncOperations.addHandler(Handler(reply: reply, lingers: lingers))
         guard lingers else { return }
         lingering += 1
-        let limit = channel.eventLoop.scheduleTask(in: Self.lingerTime + (tls?.timeout ?? .zero)) {
+        let limit = channel.eventLoop.scheduleTask(in: Self.lingerTime + handshakeTime) {
             channel.close(promise: nil)
         }
         channel.closeFuture.assumeIsolated().whenComplete { _ in
@@ -63,7 +63,13 @@ final class Refusals {
 
         func channelActive(context: ChannelHandlerContext) {
             let channel = context.channel
-            let written = channel.writeAndFlush(ByteBuffer(bytes: reply))
+            channel.write(ByteBuffer(bytes: reply), promise: nil)
+            let webSocket = try? channel.pipeline.syncOperations.handler(
+                type: WebSocketHandler.self
+            )
+            webSocket?.close(CloseReason.connections.rawValue)
+            // Writes complete in order, so an empty one marks the end of those before it.
+            let written = channel.writeAndFlush(ByteBuffer())
             guard lingers else { return channel.close(promise: nil) }
             written.whenSuccess { channel.close(mode: .output, promise: nil) }
         }

@@ -27,7 +27,8 @@ extension ShardHost {
         switch handler.origin {
         case .client:
             connections[connection] = handler
-            handle(.clientOpened(connection, address: address, nonce: authenticator.makeNonce()))
+            let nonce = authenticator.makeNonce(for: handler.port)
+            handle(.clientOpened(connection, address: address, nonce: nonce, port: handler.port))
         case .peer:
             acceptor.peerCount += 1
             connections[connection] = handler
@@ -65,9 +66,9 @@ extension ShardHost {
         trace("connection closed", handler.connection, nil)
     }
 
-    func close(_ connection: ConnectionID) {
+    func close(_ connection: ConnectionID, _ reason: String) {
         dialer.finish(connection)
-        connections[connection]?.close()
+        connections[connection]?.close(reason)
     }
 
     private func trace(_ message: StaticString, _ connection: ConnectionID, _ address: String?) {

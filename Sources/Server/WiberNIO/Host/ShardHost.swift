@@ -4,9 +4,11 @@ import Synchronization
 public import WiberAuth
 import WiberBase
 public import WiberCredentials
+import WiberFrontend
 public import WiberLog
 public import WiberNode
 public import WiberShardContext
+public import WiberSubject
 
 // SAFETY: the shard and all variables are accessed only on `loop`. Public methods such as `start`,
 // `stop`, `close` and `inspect` hop there first. The threads use only `disk`, `callbacks`,
@@ -178,17 +180,30 @@ public final class ShardHost: @unchecked Sendable {
         return Ports(client: try await listen(client, .client, isDualStack), peer: nil)
     }
 
+    /// Binds the WebSocket port of a shard that has started, and returns its number.
+    ///
+    /// - Throws: ``ListenError`` if the port cannot be bound.
+    public func listenForWebSockets(
+        on address: ListenAddress,
+        _ settings: WebSocketSettings,
+        isDualStack: Bool
+    ) async throws(ListenError) -> Int {
+        let port = WebSocketPort(settings, tls, loop: loop, trace: callbacks.trace)
+        return try await listen(address, .client, isDualStack, webSocket: port)
+    }
+
     private func listen(
         _ address: ListenAddress,
         _ origin: ConnectionHandler.Origin,
-        _ isDualStack: Bool
+        _ isDualStack: Bool,
+        webSocket: WebSocketPort? = nil
     ) async throws(ListenError) -> Int {
         if isDualStack, address.host == "0.0.0.0", address.port != 0 {
             // This fails on a machine without IPv6.
             let ipv6 = ListenAddress(host: "::", port: address.port)
-            _ = try? await acceptor.listen(ipv6, origin, for: self, isIPv6Only: true)
+            _ = try? await acceptor.listen(ipv6, origin, webSocket, for: self, isIPv6Only: true)
         }
-        return try await acceptor.listen(address, origin, for: self)
+        return try await acceptor.listen(address, origin, webSocket, for: self)
     }
 
     private func startTurns() {
@@ -216,6 +231,11 @@ public final class ShardHost: @unchecked Sendable {
         var capped = limits
         capped.connections = min(limits.connections, clientsMax)
         loop.execute { [capped] in self.handle(.limitsReloaded(capped)) }
+    }
+
+    /// Replaces the subject mappings.
+    public func reload(_ mappings: [SubjectMapping]) {
+        loop.execute { self.handle(.mappingsReloaded(mappings)) }
     }
 
     /// Tells the shard which of the loaded certificates expires first.
@@ -251,7 +271,7 @@ public final class ShardHost: @unchecked Sendable {
         acceptor.stopListening(.client)
         acceptor.stopListening(.peer)
         let handlers = Array(connections.values)
-        for handler in handlers { handler.close() }
+        for handler in handlers { handler.close(CloseReason.lameDuck.rawValue) }
         return handlers.compactMap(\.channel)
     }
 
@@ -355,13 +375,12 @@ public final class ShardHost: @unchecked Sendable {
         switch effect {
         case .write(let connection, let bytes): write(bytes, to: connection)
         case .writeShared(let connection, let payload): write(payload, to: connection)
-        case .close(let connection, _): close(connection)
+        case .close(let connection, let reason): close(connection, reason)
         case .abort(let connection): connections[connection]?.channel?.close(promise: nil)
         case .dial(let connection, let node, let host, let port):
             dialer.dial(connection, node: node, at: host, port: port, for: self)
         case .setReading(let connection, let isReading):
-            connections[connection]?.channel?.setOption(.autoRead, value: isReading)
-                .whenFailure { _ in }  // This fails only on a closed channel.
+            connections[connection]?.setReading(isReading)
         case .authenticate(let connection, let login): authenticate(connection, login)
         case .stopListening: acceptor.stopListening(.client)
         case .runLog(let job): run(job)

@@ -18,9 +18,12 @@ final class TLSGate: ChannelDuplexHandler {
 
     enum Role: Equatable {
         case client
+        case webSocket
         case peer
         /// This node has dialed the node with this ID, or with routes this host.
         case dialed(String)
+
+        var isClient: Bool { self == .client || self == .webSocket }
     }
 
     enum State {
@@ -188,7 +191,9 @@ final class TLSGate: ChannelDuplexHandler {
 
     private func classify(_ first: ByteBuffer) {
         if first.readableBytesView.first == Self.handshakeRecord {
-            if case .firstOrAfter = port.contexts.settings.handshake { startTimeout() }
+            if role != .webSocket, case .firstOrAfter = port.contexts.settings.handshake {
+                startTimeout()
+            }
             state = .waiting
             return port.handshakes.enqueue(self)
         }
@@ -210,13 +215,18 @@ final class TLSGate: ChannelDuplexHandler {
     /// Creates the TLS state, and processes the input that has waited.
     func startHandshake() {
         guard state != .ended, let context else { return }
-        let tls = role == .client ? port.contexts.clients : port.contexts.peers
+        let tls =
+            switch role {
+            case .client: port.contexts.clients
+            case .webSocket: port.contexts.webSocket
+            case .peer, .dialed: port.contexts.peers
+            }
         guard let tls else { return closeSocket() }
         state = .handshaking
         do {
             let handler: NIOSSLHandler =
                 switch role {
-                case .client, .peer: NIOSSLServerHandler(context: tls)
+                case .client, .webSocket, .peer: NIOSSLServerHandler(context: tls)
                 case .dialed: try NIOSSLClientHandler(context: tls, serverHostname: nil)
                 }
             ssl = handler
@@ -241,7 +251,7 @@ final class TLSGate: ChannelDuplexHandler {
             return checkHost(among: hosts, in: ssl.peerCertificate)
         }
         let identity: ConnectionIdentity
-        if role == .client {
+        if role.isClient {
             let names = ssl.peerCertificate.map(TLSContexts.names) ?? []
             identity = .client(version: ssl.tlsVersion == .tlsv12 ? "1.2" : "1.3", names: names)
         } else {

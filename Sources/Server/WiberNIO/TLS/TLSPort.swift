@@ -23,20 +23,22 @@ final class TLSPort {
     private var logged: Set<[String]> = []
     private var periodEnd = NIODeadline.distantPast
 
-    /// Fails if connections of this origin use no TLS.
+    /// Fails if the port uses no TLS; `timeout` replaces the one in the TLS settings.
     init?(
-        _ origin: ConnectionHandler.Origin,
+        _ name: TLSSettings.PortName,
         _ contexts: TLSContexts,
+        timeout: Instant.Span? = nil,
         loop: any EventLoop,
         trace: @escaping (TraceEvent) -> Void
     ) {
         let settings = contexts.settings
-        guard (origin == .client ? settings.clients : settings.peers) != nil else { return nil }
+        guard settings[name] != nil else { return nil }
         self.contexts = contexts
         self.trace = trace
         handshakes = HandshakeScheduler(loop: loop)
-        let configured = TimeAmount.nanoseconds(Int64(clamping: settings.timeout.nanoseconds))
-        timeout = origin == .client ? configured : max(configured, Self.peerTimeoutMin)
+        let span = timeout ?? settings.timeout
+        let configured = TimeAmount.nanoseconds(Int64(clamping: span.nanoseconds))
+        self.timeout = name == .peers ? max(configured, Self.peerTimeoutMin) : configured
     }
 
     /// Counts a failure, and logs it unless the same reason was logged recently.
@@ -46,6 +48,7 @@ final class TLSPort {
         let side =
             switch gate.role {
             case .client: ("port", "client")
+            case .webSocket: ("port", "websocket")
             case .peer: ("port", "peer")
             case .dialed(let node): ("node", node)
             }

@@ -29,7 +29,7 @@ final class TLSWriter: ChannelDuplexHandler {
 
     init(gate: TLSGate) {
         self.gate = gate
-        let isClient = gate.role == .client
+        let isClient = gate.role.isClient
         batchBytes = isClient ? 31 << 10 : 255 << 10
         waterMark = isClient ? SocketBuffers.clientWaterMark : SocketBuffers.linkWaterMark
     }

@@ -162,7 +162,13 @@ package struct NodeRunner: Sendable {
             // A reload makes the shard run, which must not happen before its threads have started.
             let started = AsyncStream<Void>.makeStream()
             let reloading = Task {
-                for await _ in started.stream { await reloader.serve(maintenance, limits: limits) }
+                for await _ in started.stream {
+                    await reloader.serve(
+                        maintenance,
+                        limits: limits,
+                        mappings: configuration.mappings
+                    )
+                }
             }
             defer { reloading.cancel() }
             let ports = try await node.start()
@@ -305,6 +311,7 @@ package struct NodeRunner: Sendable {
             address: address,
             peerHost: configuration.routes?.listen ?? address.listen,
             listeners: listeners,
+            webSocket: configuration.webSocket,
             host: host,
             certificates: CertificateWatch(host: host, logger: logger),
             surroundings: surroundings,
@@ -318,6 +325,7 @@ package struct NodeRunner: Sendable {
         var settings = configuration.tls
         // A node without a peer port needs no node certificate.
         if own.rpcPort == nil { settings.peers = nil }
+        if configuration.webSocket == nil { settings.webSocket = nil }
         let node = NodeIdentity(cluster: configuration.cluster, node: configuration.nodeName)
         return try TLSContexts(settings, node: node, access: configuration.access)
     }

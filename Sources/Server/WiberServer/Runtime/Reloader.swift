@@ -5,10 +5,11 @@ import WiberCredentials
 import WiberHTTP
 import WiberNIO
 import WiberShardContext
+import WiberSubject
 
 /// A request that a running node handles without stopping.
 enum MaintenanceRequest: Sendable {
-    /// SIGHUP: read the limits and the users from the configuration file again.
+    /// SIGHUP: read the limits, the users and the mappings from the configuration file again.
     case reload
     /// SIGUSR1: open the log file again, after another program has renamed it.
     case reopenLog
@@ -27,14 +28,18 @@ struct Reloader: Sendable {
     let audit: AuditLog
     let logger: Logger
 
-    /// Handles requests until the task is cancelled; `limits` are those in force at first.
-    func serve(_ requests: AsyncStream<MaintenanceRequest>, limits: ClientLimits) async {
-        var limits = limits
+    /// Handles requests until the task is cancelled, starting from the settings that are in force.
+    func serve(
+        _ requests: AsyncStream<MaintenanceRequest>,
+        limits: ClientLimits,
+        mappings: [SubjectMapping]
+    ) async {
+        var (limits, mappings) = (limits, mappings)
         for await request in requests {
             switch request {
             case .reload:
                 if host.tls.isEnabled { reloadCertificates() }
-                limits = reload(replacing: limits)
+                limits = reload(replacing: limits, &mappings)
             case .reopenLog: reopenLog()
             }
         }
@@ -56,7 +61,10 @@ struct Reloader: Sendable {
     }
 
     /// Returns the limits that are in force afterwards.
-    private func reload(replacing old: ClientLimits) -> ClientLimits {
+    private func reload(
+        replacing old: ClientLimits,
+        _ mappings: inout [SubjectMapping]
+    ) -> ClientLimits {
         guard let path else {
             if host.tls.isEnabled { return old }
             logger.info("nothing to reload: the node was started without --config")
@@ -77,7 +85,15 @@ struct Reloader: Sendable {
         host.reload(file.limits)
         var changes = zip(old.settings, file.limits.settings).filter { $0.value != $1.value }
             .map { "\($1.key): \($0.value) to \($1.value)" }
+        if old.webSocketPingInterval != file.limits.webSocketPingInterval {
+            changes.append("websocket.ping_interval")
+        }
         if reloadUsers(file.access) { changes.append("users") }
+        if file.mappings != mappings {
+            mappings = file.mappings
+            host.reload(mappings)
+            changes.append("mappings")
+        }
         let changed = changes.isEmpty ? "nothing" : changes.joined(separator: ", ")
         record(path, AuditRecord.ok)
         logger.info("configuration reloaded", metadata: ["changed": "\(changed)"])
@@ -96,7 +112,10 @@ struct Reloader: Sendable {
     private func reloadUsers(_ policy: AccessPolicy) -> Bool {
         let old = host.authenticator.policy
         // A file that was cut short is often still valid, and must not open a running node.
-        guard policy.protectsData || !old.protectsData else {
+        let opens = { (port: ClientPort) in
+            old.on(port).protectsData && !policy.on(port).protectsData
+        }
+        guard !ClientPort.allCases.contains(where: opens) else {
             logger.warning(
                 "the old users stay in force: turning authentication off needs a restart"
             )

@@ -1,7 +1,9 @@
 import Hummingbird
 import Logging
+import WiberAuth
 import WiberBase
 import WiberConfig
+import WiberCredentials
 import WiberHTTP
 import WiberNIO
 import WiberShardContext
@@ -48,6 +50,8 @@ struct RunningNode: Sendable {
     /// The IP address of the peer port.
     let peerHost: String
     let listeners: ListenerSettings
+    /// `nil` if the node has no WebSocket port.
+    let webSocket: WebSocketSettings?
     let host: ShardHost
     let certificates: CertificateWatch
     let surroundings: NodeSurroundings
@@ -109,6 +113,7 @@ struct RunningNode: Sendable {
                 securedBy: host
             )
         }
+        if let webSocket { try await listenForWebSockets(webSocket) }
         let bound = { HostPort(host: address.listen, port: $0) }
         logger.info("Listening for client connections on \(bound(ports.client))")
         if let peer = ports.peer {
@@ -121,6 +126,19 @@ struct RunningNode: Sendable {
         }
         logger.info("Server is ready", metadata: metadata)
         return NodePorts(client: ports.client, peer: ports.peer, http: httpAddress?.port ?? 0)
+    }
+
+    private func listenForWebSockets(_ settings: WebSocketSettings) async throws {
+        let ip = settings.host ?? address.listen
+        let port = try await host.listenForWebSockets(
+            on: ListenAddress(host: ip, port: settings.port, purpose: .webSocket),
+            settings,
+            isDualStack: listeners.isDualStack
+        )
+        let scheme = host.tls.settings.webSocket == nil ? "ws" : "wss"
+        logger.info(
+            "Listening for websocket clients on \(scheme)://\(HostPort(host: ip, port: port))"
+        )
     }
 
     private func startHost() async throws -> ShardHost.Ports {

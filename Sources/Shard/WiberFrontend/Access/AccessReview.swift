@@ -25,13 +25,14 @@ final class AccessReview {
     }
 
     /// Disconnects the clients whose credentials no longer hold, and restricts the others.
-    func reload(_ policy: AccessPolicy) {
+    func reload(_ new: AccessPolicy) {
         let old = sessions.policy
-        sessions.policy = policy
+        sessions.policy = new
         for connection in sessions.connections where !gate.holds(connection) {
             guard let session = sessions[connection], let identity = session.identity else {
                 continue
             }
+            let policy = new.on(session.port)
             let user: User? =
                 switch identity.origin {
                 case .anonymous: policy.anonymousUser

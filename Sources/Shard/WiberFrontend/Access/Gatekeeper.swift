@@ -24,10 +24,18 @@ final class Gatekeeper {
         let nonce: String?
         var deadline: Instant
         var certificateNames: [CertificateName] = []
+        var cookies = Login()
         var input: [UInt8] = []
         /// Set while the host checks the credentials.
         var greeting: Greeting?
         var hasInputEnded = false
+
+        /// The credentials of the greeting, completed from the cookies.
+        var login: Login? {
+            var login = greeting?.login
+            login?.complete(with: cookies)
+            return login
+        }
 
         var pipelinedBytes: Int { max(0, input.count - AccessPolicy.unauthenticatedBytesMax) }
 
@@ -63,20 +71,35 @@ final class Gatekeeper {
 
     func open(_ session: Session, nonce: String?) {
         session.identity = ClientIdentity()
-        guard sessions.policy.isEnabled else { return }
+        let policy = sessions.policy(of: session)
+        guard policy.isEnabled else { return }
+        let deadline = endOfHandshakes(on: session.port) + policy.timeout
+        candidates[session.connection] = Candidate(session, nonce: nonce, deadline: deadline)
+    }
+
+    /// The latest time at which a new connection becomes able to send credentials.
+    private func endOfHandshakes(on port: ClientPort) -> Instant {
+        if port == .webSocket, let settings = shard.configuration.webSocket {
+            return shard.now + settings.handshakeTimeout
+        }
         let tls = shard.configuration.tls
-        var start = tls.clients == nil ? shard.now : shard.now + tls.timeout
-        if case .firstOrAfter(let delay) = tls.handshake { start = start + delay }
-        candidates[session.connection] =
-            Candidate(session, nonce: nonce, deadline: start + sessions.policy.timeout)
+        let end = tls.clients == nil ? shard.now : shard.now + tls.timeout
+        if case .firstOrAfter(let delay) = tls.handshake { return end + delay }
+        return end
     }
 
     func identified(_ connection: ConnectionID, _ identity: ConnectionIdentity) {
         switch identity {
         case .client(let version, let names):
             sessions[connection]?.identity?.tlsVersion = version
-            candidates[connection]?.certificateNames = names
-            candidates[connection]?.deadline = shard.now + sessions.policy.timeout
+            guard let candidate = candidates[connection] else { return }
+            candidate.certificateNames = names
+            guard candidate.session.port == .standard else { return }
+            candidate.deadline = shard.now + sessions.policy.timeout
+        case .webSocket(let cookies):
+            guard let candidate = candidates[connection] else { return }
+            candidate.cookies = cookies
+            candidate.deadline = shard.now + sessions.policy(of: candidate.session).timeout
         case .inProcess(let user):
             guard let candidate = candidates[connection] else { return }
             guard let user, sessions.policy.current(user) != nil else {
@@ -102,23 +125,25 @@ final class Gatekeeper {
         candidate.greeting = greeting
         // Reads that are under way still arrive, and count as pipelined.
         shard.emit(.setReading(connection, false))
-        guard var login = greeting.login else { return reject(candidate, .wrong) }
+        guard var login = candidate.login else { return reject(candidate, .wrong) }
         guard !login.isAnonymous || !candidate.certificateNames.isEmpty else {
             return authenticated(connection, .rejected)
         }
         (login.nonce, login.certificateNames) = (candidate.nonce, candidate.certificateNames)
+        login.port = candidate.session.port
         shard.emit(.authenticate(connection, login))
     }
 
     func authenticated(_ connection: ConnectionID, _ verdict: Verdict) {
-        guard let candidate = candidates[connection], let login = candidate.greeting?.login else {
-            return
-        }
-        if case .accepted(let checked) = verdict, let user = sessions.policy.current(checked) {
-            accept(candidate, as: user, .login(login))
+        guard let candidate = candidates[connection], let sent = candidate.greeting?.login,
+            let login = candidate.login
+        else { return }
+        let policy = sessions.policy(of: candidate.session)
+        if case .accepted(let checked) = verdict, let user = policy.current(checked) {
+            accept(candidate, as: user, .login(sent))
         } else if verdict == .busy {
             reject(candidate, .busy)
-        } else if login.isAnonymous, let user = sessions.policy.anonymousUser {
+        } else if login.isAnonymous, let user = policy.anonymousUser {
             accept(candidate, as: user, .anonymous)
         } else if login.isAnonymous, !candidate.certificateNames.isEmpty {
             reject(candidate, .unknownCertificate)
@@ -142,12 +167,14 @@ final class Gatekeeper {
     func sweep() {
         guard !candidates.isEmpty, nextSweep <= shard.now else { return }
         nextSweep = shard.now + .milliseconds(50)
-        let (now, policy) = (shard.now, sessions.policy)
+        let now = shard.now
+        let open = ClientPort.allCases.filter { !sessions.policy.on($0).isEnabled }
         let due = candidates.filter {
-            !policy.isEnabled || $1.greeting == nil && $1.deadline <= now
+            open.contains($1.session.port) || $1.greeting == nil && $1.deadline <= now
         }
         // Close in batches, so that the end of a flood does not stall other clients.
         for (_, candidate) in due.sorted(by: { $0.key.rawValue < $1.key.rawValue }).prefix(512) {
+            let policy = sessions.policy(of: candidate.session)
             if policy.isEnabled, policy.anonymousUser == nil {
                 reject(candidate, .late)
             } else {
@@ -172,7 +199,7 @@ final class Gatekeeper {
 
     private func reject(_ candidate: Candidate, _ failure: Failure) {
         let session = candidate.session
-        let user = candidate.greeting?.login?.user.flatMap { sessions.policy[$0]?.name }
+        let user = candidate.login?.user.flatMap { sessions.policy(of: session)[$0]?.name }
         let reason = String(failure.rawValue.prefix { $0 != "." })
         sessions.accessLog.authenticationFailed(session, user: user, reason: reason)
         // NATS clients retry after a timeout, and give up after a violation.

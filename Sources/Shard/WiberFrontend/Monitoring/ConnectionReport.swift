@@ -8,7 +8,7 @@ import WiberShardContext
 struct ConnectionReport {
     var id: ConnectionID
     var address: String
-    /// The protocol: `nats`, or `lines` for the text protocol.
+    /// `websocket`, or else the protocol: `nats`, or `lines` for the text protocol.
     var kind: StaticString
     var start: Timestamp
     var lastActivity: Timestamp
@@ -109,7 +109,7 @@ extension ConnectionReport {
         self.init(
             id: session.connection,
             address: session.address,
-            kind: "lines",
+            kind: session.port == .webSocket ? "websocket" : "lines",
             start: time.wall(at: session.since),
             lastActivity: time.wall(at: session.lastHeard),
             uptime: time.now.since(session.since),
@@ -128,7 +128,7 @@ extension ConnectionReport {
         self.init(
             id: client.connection,
             address: client.address,
-            kind: "nats",
+            kind: client.session.port == .webSocket ? "websocket" : "nats",
             start: time.wall(at: client.since),
             lastActivity: time.wall(at: max(client.lastHeard, client.lastSent)),
             uptime: time.now.since(client.since),

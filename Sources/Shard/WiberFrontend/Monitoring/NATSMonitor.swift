@@ -268,8 +268,17 @@ package final class NATSMonitor {
             if let time = process.peerCertificateExpiry { json.field("tls_cert_not_after", time) }
         }
         json.object("jetstream") { jetStream.summary().writeForVarz(into: &$0) }
-        if !announcer.clientURLs.isEmpty {
-            json.array("connect_urls", announcer.clientURLs) { $0.string($1) }
+        for (key, port) in [("connect_urls", ClientPort.standard), ("ws_connect_urls", .webSocket)]
+        {
+            let urls = announcer.urls(of: port)
+            if !urls.isEmpty { json.array(key, urls) { $0.string($1) } }
+        }
+        json.object("websocket") { json in
+            guard let settings = shard.configuration.webSocket else { return }
+            json.field("host", settings.host ?? own?.listen ?? "")
+            json.field("port", UInt64(clamping: settings.port))
+            if tls.webSocket == nil { json.field("no_tls", true) }
+            if settings.compresses { json.field("compression", true) }
         }
     }
 

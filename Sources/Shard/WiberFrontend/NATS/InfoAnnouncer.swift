@@ -1,4 +1,4 @@
-import WiberAuth
+package import WiberAuth
 import WiberBase
 import WiberClientProtocols
 import WiberJetStream
@@ -12,8 +12,8 @@ package final class InfoAnnouncer {
     private let peers: PeerTable
     private let router: NATSRouter
 
-    /// The client URLs in the current version of the INFO message.
-    private var announcedURLs: [String] = []
+    /// The URLs of each port in the current version of the INFO message.
+    private var announcedURLs: [[String]] = ClientPort.allCases.map { _ in [] }
     /// Increases with every change of the INFO message.
     private(set) var infoVersion: UInt64 = 0
     /// The version that all connected clients have been sent.
@@ -27,7 +27,12 @@ package final class InfoAnnouncer {
     }
 
     /// Builds the INFO message for one client.
-    func info(_ connection: ConnectionID, _ address: String, nonce: String? = nil) -> ServerInfo {
+    func info(
+        _ connection: ConnectionID,
+        _ address: String,
+        on port: ClientPort,
+        nonce: String? = nil
+    ) -> ServerInfo {
         var info = ServerInfo()
         info.serverID = shard.serverID
         info.serverName = shard.configuration.serverName
@@ -36,51 +41,55 @@ package final class InfoAnnouncer {
         info.clientID = connection.rawValue
         info.clientAddress = address
         if let own = peers.first(where: { $0.id == shard.selfID })?.address {
-            (info.host, info.port) = (own.forClients.host, own.forClients.port)
+            let reached = own.forClients(of: port) ?? own.forClients
+            (info.host, info.port) = (reached.host, reached.port)
             // Like nats-server, report a wildcard address as it is.
             info.host = shard.configuration.routes?.hostInInfo ?? info.host
             (info.listenPort, info.httpPort) = (own.port, own.httpPort)
             info.httpAdvertise = own.advertised.http
         }
-        info.urls = clientURLs
+        info.urls = urls(of: port)
         info.payloadMax = shard.limits.clients.payloadBytes
         info.isLameDuck = shard.isLameDuck
         info.autoCreatesTopics = shard.configuration.autoCreateTopics
         info.hasJetStream = shard.configuration.jetStream.isEnabled
         info.apiLevel = APIResponse.level
         info.domain = shard.configuration.jetStream.domain
-        info.requiresAuthentication = router.sessions.policy.isEnabled
+        info.requiresAuthentication = router.sessions.policy.on(port).isEnabled
         (info.nonce, info.tls) = (nonce, shard.configuration.tls)
+        if port == .webSocket {
+            (info.tls.clients, info.tls.allowsPlainClients) = (info.tls.webSocket, false)
+        }
         return info
     }
 
     /// The bytes for a client that exceeds the connection limit, as nats-server sends them.
-    package func refusalOfClient() -> [UInt8] {
+    package func refusalOfClient(on port: ClientPort) -> [UInt8] {
         var bytes: [UInt8] = []
-        info(ConnectionID(rawValue: 0), "").write(into: &bytes)
+        info(ConnectionID(rawValue: 0), "", on: port).write(into: &bytes)
         return bytes + Array("-ERR 'maximum connections exceeded'\r\n".utf8)
     }
 
-    /// The client addresses of the nodes that this node can reach, including its own.
+    /// The addresses of a port on the nodes that this node can reach, including itself.
     ///
     /// A node that cannot reach a majority lists all nodes, because it cannot tell which of them
     /// are up. A mesh needs no majority. A node that has announced its shutdown is never listed.
-    var clientURLs: [String] {
+    func urls(of port: ClientPort) -> [String] {
         let peers = self.peers.present
         guard peers.count > 1, shard.configuration.advertisesNodes else { return [] }
         let reached = peers.filter { $0.id == shard.selfID || $0.openLink != nil }
         let isMesh = shard.configuration.isMesh
         // Announcing only this node would delay the announcement of its first link.
-        guard !isMesh || reached.count > 1 || !announcedURLs.isEmpty else { return [] }
+        guard !isMesh || reached.count > 1 || announcedURLs.contains(where: { !$0.isEmpty }) else { return [] }
         let known = isMesh || reached.count * 2 > peers.count ? reached : peers
         let staying = known.filter { $0.id == shard.selfID ? !shard.isLameDuck : !$0.saidGoodbye }
-        return staying.map { $0.address.forClients.description }
+        return staying.compactMap { $0.address.forClients(of: port)?.description }
     }
 
     /// Schedules a new INFO message if the client URLs changed, as when a peer link opens or
     /// closes.
     package func nodesChanged() {
-        let urls = clientURLs
+        let urls = ClientPort.allCases.map(urls)
         guard urls != announcedURLs else { return }
         announcedURLs = urls
         infoVersion &+= 1
@@ -121,7 +130,9 @@ package final class InfoAnnouncer {
     func update(_ client: NATSClient) {
         guard needsUpdate(client) else { return }
         client.infoVersion = infoVersion
-        info(client.connection, client.address).write(into: &client.output.tail)
+        info(client.connection, client.address, on: client.session.port).write(
+            into: &client.output.tail
+        )
         router.hub.touch(client)
     }
 

@@ -41,6 +41,33 @@ extension NATSFrontend {
         _ client: NATSClient
     ) -> Int {
         didReceive(1, bytes: first.payload.count + (first.headers?.count ?? 0), from: client)
+        guard let outcome = mapper.map(first.subject) else {
+            return performRun(first, following: following, client)
+        }
+        // A mapped publish is alone in its run, because the next one may go elsewhere.
+        let nothing = UnsafeRawBufferPointer(start: nil, count: 0)
+        switch outcome {
+        case .unchanged: return performRun(first, following: nothing, client)
+        case .changed(let subject):
+            return subject.withUnsafeBytes { subject in
+                var mapped = first
+                mapped.subject = subject
+                return performRun(mapped, following: nothing, client)
+            }
+        case .dropped:
+            if admit(first, client), let reply = first.reply, client.options.wantsNoResponders {
+                router.answerNoResponders(reply, first.subject, client)
+            }
+            return 0
+        }
+    }
+
+    /// Like ``publish(_:following:_:)``, for a publish that has its final subject.
+    private func performRun(
+        _ first: NATSPublish,
+        following: UnsafeRawBufferPointer,
+        _ client: NATSClient
+    ) -> Int {
         guard admit(first, client) else { return 0 }
         shard.work.charge(bytes: 4 * (first.headers?.count ?? 0))
         let options = PublishOptions(first.headers)
@@ -123,7 +150,7 @@ extension NATSFrontend {
             if !next.subject.isEqual(to: subject) {
                 guard capture != nil, router.hub.table.onlyMatch(next.subject) == capture,
                     !JetStreamSubject.isJetStream(next.subject),
-                    !NATSReserved.isSubject(next.subject),
+                    !NATSReserved.isSubject(next.subject), !mapper.covers(next.subject),
                     permit?.admitPublish(to: next.subject, at: shard.now) != false
                 else { break }
                 subject = next.subject

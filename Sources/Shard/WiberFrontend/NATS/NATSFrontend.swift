@@ -18,6 +18,7 @@ final class NATSFrontend {
     let publisher: Publisher
     let sessions: SessionTable
     let router: NATSRouter
+    let mapper: PublishMapper
     private let announcer: InfoAnnouncer
     /// The router of JetStream requests; `nil` if the API is disabled.
     let jetStream: RequestRouter?
@@ -51,6 +52,7 @@ final class NATSFrontend {
         jetStream = shard.configuration.jetStream.isEnabled ? lower.jetStream.router : nil
         self.sessions = sessions
         self.router = router
+        mapper = sessions.mapper
         self.announcer = announcer
     }
 
@@ -63,7 +65,7 @@ final class NATSFrontend {
         session.channel.replies.isUnordered = true
         let client = NATSClient(
             session,
-            pingInterval: shard.limits.clients.pingInterval,
+            pingInterval: pingInterval(of: session),
             now: shard.now
         )
         client.output.tail = session.out
@@ -218,7 +220,7 @@ final class NATSFrontend {
             client.output.tail.appendLiteral("PONG\r\n")
             // Never postpone the first PING to the client: it measures the round trip.
             if !client.ping.isFirst {
-                client.ping.next = shard.now + shard.limits.clients.pingInterval
+                client.ping.next = shard.now + pingInterval(of: client.session)
             }
             // Clients expect PONG as the first reply, so INFO updates may only follow it.
             client.ping.hasSentPong = true
@@ -343,10 +345,14 @@ final class NATSFrontend {
         }
     }
 
+    private func pingInterval(of session: Session) -> Instant.Span {
+        shard.limits.clients.pingInterval(on: session.port)
+    }
+
     private func ping(_ client: NATSClient) {
-        let isFirst = client.ping.isFirst
-        client.ping.next = shard.now + shard.limits.clients.pingInterval
-        if !isFirst, shard.now.since(client.lastHeard) < shard.limits.clients.pingInterval {
+        let (isFirst, interval) = (client.ping.isFirst, pingInterval(of: client.session))
+        client.ping.next = shard.now + interval
+        if !isFirst, shard.now.since(client.lastHeard) < interval {
             client.ping.unanswered = 0
             return
         }

@@ -1,7 +1,7 @@
 import WiberClientProtocols
 
 /// The reason for closing a client's connection, in nats-server's wording where it has one.
-enum CloseReason: String {
+package enum CloseReason: String {
     case clientClosed = "Client Closed"
     case pendingBytes = "Slow Consumer (Pending Bytes)"
     case writeDeadline = "Slow Consumer (Write Deadline)"
@@ -15,6 +15,20 @@ enum CloseReason: String {
     case authentication = "Authentication Failure"
     case authenticationTimeout = "Authentication Timeout"
     case lameDuck = "Server Shutdown"
+    case connections = "Maximum Connections Exceeded"
+
+    /// The status in a WebSocket's close frame (RFC 6455 §7.4.1), as nats-server chooses it.
+    package var webSocketStatus: UInt16 {
+        switch self {
+        case .clientClosed: 1_000
+        case .stale, .lameDuck: 1_001
+        case .parseError, .protocolViolation, .clientProtocol: 1_002
+        case .pendingBytes, .writeDeadline, .clientMemory, .controlLine, .authentication,
+            .authenticationTimeout, .connections:
+            1_008
+        case .payload: 1_009
+        }
+    }
 
     init(_ failure: NATSFailure) {
         self =

@@ -35,6 +35,7 @@ final class Session {
 
     let connection: ConnectionID
     let address: String
+    let port: ClientPort
     let channel: ReplyChannel
     let account = ClientAccount()
     let since: Instant
@@ -88,10 +89,17 @@ final class Session {
     var hasInputEnded = false
     var isQuitting = false
 
-    init(connection: ConnectionID, address: String, channel: ReplyChannel, now: Instant) {
+    init(
+        connection: ConnectionID,
+        address: String,
+        port: ClientPort,
+        channel: ReplyChannel,
+        now: Instant
+    ) {
         self.channel = channel
         self.connection = connection
         self.address = address
+        self.port = port
         since = now
         lastHeard = now
     }

@@ -16,6 +16,7 @@ package final class SessionTable {
     let counters = ClientCounters()
     let accessLog: AccessLog
     let input: InputScheduler
+    package let mapper: PublishMapper
     /// The users that are in force.
     var policy: AccessPolicy
 
@@ -24,12 +25,16 @@ package final class SessionTable {
         clients = lower.transport.clients
         accessLog = AccessLog(shard)
         input = InputScheduler(shard.work)
+        mapper = PublishMapper(shard)
         policy = shard.configuration.access
         clientMemory = ClientMemory(limit: shard.limits.clients.memoryBytes, shard.budgets)
         large = LargeMessages(shard, lower.transport.peers, clientMemory)
     }
 
     subscript(connection: ConnectionID) -> Session? { sessions[connection] }
+
+    /// The users that are in force on a client's port.
+    func policy(of session: Session) -> AccessPolicy { policy.on(session.port) }
 
     /// The number of open client connections, of both protocols.
     package var count: Int { sessions.count }
@@ -43,11 +48,12 @@ package final class SessionTable {
     }
 
     /// Adds the session of a new connection.
-    func open(_ connection: ConnectionID, address: String) -> Session {
+    func open(_ connection: ConnectionID, address: String, port: ClientPort) -> Session {
         let channel = clients.open(connection)
         let session = Session(
             connection: connection,
             address: address,
+            port: port,
             channel: channel,
             now: shard.now
         )
@@ -61,7 +67,7 @@ package final class SessionTable {
     /// The other node has authorized its client, so the session is unrestricted.
     package func openRelayed(_ connection: ConnectionID, address: String) -> Bool {
         guard count < shard.limits.clients.connections, !shard.isLameDuck else { return false }
-        let session = open(connection, address: address)
+        let session = open(connection, address: address, port: .standard)
         session.isProxied = true
         session.isProtocolUnknown = false
         return true

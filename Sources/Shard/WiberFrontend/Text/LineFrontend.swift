@@ -200,7 +200,7 @@ final class LineFrontend {
             session.isQuitting
             || (session.hasInputEnded && session.isReading && hasNoWaitingRequests)
         if isDone, session.channel.replies.requestCount == 0 {
-            shard.emit(.close(connection, reason: "the client quit"))
+            shard.emit(.close(connection, reason: CloseReason.clientClosed.rawValue))
         }
     }
 
@@ -215,7 +215,7 @@ final class LineFrontend {
             {
                 sessions.counters.slowConsumers += 1
                 shard.trace(.warning, "slow reader disconnected", [("client", session.address)])
-                shard.emit(.close(connection, reason: "the client is not reading"))
+                shard.emit(.close(connection, reason: CloseReason.writeDeadline.rawValue))
                 sessions[connection]?.unwritableSince = shard.now
             }
             if !session.inbox.isEmpty, session.isReading,

@@ -7,6 +7,7 @@ import WiberJetStreamService
 import WiberMeta
 import WiberReplica
 import WiberShardContext
+import WiberSubject
 import WiberTransport
 
 /// Performs the commands of the text protocol.
@@ -63,7 +64,7 @@ final class LineRequests {
         sessions[connection]?.requestCount += 1
         sessions.counters.requests += 1
         switch request {
-        case .authenticate where sessions.policy.isEnabled:
+        case .authenticate where sessions[connection]?.identity?.user != nil:
             let text = "AUTH must be the first command. Open a new connection to change the user."
             sessions.reply(connection, error: .unsupported, text)
         case .authenticate:
@@ -98,6 +99,22 @@ final class LineRequests {
 
     private func handle(_ publish: PublishRequest, _ connection: ConnectionID) {
         sessions.counters.textPublishes &+= 1
+        switch sessions.mapper.map(publish.topic) {
+        case nil, .unchanged?: store(publish, connection)
+        case .changed(let subject)?:
+            subject.withUnsafeBytes { subject in
+                var mapped = publish
+                mapped.topic = subject
+                mapped.topicIsSubject = subject.contains(UInt8(ascii: "."))
+                store(mapped, connection)
+            }
+        case .dropped?:
+            let reason = "A subject mapping has dropped the message. Check the node's `mappings`."
+            sessions.reply(connection, error: .noTopic, reason)
+        }
+    }
+
+    private func store(_ publish: PublishRequest, _ connection: ConnectionID) {
         guard admit(publish, connection) else { return }
         var body = MessageBody(payload: publish.payload)
         body.id = publish.id

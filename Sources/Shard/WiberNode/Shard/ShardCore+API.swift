@@ -1,3 +1,4 @@
+public import WiberAuth
 public import WiberBase
 import WiberClientProtocols
 import WiberCluster
@@ -41,9 +42,9 @@ extension ShardCore {
     public var oldestUnidentifiedPeer: ConnectionID? { transport.links.oldestUnidentifiedPeer }
 
     /// The bytes for a client that exceeds the connection limit, as nats-server sends them.
-    public func refusalOfClient() -> [UInt8] {
+    public func refusalOfClient(on port: ClientPort) -> [UInt8] {
         shard.budgets.noteRefusal(by: .connections)
-        return frontend.announcer.refusalOfClient()
+        return frontend.announcer.refusalOfClient(on: port)
     }
 
     /// The reason why the node wants no more clients, or `nil` if it is not stopping.
@@ -85,7 +86,7 @@ extension ShardCore {
 
     /// The topic that stores NATS publishes to a literal subject; `nil` if no topic captures it.
     public func topicName(capturing subject: String) -> ByteString? {
-        frontend.listing.topicName(capturing: subject)
+        frontend.topicName(storing: subject)
     }
 
     /// A literal subject that the topic captures; `nil` if it has none or does not exist.

@@ -134,8 +134,8 @@ public final class ShardCore {
         switch event {
         case .identified(let connection, .node(let name)):
             transport.links.certify(connection, as: name)
-        case .clientOpened(let connection, let address, let nonce):
-            frontend.openSession(connection, address, nonce: nonce)
+        case .clientOpened(let connection, let address, let nonce, let port):
+            frontend.openSession(connection, address, nonce: nonce, port: port)
         case .identified(let connection, let identity): frontend.identified(connection, identity)
         case .authenticated(let connection, let verdict):
             frontend.authenticated(connection, verdict)
@@ -155,6 +155,7 @@ public final class ShardCore {
         case .writable(let connection, let isWritable): writable(connection, isWritable)
         case .backlog(let connection, let backlog): frontend.charge(backlog, to: connection)
         case .limitsReloaded(let limits): frontend.reload(limits)
+        case .mappingsReloaded(let mappings): frontend.sessions.mapper.reload(mappings)
         case .certificatesLoaded(let first): transport.detector.announce(first)
         case .tick: break
         case .logCompleted(let job): logCompleted(job)

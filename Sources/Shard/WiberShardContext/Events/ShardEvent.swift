@@ -2,6 +2,7 @@ public import WiberAuth
 public import WiberBase
 public import WiberDedup
 public import WiberLog
+public import WiberSubject
 
 /// An input from the host to a shard.
 ///
@@ -10,7 +11,12 @@ public enum ShardEvent: Sendable {
     /// A client connected.
     ///
     /// `nonce` is an unpredictable text for an NKey to sign, or `nil` if no user has an NKey.
-    indirect case clientOpened(ConnectionID, address: String, nonce: String? = nil)
+    indirect case clientOpened(
+        ConnectionID,
+        address: String,
+        nonce: String? = nil,
+        port: ClientPort = .standard
+    )
     /// The host has verified the other end of an open connection, before any of its bytes.
     indirect case identified(ConnectionID, ConnectionIdentity)
     /// An `.authenticate` has finished.
@@ -37,6 +43,8 @@ public enum ShardEvent: Sendable {
     indirect case backlog(ConnectionID, WriteBacklog)
     /// The configuration file was reloaded.
     indirect case limitsReloaded(ClientLimits)
+    /// The subject mappings were reloaded.
+    indirect case mappingsReloaded([SubjectMapping])
     /// The host has loaded its certificates, of which this one expires first.
     indirect case certificatesLoaded(CertificateExpiry)
     /// The shard's next deadline has passed.

@@ -1,3 +1,4 @@
+package import WiberAuth
 public import WiberBase
 
 /// The limits on clients, which a running node can reload.
@@ -19,6 +20,8 @@ public struct ClientLimits: Equatable, Sendable {
     public var pendingBytes = 64 << 20
     /// The time between two PINGs to a silent NATS client (`ping_interval`).
     public var pingInterval = Instant.Span.seconds(120)
+    /// The same for WebSocket clients, if it differs (`websocket.ping_interval`).
+    public var webSocketPingInterval: Instant.Span?
     /// Topics in the cluster, or `nil` for no limit (`max_topics`).
     public var topics: Int?
 
@@ -43,7 +46,13 @@ public struct ClientLimits: Equatable, Sendable {
 
     /// The time between two checks for silent and slow clients.
     package var sweepInterval: Instant.Span {
-        min(.seconds(1), Instant.Span(nanoseconds: pingInterval.nanoseconds / 4))
+        let shortest = min(pingInterval, pingInterval(on: .webSocket))
+        return min(.seconds(1), Instant.Span(nanoseconds: shortest.nanoseconds / 4))
+    }
+
+    /// The time between two PINGs to a silent NATS client of a port.
+    package func pingInterval(on port: ClientPort) -> Instant.Span {
+        port == .webSocket ? webSocketPingInterval ?? pingInterval : pingInterval
     }
 
     /// The reason why a cluster with `count` topics cannot get another, or `nil` if it can.

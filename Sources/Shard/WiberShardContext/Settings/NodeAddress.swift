@@ -1,3 +1,4 @@
+public import WiberAuth
 public import WiberBase
 public import WiberPeerProtocol
 
@@ -24,6 +25,14 @@ public struct NodeAddress: Equatable, Sendable {
     public var forHTTPClients: HostPort { advertised.http ?? HostPort(host: host, port: httpPort) }
     /// The names under which clients and other nodes reach this node.
     public var hosts: [String] { [host, forClients.host, forHTTPClients.host] }
+
+    /// The address at which clients reach a port; `nil` if the node does not have the port.
+    public func forClients(of port: ClientPort) -> HostPort? {
+        guard port == .webSocket else { return forClients }
+        guard var address = advertised.webSocket else { return nil }
+        if ["0.0.0.0", "::"].contains(address.host) { address.host = forClients.host }
+        return address
+    }
 
     /// Creates an address that advertises nothing else to clients.
     public init(

@@ -1,5 +1,7 @@
 public import WiberAuth
 public import WiberBase
+import WiberPeerProtocol
+public import WiberSubject
 public import WiberTime
 
 /// The settings with which a node starts.
@@ -52,8 +54,12 @@ public struct NodeConfiguration: Sendable {
     public var storeDirectory: String?
     /// The users, until a reload replaces them.
     public var access = AccessPolicy()
+    /// The subject mappings, until a reload replaces them.
+    public var mappings: [SubjectMapping] = []
     /// The TLS settings, with the paths of this node's files.
     public var tls = TLSSettings()
+    /// The settings of the WebSocket port; `nil` if the node has none.
+    public var webSocket: WebSocketSettings?
     /// Whether the node has an archive, in which expired messages stay readable.
     public var hasArchive = false
     /// The node's tags for replica placement, in the syntax of `NodeTag`.
@@ -97,6 +103,14 @@ public struct NodeConfiguration: Sendable {
 
     /// Whether other nodes may have copies of this node's data.
     package var hasPeers: Bool { nodes.count > 1 || routes != nil }
+
+    /// Gives the node a WebSocket port, which clients reach at `advertised` if that is set.
+    package mutating func serveWebSockets(_ settings: WebSocketSettings, advertised: HostPort?) {
+        webSocket = settings
+        guard let index = nodes.firstIndex(where: { $0.name == nodeName }) else { return }
+        nodes[index].advertised.webSocket =
+            advertised ?? HostPort(host: settings.host ?? nodes[index].listen, port: settings.port)
+    }
 
     /// A hash of the list, so that nodes with different lists do not form a cluster
     /// (docs/invariants.md, "Cluster formation").

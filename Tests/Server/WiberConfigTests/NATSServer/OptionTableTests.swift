@@ -24,6 +24,8 @@ struct OptionTableTests {
             "`cluster.tls`, where it differs from `tls`", .routeTLSChanges,
             "cluster { tls { cert_file: a, key_file: b, ca_file: c, % } }"
         ),
+        ("`websocket`", .webSocket, "websocket { % }"),
+        ("`websocket.authorization`", .webSocketAuthorization, "websocket { authorization { % } }"),
         ("The system account", .account, "accounts { $SYS { % } }"),
     ]
 
@@ -45,12 +47,10 @@ struct OptionTableTests {
         """
 
     @Test func `every name of every key is treated as its class says`() throws {
-        // These blocks have readers and tests of their own.
-        let separate = ["websocket", "mappings"]
         for (_, block, file) in Self.blocks {
             let names = block.options.flatMap(\.names)
             #expect(Set(names).count == names.count)
-            for option in block.options where !separate.contains(option.name) {
+            for option in block.options {
                 for name in option.names {
                     check(option, in: file.replacing("%", with: "\(name.uppercased()): x"), name)
                 }

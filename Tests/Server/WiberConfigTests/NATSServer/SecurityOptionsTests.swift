@@ -124,7 +124,7 @@ struct SecurityOptionsTests {
         ),
         ("authorization { token: my hunter2\n timeout: 1 }", "use quotes"),
         ("authorization { token: my,hunter2 x }", "Put it in quotes"),
-        ("authorization { users: [{ user: a, clients: [WEBSOCKET] }] }", "on every port"),
+        ("authorization { users: [{ user: a, clients: [PIGEON] }] }", "such as STANDARD"),
         ("accounts { A {} }", "account 'A'"), ("accounts: [A]", "account 'A'"),
         ("accounts { $SYS {}, S {} }, system: S", "account '$SYS'"), ("system: S", "must name"),
         ("accounts { $SYS { users: [{ user: a }, { user: a }] } }", "Duplicate user"),

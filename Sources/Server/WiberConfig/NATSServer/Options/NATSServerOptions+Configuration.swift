@@ -19,12 +19,15 @@ extension NATSServerOptions {
         cluster.jetStream.defaultSpread = uniqueTag
         cluster.diskQuota = diskQuota
         cluster.limits = limits
+        cluster.mappings = mappings
         cluster.lameDuck = lameDuck
         cluster.startupSettings = startupSettings
         cluster.http.treatsVarzAsProbe = true
         cluster.http.isMonitoringOnlyWithoutUsers = !opensHTTPAPI
         cluster.tls = try tls.settings()
-        cluster.access = try authorization.policy(mapsCertificates: tls.mapsUsers)
+        // A user that a certificate selects has no password, so every port needs the certificate.
+        let mapsCertificates = tls.mapsUsers || webSocket.mapsUsers
+        cluster.access = try authorization.policy(mapsCertificates: mapsCertificates)
         if !cluster.access.protectsData, cluster.tls.clients?.requiresCertificate == true,
             httpPort != nil
         {
@@ -35,8 +38,11 @@ extension NATSServerOptions {
             }
             cluster.access.protectsData = true
         }
+        try webSocket.apply(to: &cluster, authorization, mapsCertificates: mapsCertificates)
         cluster.warnings = screen.notes + adjustments + authorization.warnings
-        if cluster.access.users.contains(where: Self.hasPlainPassword) {
+        if ClientPort.allCases.flatMap({ cluster.access.on($0).users }).contains(
+            where: Self.hasPlainPassword
+        ) {
             cluster.warnings.append("A password is plain text. Use the hash from `wiber passwd`.")
         }
         try self.cluster.apply(to: &cluster, serverName: serverName)

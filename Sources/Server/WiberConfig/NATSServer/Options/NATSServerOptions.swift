@@ -1,5 +1,6 @@
 package import WiberBase
 import WiberShardContext
+import WiberSubject
 
 /// The settings from nats-server's flags and configuration file.
 package struct NATSServerOptions: Equatable, Sendable {
@@ -32,6 +33,8 @@ package struct NATSServerOptions: Equatable, Sendable {
     var tls = TLSOptions()
     package var cluster = ClusterOptions()
     var authorization = AuthorizationOptions()
+    var mappings: [SubjectMapping] = []
+    var webSocket = WebSocketOptions()
     /// Knows the keys and flags that have no effect.
     var screen = OptionScreen()
     /// One sentence for each value that Wiber had to change.
@@ -76,6 +79,8 @@ package struct NATSServerOptions: Equatable, Sendable {
         case "no_auth_user": authorization.anonymousUser = try value.optionalString()
         case "accounts": try authorization.setAccounts(value)
         case "system_account": authorization.systemAccount = try value.optionalString()
+        case "mappings": mappings = try value.mappings()
+        case "websocket": try value.read { try webSocket.set($0, to: $1) }
         case "store_dir": storeDirectory = try value.optionalString()
         case "lame_duck_duration": lameDuck.duration = try value.duration(or: lameDuck.duration)
         case "lame_duck_grace_period": lameDuck.grace = try value.duration(or: lameDuck.grace)
@@ -138,7 +143,7 @@ package struct NATSServerOptions: Equatable, Sendable {
     var startupSettings: [String: Int] {
         [
             "listen": "\(host):\(port)", "http": "\(httpHost ?? ""):\(httpPort ?? 0)",
-            "http_api": "\(opensHTTPAPI)",
+            "http_api": "\(opensHTTPAPI)", "websocket": webSocket.startupText,
             "server_name": serverName ?? "", "server_tags": "\(tags)",
             "client_advertise": advertised ?? "",
             "jetstream": "\(hasJetStream) \(domain) \(uniqueTag ?? "") \(diskQuota ?? 0)",

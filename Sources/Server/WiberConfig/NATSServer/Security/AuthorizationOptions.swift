@@ -9,6 +9,7 @@ struct AuthorizationOptions: Equatable, Sendable {
         var password: Secret?
         var nkey: String?
         var permissions: Permissions?
+        var ports = ClientPort.allCases
 
         mutating func set(_ key: String, to value: SettingValue) throws(OptionError) -> Bool {
             switch key {
@@ -16,6 +17,7 @@ struct AuthorizationOptions: Equatable, Sendable {
             case "password": password = Secret(try value.string())
             case "nkey": nkey = try value.nonEmptyString()
             case "permissions": permissions = try value.permissions()
+            case "allowed_connection_types": ports = try value.clientPorts()
             case _: return false
             }
             return true
@@ -72,8 +74,16 @@ struct AuthorizationOptions: Equatable, Sendable {
         ]
     }
 
-    /// Checks the users; with `mapsCertificates`, their names are names in certificates.
-    func policy(mapsCertificates: Bool) throws(OptionError) -> AccessPolicy {
+    /// Whether the file has a list of users.
+    var hasUsers: Bool { entries != nil || !accountUsers.isEmpty }
+
+    /// Checks the users, and returns those that may connect to `port`.
+    ///
+    /// With `mapsCertificates`, their names are names in certificates.
+    func policy(
+        mapsCertificates: Bool,
+        on port: ClientPort = .standard
+    ) throws(OptionError) -> AccessPolicy {
         var users = try systemUsers(mapsCertificates: mapsCertificates)
         let isOpen =
             !hasBlock && !mapsCertificates && single == Entry() && token == nil && entries == nil
@@ -86,13 +96,21 @@ struct AuthorizationOptions: Equatable, Sendable {
         for (number, user) in zip(1..., users) {
             if let problem = claims.add(user) { throw OptionError("User \(number): \(problem).") }
         }
-        var policy = AccessPolicy(
-            users: users,
-            anonymousUser: isOpen ? everyone.name.text : anonymousUser
-        )
-        guard anonymousUser == nil || entries != nil && policy.anonymousUser != nil else {
+        guard
+            anonymousUser == nil
+                || entries != nil && users.contains(where: { $0.name.text == anonymousUser })
+        else {
             throw OptionError("`no_auth_user` must name one of the `users`.")
         }
+        let barred = Set(
+            ((entries ?? []) + accountUsers).filter { !$0.ports.contains(port) }.map {
+                $0.name ?? $0.nkey
+            }
+        )
+        var policy = AccessPolicy(
+            users: users.filter { !barred.contains($0.name.text) },
+            anonymousUser: isOpen ? everyone.name.text : anonymousUser
+        )
         policy.timeout = timeout
         policy.protectsData = !isOpen
         return policy

@@ -49,13 +49,10 @@ extension OptionBlock {
         .honored("password pass", "The password, as text or as a bcrypt hash."),
         .honored("nkey", "The public NKey, in place of a name and a password."),
         .honored("permissions permission authorization", "The user's subjects.", .permissions),
-        .refused(
+        .honored(
             "allowed_connection_types connection_types clients",
-            "A user can connect on every port, so the list must have `STANDARD` and `WEBSOCKET`."
-        ) { value in
-            let types = Set(value.items.compactMap { try? $0.string().uppercased() })
-            return value.isEmpty || types.isSuperset(of: ["STANDARD", "WEBSOCKET"])
-        },
+            "`STANDARD` permits the client and HTTP ports, and `WEBSOCKET` the WebSocket port."
+        ),
         proxyRequired,
     ])
 

@@ -1,0 +1,163 @@
+import Foundation
+import NIOCore
+import NIOHTTP1
+import NIOWebSocket
+import WiberAuth
+import WiberBase
+import WiberShardContext
+
+/// A request for a WebSocket that the node accepts (RFC 6455 §4.2).
+struct WebSocketHandshake {
+    /// The reason to refuse a request.
+    struct Refusal: Error {
+        let status: HTTPResponseStatus
+        /// A sentence for the person who reads the response.
+        let text: String
+
+        static let malformed = Refusal(
+            status: .badRequest,
+            text: "This port accepts only WebSocket connections, of version 13."
+        )
+
+        var response: ByteBuffer {
+            let headers: HTTPHeaders = [
+                "Connection": "close", "Content-Type": "text/plain", "Sec-WebSocket-Version": "13",
+                "Content-Length": "\(text.utf8.count + 1)",
+            ]
+            return WebSocketHandshake.response(status, headers, body: text + "\n")
+        }
+    }
+
+    /// Without context takeover, a connection needs no compression state between messages.
+    private static let compressionTerms =
+        "permessage-deflate; server_no_context_takeover; client_no_context_takeover"
+
+    /// Whether both sides may compress messages.
+    let compresses: Bool
+    /// The credentials in the request's cookies.
+    private(set) var cookies = Login()
+    private let request: HTTPRequestHead
+    private var headers: HTTPHeaders
+
+    /// Checks a request.
+    init(_ request: HTTPRequestHead, _ settings: WebSocketSettings, isSecure: Bool) throws(Refusal)
+    {
+        try Self.check(request)
+        let own = request.headers.first(name: "Host").flatMap {
+            WebSocketSettings.Origin((isSecure ? "https://" : "http://") + $0)
+        }
+        // Only browsers send an origin, and other clients could forge it.
+        guard request.headers["Origin"].allSatisfy({ settings.admits(origin: $0, at: own) }) else {
+            throw Refusal(status: .forbidden, text: "The page's origin is not allowed.")
+        }
+        self.request = request
+        compresses = settings.compresses && Self.offersCompression(request.headers)
+        headers = HTTPHeaders(settings.headers.map { ($0.name, $0.value) })
+        if compresses {
+            headers.add(name: "Sec-WebSocket-Extensions", value: Self.compressionTerms)
+        }
+        cookies.user = cookie(settings.userCookie).map { ByteString($0) }
+        cookies.password = cookie(settings.passwordCookie).map { Secret($0) }
+        cookies.token = cookie(settings.tokenCookie).map { Secret($0) }
+    }
+
+    /// The reply that starts the WebSocket.
+    func response(on channel: any Channel) -> EventLoopFuture<ByteBuffer> {
+        let upgrader = NIOWebSocketServerUpgrader(
+            shouldUpgrade: { [headers] channel, _ in channel.eventLoop.makeSucceededFuture(headers)
+            },
+            upgradePipelineHandler: { channel, _ in channel.eventLoop.makeSucceededVoidFuture() }
+        )
+        return upgrader.buildUpgradeResponse(
+            channel: channel,
+            upgradeRequest: request,
+            initialResponseHeaders: [:]
+        )
+        .map { Self.response(.switchingProtocols, $0, body: "") }
+    }
+
+    private static func response(
+        _ status: HTTPResponseStatus,
+        _ headers: HTTPHeaders,
+        body: String
+    ) -> ByteBuffer {
+        let lines =
+            ["HTTP/1.1 \(status.code) \(status.reasonPhrase)"] + headers.map { "\($0): \($1)" }
+        return ByteBuffer(string: lines.joined(separator: "\r\n") + "\r\n\r\n" + body)
+    }
+
+    private static func check(_ request: HTTPRequestHead) throws(Refusal) {
+        let path = request.uri.prefix { $0 != "?" }
+        guard !path.hasSuffix("/mqtt"), !path.hasSuffix("/leafnode") else {
+            throw Refusal(status: .notFound, text: "Wiber does not support MQTT or leaf nodes.")
+        }
+        guard request.method == .GET else {
+            throw Refusal(status: .methodNotAllowed, text: Refusal.malformed.text)
+        }
+        let headers = request.headers
+        func has(_ name: String, _ token: String) -> Bool {
+            headers[canonicalForm: name].contains { $0.lowercased() == token }
+        }
+        let key = headers.first(name: "Sec-WebSocket-Key").flatMap { Data(base64Encoded: $0) }
+        guard headers.contains(name: "Host"), has("Upgrade", "websocket"),
+            has("Connection", "upgrade"), has("Sec-WebSocket-Version", "13"), key?.count == 16
+        else { throw .malformed }
+    }
+
+    /// Declines an offer that limits the node's window, or has an unknown parameter (RFC 7692 §7).
+    private static func offersCompression(_ headers: HTTPHeaders) -> Bool {
+        let known: [Substring] = [
+            "server_no_context_takeover", "client_no_context_takeover", "client_max_window_bits",
+        ]
+        return headers[canonicalForm: "Sec-WebSocket-Extensions"].contains { offer in
+            let names = offer.lowercased().filter { !$0.isWhitespace }.split(separator: ";")
+                .map { $0.prefix { $0 != "=" } }
+            return names.first == "permessage-deflate"
+                && names.dropFirst().allSatisfy(known.contains)
+        }
+    }
+
+    /// The value of a cookie, without quotes; `nil` if it is missing or empty.
+    private func cookie(_ name: String?) -> String? {
+        guard let name else { return nil }
+        let pair = request.headers["Cookie"].flatMap { $0.split(separator: ";") }
+            .map { $0.drop(while: \.isWhitespace) }.first { $0.hasPrefix(name + "=") }
+        guard var value = pair?.dropFirst(name.count + 1) else { return nil }
+        if value.count >= 2, value.first == "\"", value.last == "\"" {
+            value = value.dropFirst().dropLast()
+        }
+        return value.isEmpty ? nil : String(value)
+    }
+}
+
+extension HTTPRequestHead {
+    /// Parses a complete request head with NIO's decoder, which works only inside a pipeline.
+    static func parse(_ bytes: ByteBuffer, after context: ChannelHandlerContext) -> Self? {
+        let (decoder, catcher) = (ByteToMessageHandler(HTTPRequestDecoder()), RequestCatcher())
+        let pipeline = context.pipeline.syncOperations
+        // This fails only on a closed channel.
+        guard
+            (try? pipeline.addHandlers(decoder, catcher, position: .after(context.handler))) != nil
+        else { return nil }
+        context.fireChannelRead(NIOAny(bytes))
+        pipeline.removeHandler(decoder).assumeIsolated().whenComplete { _ in
+            pipeline.removeHandler(catcher, promise: nil)
+        }
+        return catcher.request
+    }
+}
+
+/// Keeps the decoder's results and errors from the rest of the pipeline.
+private final class RequestCatcher: ChannelInboundHandler, RemovableChannelHandler {
+    typealias InboundIn = HTTPServerRequestPart
+
+    private(set) var request: HTTPRequestHead?
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        if case .head(let head) = unwrapInboundIn(data) { request = head }
+    }
+
+    func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        if !(error is HTTPParserError) { context.fireErrorCaught(error) }
+    }
+}

@@ -95,12 +95,6 @@ extension OptionBlock {
     ]
 
     /// A block that opens another port, whose reader checks the remaining keys.
-    private static let listener = OptionBlock([
-        .honored("tls", "TLS on the port.", .tls),
-        .honored("authorization authentication", "The port's credentials.", .authorization),
-        .honored(ServerOption.anyName, "The port's other settings."),
-    ])
-
     private static let noOperators =
         "Operators and JWTs are not available. List the users under `authorization`."
     private static let noSyslog = "The log goes to standard error, or to `log_file`."

@@ -1,0 +1,21 @@
+import Foundation
+import Testing
+
+extension EndToEnd {
+    @Suite("The WebSocket port")
+    struct WebSocketTests {
+        @Test(arguments: [
+            "handshake", "frames", "compression", "limits", "descriptors", "users", "tls",
+            "cluster",
+            "drop_in", "browser",
+        ])
+        func `a check of the script passes`(check: String) throws {
+            let command = try Command.run(
+                TLSFixture.python("websocket_port.py") + [check],
+                environment: ["WIBER_BINARY": try Settings.binary()],
+                within: .seconds(180)
+            )
+            #expect(command.isSuccess, "\(command.output)\(command.errors)")
+        }
+    }
+}

@@ -318,9 +318,9 @@ targets += folder(
             "WiberNIO",
             [
                 "CWiber", "WiberAuth", "WiberBase", "WiberCredentials", "WiberDedup",
-                "WiberFrontend", "WiberLog", "WiberNode", "WiberPeerProtocol", "WiberShardContext", "WiberSubject",
-                "WiberTopic", "Crypto", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL", "NIOTLS",
-                "NIOWebSocket",
+                "WiberFrontend", "WiberLog", "WiberNode", "WiberPeerProtocol", "WiberShardContext",
+                "WiberSubject", "WiberTopic", "Crypto", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
+                "NIOTLS", "NIOWebSocket",
             ]
         ),
         library(
@@ -375,15 +375,16 @@ targets += folder(
         tests(
             "WiberNIOTests",
             [
-                "WiberAuth", "WiberBase", "WiberDedup", "WiberLog", "WiberNIO", "WiberNode",
-                "WiberPeerProtocol", "WiberShardContext", "WiberTopic", "NIOCore", "NIOPosix",
+                "WiberAuth", "WiberBase", "WiberCredentials", "WiberDedup", "WiberLog", "WiberNIO",
+                "WiberNode", "WiberPeerProtocol", "WiberShardContext", "WiberTopic", "NIOCore",
+                "NIOPosix",
             ]
         ),
         tests(
             "WiberConfigTests",
             [
-                "WiberAuth", "WiberBase", "WiberConfig", "WiberNode", "WiberShardContext",
-                "WiberTime",
+                "WiberAuth", "WiberBase", "WiberConfig", "WiberNode", "WiberPeerProtocol",
+                "WiberShardContext", "WiberSubject", "WiberTime",
             ]
         ),
         tests(

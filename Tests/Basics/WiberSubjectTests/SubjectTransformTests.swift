@@ -12,7 +12,7 @@ struct SubjectTransformTests {
         let transform = try SubjectTransform(
             .init(source: ByteString(source), destination: ByteString(destination))
         )
-        let result = Array(subject.utf8).withUnsafeBytes(transform.apply)
+        let result = Array(subject.utf8).withUnsafeBytes { transform.apply(to: $0) }
         if let result, result.count <= SubjectTransform.lengthMax {
             let isCovered = result.withUnsafeBytes { result in
                 transform.results.withUnsafeBytes { Subject.matches($0, result) }

@@ -87,7 +87,7 @@ final class RouteGate: ChannelInboundHandler {
         guard isPending, let context else { return }
         settle(isLink ? .open : .ended)
         if let reply { context.writeAndFlush(wrapOutboundOut(reply), promise: nil) }
-        guard isLink else { return owner.close() }
+        guard isLink else { return owner.close("greeting finished") }
         if context.channel.isActive { owner.greeted() }
     }
 

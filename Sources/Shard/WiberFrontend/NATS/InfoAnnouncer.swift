@@ -80,7 +80,9 @@ package final class InfoAnnouncer {
         let reached = peers.filter { $0.id == shard.selfID || $0.openLink != nil }
         let isMesh = shard.configuration.isMesh
         // Announcing only this node would delay the announcement of its first link.
-        guard !isMesh || reached.count > 1 || announcedURLs.contains(where: { !$0.isEmpty }) else { return [] }
+        guard !isMesh || reached.count > 1 || announcedURLs.contains(where: { !$0.isEmpty }) else {
+            return []
+        }
         let known = isMesh || reached.count * 2 > peers.count ? reached : peers
         let staying = known.filter { $0.id == shard.selfID ? !shard.isLameDuck : !$0.saidGoodbye }
         return staying.compactMap { $0.address.forClients(of: port)?.description }

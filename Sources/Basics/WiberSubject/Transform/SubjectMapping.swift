@@ -32,7 +32,7 @@ public struct SubjectMapping: Equatable, Sendable {
         public let description: String
     }
 
-    /// What becomes of a message.
+    /// The outcome for a message.
     public enum Outcome: Equatable, Sendable {
         /// The message keeps its subject.
         case unchanged
@@ -58,17 +58,18 @@ public struct SubjectMapping: Equatable, Sendable {
     public init(_ pattern: String, to destinations: [Destination]) throws(Invalid) {
         source = try Self.transform(pattern, to: nil)
         dropsRest = destinations.contains { $0.subject == pattern }
-        var subjects: Set<String> = []
-        var totals: [String?: Int] = [:]
+        var subjects: Set<ByteString> = []
+        var totals: [ByteString?: Int] = [:]
         for destination in destinations {
-            guard subjects.insert(destination.subject).inserted else {
+            guard subjects.insert(ByteString(destination.subject)).inserted else {
                 throw Invalid(description: "a destination may appear only once")
             }
-            let left = Self.fullWeight - totals[destination.cluster, default: 0]
+            let cluster = destination.cluster.map { ByteString($0) }
+            let left = Self.fullWeight - totals[cluster, default: 0]
             guard (0...left).contains(destination.weight) else {
                 throw Invalid(description: "the weights must add up to at most 100")
             }
-            totals[destination.cluster, default: 0] += destination.weight
+            totals[cluster, default: 0] += destination.weight
             let transform = try Self.transform(pattern, to: destination.subject)
             choices.append(Choice(destination: destination, transform: transform))
         }

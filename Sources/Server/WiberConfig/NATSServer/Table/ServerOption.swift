@@ -16,7 +16,7 @@ struct ServerOption: Sendable {
     /// The usual name, and then its aliases, in lower case.
     let names: [String]
     let treatment: Treatment
-    /// What the key does, or else why it is ignored or refused.
+    /// The key's effect, or else the reason why it is ignored or refused.
     let explanation: String
     /// The keys of the value, if that is a block or a list of blocks.
     let block: OptionBlock?

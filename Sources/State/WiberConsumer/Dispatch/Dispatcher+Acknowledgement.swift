@@ -80,11 +80,7 @@ extension Dispatcher {
 
     /// Returns how long the delivery with this count waits for its acknowledgement.
     func ackWait(afterDelivery count: UInt64) -> UInt64 {
-        guard let last = definition.configuration.backoff.last else {
-            return definition.configuration.ackWait
-        }
-        let backoff = definition.configuration.backoff
-        return max(1, count < backoff.count ? backoff[Int(max(1, count)) - 1] : last)
+        definition.configuration.ackWait(afterDelivery: count)
     }
 
     /// Handles a nak.

@@ -170,4 +170,10 @@ public struct ConsumerConfiguration: Equatable, Sendable {
     public var samplePercent: UInt64 {
         min(100, UInt64(sampleFrequency.text.prefix { $0 != "%" }) ?? 0)
     }
+
+    /// Returns how long the delivery with this count waits for its acknowledgement.
+    func ackWait(afterDelivery count: UInt64) -> UInt64 {
+        guard let last = backoff.last else { return ackWait }
+        return max(1, count < backoff.count ? backoff[Int(max(1, count)) - 1] : last)
+    }
 }

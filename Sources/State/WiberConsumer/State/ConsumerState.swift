@@ -56,6 +56,12 @@ public struct ConsumerState: Sendable {
         }
     }
 
+    /// Adds a consumer, which replaces any other with its ID or its name.
+    public mutating func insert(_ consumer: StoredConsumer) {
+        define(consumer.definition)
+        consumers[consumer.definition.id] = consumer
+    }
+
     /// Moves consumers back, so that they miss no message after a part of the log was lost.
     ///
     /// New messages get the sequences from `nextSequence` on, so no consumer stays beyond it, unless

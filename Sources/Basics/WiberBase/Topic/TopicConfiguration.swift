@@ -87,6 +87,10 @@ public struct TopicConfiguration: Equatable, Sendable {
     ///
     /// Until it ends, the topic accepts no publishes and deletes no messages.
     public var isRestoring = false
+    /// The node that receives a restore which cannot be resumed, until that restore ends.
+    ///
+    /// The topic is deleted if the node stops receiving it (decision 65).
+    public var restoringNode: NodeID?
     /// The constraints on which nodes may have a replica.
     public var placement = Placement()
     /// The limits beyond which publishes are refused.
@@ -116,6 +120,9 @@ public struct TopicConfiguration: Equatable, Sendable {
         dedupKey = .id
         dedupWindow = 120_000_000_000
     }
+
+    /// Clears the settings that hold only while a restore is in progress.
+    public mutating func endRestore() { (isRestoring, restoringNode) = (false, nil) }
 
     /// The number of replicas that the topic should have; never fewer than it has.
     public func wantedReplicas(default count: Int) -> Int {

@@ -396,7 +396,7 @@ package final class CommandRouter {
             // With too few nodes, keep the zeros. Validation then refuses with an explanation.
             return target.count == nodes.count ? .resize(group, to: target) : command
         case .deleteTopic, .updateTopic, .move, .settled, .drain, .addNode, .removeNode,
-            .restored, .tagNode, .claimTopic, .expireTopic:
+            .restored, .abandonRestore, .tagNode, .claimTopic, .expireTopic:
             return command
         }
     }

@@ -170,6 +170,7 @@ package final class TopicSync {
             expected.ownSubject = actual.ownSubject
             expected.restoredFrom = actual.restoredFrom
             expected.isRestoring = actual.isRestoring
+            expected.restoringNode = actual.restoringNode
             guard expected != actual else { continue }
             shard.trace(
                 .warning,

@@ -48,7 +48,7 @@ package struct PlacementAudit {
         case .createTopic, .move, .resize: true
         case .form, .bindStore, .deleteTopic, .updateTopic, .settled, .drain, .addNode,
             .removeNode, .forgetNode, .moveNode, .restored, .tagNode, .claimTopic, .expireTopic,
-            .announce, .raise, .markTestLevel, .recovered, .lostTopic:
+            .announce, .raise, .markTestLevel, .recovered, .lostTopic, .abandonRestore:
             false
         }
     }

@@ -44,7 +44,7 @@ public struct ClusterRebuild {
         }
         for var topic in salvage.lostTopics {
             topic.restoredFrom = nil
-            topic.isRestoring = false
+            topic.endRestore()
             topic.replicaGoal = .current
             try appendMeta(.lostTopic(topic))
         }

@@ -84,9 +84,10 @@ struct TopicCatalog {
                 && localNames.contains { $0.value == topic.name && !deletedGroups.contains($0.key) }
             if !isRepeated { configurations[group] = topic }
         case .updateTopic(let updated, _, let topic): configurations[updated] = topic
-        case .restored(let restored): configurations[restored]?.isRestoring = false
+        case .restored(let restored): configurations[restored]?.endRestore()
         case .deleteTopic(let deleted): delete(deleted)
-        case .expireTopic(let expired, _): if localNames[expired] == nil { delete(expired) }
+        case .expireTopic(let expired, _), .abandonRestore(let expired):
+            if localNames[expired] == nil { delete(expired) }
         case _: break
         }
     }

@@ -42,7 +42,7 @@ public struct TopicBlock: Equatable, Sendable {
         self.configuration = configuration
         // These refer to another backup if the topic was itself restored.
         self.configuration.restoredFrom = nil
-        self.configuration.isRestoring = false
+        self.configuration.endRestore()
     }
 
     /// The configuration with which to restore the topic under the name `text`.

@@ -36,6 +36,8 @@ public enum MetaCommand: Equatable, Sendable {
     case moveNode(NodeRecord)
     /// Marks the restore of a topic as complete.
     case restored(GroupID)
+    /// Deletes a topic, unless its restore is complete.
+    case abandonRestore(GroupID)
     /// Replaces a node's tags.
     case tagNode(NodeID, tags: [String])
     /// Cancels pending idle deletions of a topic before its leader stores messages (decision 20).
@@ -77,6 +79,7 @@ public enum MetaCommand: Equatable, Sendable {
         case restored = 20
         case claimTopic = 21
         case expireTopic = 22
+        case abandonRestore = 23
         case recovered = 40
         case lostTopic = 41
         case markTestLevel = 255
@@ -98,9 +101,7 @@ public enum MetaCommand: Equatable, Sendable {
         case .createTopic(let topic, let replicas):
             bytes += [Tag.createTopic.rawValue] + Self.encode(topic)
             Self.encode(replicas, into: &bytes)
-        case .deleteTopic(let group):
-            bytes.append(Tag.deleteTopic.rawValue)
-            bytes.appendInteger(group.rawValue)
+        case .deleteTopic(let group): Self.encode(.deleteTopic, id: group.rawValue, into: &bytes)
         case .updateTopic(let group, let before, let after):
             bytes.append(Tag.updateTopic.rawValue)
             bytes.appendInteger(group.rawValue)
@@ -126,6 +127,7 @@ public enum MetaCommand: Equatable, Sendable {
             bytes.append(Tag.moveNode.rawValue)
             Self.encode(node, into: &bytes)
         case .restored(let group): Self.encode(.restored, id: group.rawValue, into: &bytes)
+        case .abandonRestore(let id): Self.encode(.abandonRestore, id: id.rawValue, into: &bytes)
         case .tagNode(let node, let tags):
             bytes.append(Tag.tagNode.rawValue)
             bytes.appendInteger(node.rawValue)
@@ -206,6 +208,7 @@ public enum MetaCommand: Equatable, Sendable {
         case .lostTopic: return .lostTopic(try decodeTopic(&reader))
         case .markTestLevel: return .markTestLevel
         case .restored: return .restored(try reader.identifier())
+        case .abandonRestore: return .abandonRestore(try reader.identifier())
         case .tagNode: return .tagNode(try reader.identifier(), tags: try tags(&reader))
         case .claimTopic: return .claimTopic(try reader.identifier(), try claim(&reader))
         case .expireTopic: return .expireTopic(try reader.identifier(), try claim(&reader))

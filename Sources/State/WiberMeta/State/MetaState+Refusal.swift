@@ -17,7 +17,7 @@ extension MetaState {
         case .drain(let node, let isDrained): refusal(ofDrain: node, isDrained)
         case .addNode(let record, let replaced): refusal(ofAdd: record, replacing: replaced)
         case .removeNode(let node): refusal(ofRemove: node)
-        case .restored(let group): refusal(ofRestored: group)
+        case .restored(let group), .abandonRestore(let group): refusal(ofRestored: group)
         case .tagNode(let node, let tags): refusal(ofTagging: node, tags)
         }
     }

@@ -138,6 +138,8 @@ public struct MetaState: Equatable, Sendable {
         case .forgetNode(let node): forget(node)
         case .moveNode(let record): move(record)
         case .restored(let group): restored(group)
+        case .abandonRestore(let group):
+            topics[group]?.configuration.isRestoring == true ? delete(group) : []
         case .tagNode(let node, let tags): tag(node, tags)
         case .claimTopic(let group, let new): claim(group, new)
         case .expireTopic(let group, let claim): expire(group, claim)
@@ -270,7 +272,7 @@ public struct MetaState: Equatable, Sendable {
 
     private mutating func restored(_ group: GroupID) -> [MetaChange] {
         guard let before = topics[group]?.configuration, before.isRestoring else { return [] }
-        topics[group]?.configuration.isRestoring = false
+        topics[group]?.configuration.endRestore()
         return [.topicUpdated(group, before: before)]
     }
 

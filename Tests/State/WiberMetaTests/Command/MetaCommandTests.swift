@@ -18,6 +18,7 @@ struct MetaCommandTests {
         .addNode(sampleNode(0), replacing: nil), .addNode(sampleNode(0), replacing: NodeID(2)),
         .removeNode(NodeID(2)), .forgetNode(NodeID(2)), .moveNode(sampleNode(2)),
         .createTopic(restored, replicas: [NodeID(1)]), .restored(GroupID(9)),
+        .abandonRestore(GroupID(9)),
         .tagNode(NodeID(2), tags: ["ssd", "zone:a"]), .tagNode(NodeID(2), tags: []),
         .createTopic(limited, replicas: [NodeID(1)]),
         .announce(NodeID(2), LevelRange(.base, .test), software: nil),

@@ -15,6 +15,18 @@ struct RestoreTests {
         .createTopic(topic, replicas: [NodeID(1)])
     }
 
+    @Test func `only an unfinished restore can be abandoned`() {
+        var (state, topic) = (MetaState.formed(), restored("orders"))
+        topic.restoringNode = NodeID(2)
+        _ = state.apply(create(topic), at: LogIndex(5))
+        var finished = state
+        _ = finished.apply(.restored(GroupID(5)), at: LogIndex(6))
+        #expect(finished.apply(.abandonRestore(GroupID(5)), at: LogIndex(7)) == [])
+        #expect(finished.topic(GroupID(5))?.configuration.restoringNode == nil)
+        _ = state.apply(.abandonRestore(GroupID(5)), at: LogIndex(6))
+        #expect(state.topic(GroupID(5)) == nil && finished.topic(GroupID(5)) != nil)
+    }
+
     @Test func `a restore completes once, and leaves an ordinary topic`() {
         var state = MetaState.formed()
         state.create(restored("orders"), replicas: 3, at: 5)

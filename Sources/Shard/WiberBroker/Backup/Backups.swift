@@ -49,7 +49,7 @@ package final class Backups {
     // MARK: - Commands
 
     /// Starts a backup, and answers the command `token` with the block that describes the topic.
-    func begin(_ token: UInt64, of id: GroupID) {
+    package func begin(_ token: UInt64, of id: GroupID) {
         guard let slot = groups.slotOfGroup[id] else { return }
         let name = groups[slot].configuration.name
         guard !groups[slot].configuration.isRestoring else {
@@ -90,7 +90,7 @@ package final class Backups {
     }
 
     /// Answers the command `token` with the next block of a backup.
-    func read(_ token: UInt64, _ session: UInt64) {
+    package func read(_ token: UInt64, _ session: UInt64) {
         guard let backup = sessions[session], backup.pendingToken == nil else {
             return shard.refuse(token, "This backup has ended. Start a new one.")
         }
@@ -101,7 +101,7 @@ package final class Backups {
     }
 
     /// Ends a backup, and releases its segments.
-    func end(_ session: UInt64) {
+    package func end(_ session: UInt64) {
         guard let backup = sessions.removeValue(forKey: session) else { return }
         if let slot = groups.slotOfGroup[backup.group] { onEnd(slot) }
     }

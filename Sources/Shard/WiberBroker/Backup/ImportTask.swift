@@ -16,6 +16,12 @@ struct ImportTask {
     var records: [UInt8] = []
     /// The totals if this is the final block.
     var end: EndBlock?
+    /// The ranges that may still have messages to delete.
+    var removals: ArraySlice<Range<Sequence>> = []
+    /// The chunks that were read from disk for those ranges.
+    var sources: ArraySlice<Chunk> = []
+    /// The token of the read in progress, if there is one.
+    var read: UInt64?
 }
 
 extension ImportError {

@@ -20,6 +20,7 @@ final class Restorer: TopicComponent {
     private let shard: ShardContext
     private let log: LogScheduler
     private let disk: DiskHealth
+    private let diskReads: DiskReads
     private let groups: GroupTable
     private let consensus: RaftDriver
     private let commands: CommandRouter
@@ -48,6 +49,7 @@ final class Restorer: TopicComponent {
         shard = lower.shard
         log = lower.storage.log
         disk = lower.storage.disk
+        diskReads = lower.storage.diskReads
         groups = lower.replicas.groups
         consensus = lower.replicas.consensus
         commands = lower.cluster.commands
@@ -94,6 +96,8 @@ final class Restorer: TopicComponent {
                 guard mayImport(slot) else { break }
                 if let chunk = try nextChunk(slot, &task) {
                     consensus.propose(slot, chunk)
+                } else if !task.removals.isEmpty {
+                    guard advanceRemovals(slot, &task) else { break }
                 } else if task.records.isEmpty {
                     return finishImport(slot, task)
                 } else if consumerLog.mayAppend(slot) {
@@ -144,6 +148,10 @@ final class Restorer: TopicComponent {
                 nextSequence: consumers.nextSequence,
                 records: consumers.records
             )
+        }
+        if block.kind == .removals {
+            let ranges = try RemovalBlock(block).ranges
+            return ImportTask(origin: origin, after: .zero, removals: ranges[...])
         }
         let next = groups[slot].topic.importNext
         let messages = try MessageBlock(block)
@@ -219,6 +227,52 @@ final class Restorer: TopicComponent {
         }
         guard let next = task.nextSequence else { return nil }
         return try groups[slot].topic.importGap(to: next, group: id, entry: entry)
+    }
+
+    /// Deletes the messages of one chunk, which has their sizes, and returns whether to continue.
+    private func advanceRemovals(_ slot: GroupSlot, _ task: inout ImportTask) -> Bool {
+        var next: Sequence?
+        while next == nil, let range = task.removals.first {
+            next = groups.withTopic(slot) { $0.firstImported(in: range) }
+            if next == nil { task.removals.removeFirst() }
+        }
+        guard let next else { return true }
+        guard task.read == nil else { return false }
+        task.sources = task.sources.drop { $0.header.nextSequence <= next }
+        if task.sources.isEmpty {
+            switch groups.locate(of: next, slot) {
+            case .chunk(let chunk): task.sources = [chunk]
+            case .plan(let plan): task.read = read(plan, slot)
+            case .gap, .end: break  // It is not applied yet.
+            }
+        }
+        guard let source = task.sources.popFirst() else { return false }
+        let (id, last) = (groups[slot].id, groups[slot].lastEntry)
+        let entry = EntryID(index: last.index.next, term: groups[slot].raft?.currentTerm ?? .zero)
+        let ranges = task.removals
+        let chunk = groups.withTopic(slot) {
+            $0.importRemovals(ranges, in: source, group: id, entry: entry)
+        }
+        if let chunk { consensus.propose(slot, chunk) }
+        return true
+    }
+
+    /// Reads chunks for the current block, and returns the token of the read.
+    private func read(_ plan: ReadPlan, _ slot: GroupSlot) -> UInt64 {
+        var plan = plan
+        plan.bodiesFrom = LogIndex(.max)
+        let token = shard.token()
+        diskReads.read(plan) { [unowned self] chunks in
+            guard let task = states[slot].importTask, task.read == token else { return }
+            guard let chunks else {
+                states[slot].importTask = nil
+                return commands.answer(task.origin, .refused, text: DiskReads.failureText)
+            }
+            states[slot].importTask?.read = nil
+            states[slot].importTask?.sources = chunks[...]
+            groups.markDirty(slot)
+        }
+        return token
     }
 
     /// Replies to the client once the appended chunks are committed.

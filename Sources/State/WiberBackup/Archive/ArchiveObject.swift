@@ -54,7 +54,7 @@ public struct ArchiveObject: Equatable, Sendable {
                 totals.messages += UInt64(messages.messages.count)
                 totals.bytes += messages.byteCount
             case .end where block.number > 0: end = try EndBlock(block)
-            case .archive, .messages, .end, .topic, .consumers, .contents:
+            case .archive, .messages, .end, .topic, .consumers, .contents, .removals:
                 throw .misplaced(block.kind)
             }
         }

@@ -14,6 +14,8 @@ public enum BlockKind: UInt16, Sendable {
     case archive = 5
     /// A part of the state of the topic's consumers (``ConsumerBlock``).
     case consumers = 6
+    /// Restored messages that must be deleted again (``RemovalBlock``). No backup contains it.
+    case removals = 7
 
     /// The maximum payload length, in bytes.
     var lengthMax: Int {

@@ -71,6 +71,45 @@ extension TopicState {
         let gone = try tail.gapRemovals(to: next, besides: removals, &header)
         return tail.gapChunk(header, gone)
     }
+
+    /// The first message in `range` that a restore has imported and not deleted, if there is one.
+    public func firstImported(in range: Range<Sequence>) -> Sequence? {
+        let first = removals.firstKept(from: max(range.lowerBound, tail.firstSequence))
+        return first < min(range.upperBound, tail.nextSequence) ? first : nil
+    }
+
+    /// Builds the chunk that deletes the messages of `source` that lie in the sorted `ranges`.
+    ///
+    /// - Returns: `nil` if there are none, or if the topic is not being restored.
+    /// - Precondition: `entry` directly follows the log.
+    public func importRemovals(
+        _ ranges: ArraySlice<Range<Sequence>>,
+        in source: Chunk,
+        group: GroupID,
+        entry: EntryID
+    ) -> Chunk? {
+        guard configuration.isRestoring, openChunk.isEmpty else { return nil }
+        var (header, ranges) = (header(group: group, entry: entry), ranges)
+        var gone: [Removal] = []
+        source.forEachRow { row in
+            while let range = ranges.first, range.upperBound <= row.sequence {
+                ranges.removeFirst()
+            }
+            guard ranges.first?.contains(row.sequence) == true, isLive(row.sequence) else { return }
+            header.liveMessages -= min(header.liveMessages, 1)
+            header.liveBytes -= min(header.liveBytes, UInt64(row.length))
+            if row.sequence == header.firstSequence {
+                let kept = removals.firstKept(from: row.sequence.next)
+                header.firstSequence = min(kept, tail.nextSequence)
+            } else if gone.last?.end == row.sequence {
+                gone[gone.count - 1].count += 1
+            } else {
+                gone.append(Removal(first: row.sequence, count: 1))
+            }
+        }
+        guard header.liveMessages < tail.liveMessages else { return nil }
+        return tail.trimChunk(header, gone[...])
+    }
 }
 
 extension Tail {
@@ -100,13 +139,19 @@ extension Tail {
         return gone
     }
 
-    /// Builds a chunk that has only removals.
+    /// Builds a chunk that skips as much of a gap as fits.
     fileprivate func gapChunk(_ before: ChunkHeader, _ gone: [Removal]) -> Chunk {
         var header = before
         let rows = gone.prefix(ChunkHeader.removalsMax)
+        header.baseSequence = rows.last?.end ?? header.baseSequence
+        return trimChunk(header, rows)
+    }
+
+    /// Builds a chunk that has only removals.
+    fileprivate func trimChunk(_ before: ChunkHeader, _ rows: ArraySlice<Removal>) -> Chunk {
+        var header = before
         header.kind = .trim
         header.baseTime = lastTime
-        header.baseSequence = rows.last?.end ?? header.baseSequence
         header.removalCount = UInt16(rows.count)
         var bytes: [UInt8] = []
         for removal in rows { removal.encode(into: &bytes) }

@@ -165,6 +165,13 @@ targets += folder(
                 "WiberPeerProtocol", "WiberSubject", "WiberTime",
             ]
         ),
+        pure(
+            "WiberSnapshot",
+            [
+                "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberConsumer", "WiberJSON",
+                "WiberJetStream", "WiberSubject", "WiberTopic",
+            ]
+        ),
         library("WiberNATSProtocol", settings: librarySettings),
         tests(
             "WiberPeerProtocolTests",
@@ -178,6 +185,14 @@ targets += folder(
             "WiberJetStreamTests",
             ["WiberBase", "WiberClientProtocols", "WiberConsumer", "WiberJSON", "WiberJetStream"],
             exclude: ["Consumers/create-requests.txt"]
+        ),
+        tests(
+            "WiberSnapshotTests",
+            [
+                "WiberBackup", "WiberBase", "WiberConsumer", "WiberJetStream", "WiberSnapshot",
+                "WiberTopic",
+            ],
+            exclude: ["Samples"]
         ),
         tests("WiberNATSProtocolTests", ["WiberBase", "WiberNATSProtocol"]),
     ]
@@ -247,7 +262,7 @@ targets += folder(
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker", "WiberClientProtocols",
                 "WiberCluster", "WiberConsumer", "WiberDelivery", "WiberJSON", "WiberJetStream",
                 "WiberMeta", "WiberPeerProtocol", "WiberRaft", "WiberReplica", "WiberShardContext",
-                "WiberStorage", "WiberSubject", "WiberTopic", "WiberTransport",
+                "WiberSnapshot", "WiberStorage", "WiberSubject", "WiberTopic", "WiberTransport",
             ]
         ),
         pure(
@@ -443,9 +458,10 @@ targets += folder(
         library(
             "WiberFuzz",
             [
-                "WiberAuth", "WiberBase", "WiberClientProtocols", "WiberConfig", "WiberConsumer",
-                "WiberDedup", "WiberJetStream", "WiberLog", "WiberNATSProtocol", "WiberNode",
-                "WiberPeerProtocol", "WiberShardContext", "WiberSim", "WiberSubject", "WiberTopic",
+                "WiberAuth", "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberConfig",
+                "WiberConsumer", "WiberDedup", "WiberJetStream", "WiberLog", "WiberNATSProtocol",
+                "WiberNode", "WiberPeerProtocol", "WiberShardContext", "WiberSim", "WiberSnapshot",
+                "WiberSubject", "WiberTopic",
             ]
         ),
         executable("explore", ["WiberModelCheck", "ArgumentParser"]),

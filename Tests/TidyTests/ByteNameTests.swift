@@ -6,7 +6,7 @@ struct ByteNameTests {
     static let targets = [
         "WiberBase", "WiberSubject", "WiberAuth", "WiberTopic", "WiberMeta", "WiberBackup",
         "WiberConsumer", "WiberJetStream", "WiberCluster", "WiberBroker", "WiberDelivery",
-        "WiberJetStreamService", "WiberFrontend",
+        "WiberJetStreamService", "WiberFrontend", "WiberSnapshot",
     ]
 
     /// The files whose strings are ASCII: node IDs, tags, hosts, file names and constants.

@@ -42,6 +42,13 @@ struct PureTargetTests {
             ]
         ),
         PureTarget(
+            "WiberSnapshot",
+            [
+                "WiberBase", "WiberSubject", "WiberJSON", "WiberTopic", "WiberBackup",
+                "WiberClientProtocols", "WiberConsumer", "WiberJetStream",
+            ]
+        ),
+        PureTarget(
             "WiberSim",
             foundations.union(["WiberShardContext", "WiberReplica", "WiberNode"])
         ),
@@ -56,7 +63,7 @@ struct PureTargetTests {
     static let foundations: Set<String> = [
         "WiberBase", "WiberTime", "WiberRaft", "WiberLog", "WiberSubject", "WiberTopic",
         "WiberMeta", "WiberBackup", "WiberJSON", "WiberPeerProtocol", "WiberClientProtocols",
-        "WiberConsumer", "WiberJetStream", "WiberAuth", "WiberDedup",
+        "WiberConsumer", "WiberJetStream", "WiberAuth", "WiberDedup", "WiberSnapshot",
     ]
 
     /// The layers of a shard, from the bottom up.

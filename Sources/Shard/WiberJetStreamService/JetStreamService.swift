@@ -16,6 +16,8 @@ package final class JetStreamService {
     package let leader: LeaderRequests
     package let router: RequestRouter
     package let commands: CommandGuard
+    /// Deletes the topics of interrupted restores.
+    package var restores: any TopicComponent { streams.restores }
 
     /// Creates the components on top of the lower layers.
     package init(
@@ -39,7 +41,7 @@ package final class JetStreamService {
         )
         gateway = APIGateway(lower)
         responder = Responder(shard, lower.output, gateway)
-        streams = StreamAPI(lower, responder)
+        streams = StreamAPI(lower, responder, gateway)
         pulls = RememberedPulls(lower)
         leader = LeaderRequests(lower, responder, streams, ConsumerAPI(lower, responder))
         router = RequestRouter(lower, responder, gateway, streams, pulls)
@@ -56,10 +58,15 @@ package final class JetStreamService {
     package func resumeLeftovers() {
         responder.scheduler.resume()
         leader.resumeYielded()
+        streams.snapshots.resume()
+        streams.restores.resume()
     }
 
     /// Whether ``resumeLeftovers()`` has work, so that the next turn should start at once.
-    package var hasLeftovers: Bool { responder.scheduler.hasWork || leader.hasYielded }
+    package var hasLeftovers: Bool {
+        responder.scheduler.hasWork || leader.hasYielded || streams.snapshots.hasWork
+            || streams.restores.hasWork
+    }
 
     /// Whether a request waits for the next sweep.
     package var isBusy: Bool { streams.isBusy }

@@ -6,6 +6,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
     case permissions
     case config
     case node
+    case snapshot
 
     /// Passes an input to the target's probe, and traps if a property fails.
     package func check(_ bytes: UnsafeRawBufferPointer) {
@@ -16,6 +17,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
         case .permissions: PermissionsProbe.check(bytes)
         case .config: ConfigurationProbe.check(bytes)
         case .node: NodeProbe.check(bytes)
+        case .snapshot: SnapshotProbe.check(bytes)
         }
     }
 }

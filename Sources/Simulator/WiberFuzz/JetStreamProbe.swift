@@ -55,8 +55,9 @@ struct JetStreamProbe {
         case .pull: checkPull()
         case .acknowledge: checkAcknowledgement()
         case .flowControl: _ = FlowControlSubject.parse(subject.rest)
-        case .accountInfo, .consumerDelete, .directGet, .streamSnapshot, .streamRestore,
-            .consumerUnpin:
+        case .streamSnapshot: _ = try SnapshotRequest.decode(payload)
+        case .streamRestore: _ = try RestoreRequest(payload, for: stream, defaultReplicas: 1)
+        case .accountInfo, .consumerDelete, .directGet, .consumerUnpin, .snapshotAck, .restoreChunk:
             break
         }
     }

@@ -7,6 +7,7 @@ public enum Endpoint: Sendable, CaseIterable {
     case consumerList, consumerPause, consumerReset, consumerStepDown
     case pull, acknowledge, flowControl
     case directGet, streamSnapshot, streamRestore, consumerUnpin
+    case snapshotAck, restoreChunk
 
     /// The node that carries out a request.
     public enum Performer: Sendable {
@@ -16,8 +17,6 @@ public enum Endpoint: Sendable, CaseIterable {
         case leader
         /// The entry node if it has a replica of the stream, and otherwise the leader.
         case replica
-        /// No node: the feature does not exist, and the entry node refuses the request.
-        case unsupported
     }
 
     /// The tokens that follow an endpoint's fixed prefix.
@@ -34,7 +33,7 @@ public enum Endpoint: Sendable, CaseIterable {
 
     /// The description of an endpoint.
     public struct Row: Sendable {
-        /// The fixed tokens after `$JS.API.`, or after `$JS.` for `ACK` and `FC`.
+        /// The fixed tokens after `$JS.API.`, or after `$JS.` for a reply subject.
         public let prefix: String
         /// The tokens after the prefix.
         public let arguments: Arguments
@@ -83,9 +82,11 @@ public enum Endpoint: Sendable, CaseIterable {
         case .acknowledge: Row("ACK", .streamAndMore, .leader, "")
         case .flowControl: Row("FC", .streamAndMore, .leader, "")
         case .directGet: Row("DIRECT.GET", .streamAndMore, .replica, "")
-        case .streamSnapshot: Row("STREAM.SNAPSHOT", .stream, .unsupported, "stream_snapshot")
-        case .streamRestore: Row("STREAM.RESTORE", .stream, .unsupported, "stream_restore")
+        case .streamSnapshot: Row("STREAM.SNAPSHOT", .stream, .replica, "stream_snapshot")
+        case .streamRestore: Row("STREAM.RESTORE", .stream, .entryNode, "stream_restore")
         case .consumerUnpin: Row("CONSUMER.UNPIN", .consumer, .leader, "consumer_unpin")
+        case .snapshotAck: Row("SNAPSHOT.ACK", .streamAndMore, .replica, "")
+        case .restoreChunk: Row("SNAPSHOT.RESTORE", .consumer, .entryNode, "")
         }
     }
 
@@ -99,11 +100,18 @@ public enum Endpoint: Sendable, CaseIterable {
             .consumerStepDown, .consumerUnpin:
             true
         case .accountInfo, .streamNames, .streamList, .streamInfo, .messageGet, .consumerInfo,
-            .consumerNames, .consumerList, .pull, .acknowledge, .flowControl, .directGet:
+            .consumerNames, .consumerList, .pull, .acknowledge, .flowControl, .directGet,
+            .snapshotAck, .restoreChunk:
             false
         }
     }
 
     /// Whether the replies are messages and statuses instead of JSON.
-    public var isDataPath: Bool { self == .pull || self == .acknowledge || self == .flowControl }
+    public var isDataPath: Bool { self == .pull || isReplySubject }
+
+    /// Whether the node gives the subject to the client, which then is outside `$JS.API.`.
+    public var isReplySubject: Bool {
+        self == .acknowledge || self == .flowControl || self == .snapshotAck
+            || self == .restoreChunk
+    }
 }

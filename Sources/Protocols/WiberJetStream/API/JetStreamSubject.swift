@@ -41,6 +41,10 @@ public struct JetStreamSubject {
             }
         } else if Self.isEqual(first, "FC") {
             endpoint = .flowControl
+        } else if Self.isEqual(first, "SNAPSHOT"), !tokens.starts(with: "API.".utf8) {
+            let second = Self.take(&tokens)
+            guard Self.isEqual(second, "ACK") || Self.isEqual(second, "RESTORE") else { return nil }
+            endpoint = Self.isEqual(second, "ACK") ? .snapshotAck : .restoreChunk
         } else {
             if !Self.isEqual(first, "API") {
                 guard Self.isEqual(Self.take(&tokens), "API") else { return nil }
@@ -58,7 +62,7 @@ public struct JetStreamSubject {
 
     /// The subject without a domain or an account, as permissions name it.
     public var canonical: [UInt8] {
-        let root = endpoint == .acknowledge || endpoint == .flowControl ? "$JS." : "$JS.API."
+        let root = endpoint.isReplySubject ? "$JS." : "$JS.API."
         var bytes = Array(root.utf8) + endpoint.row.prefix.utf8
         for part in [stream, consumer, rest] where !part.isEmpty {
             bytes.append(Self.dot)

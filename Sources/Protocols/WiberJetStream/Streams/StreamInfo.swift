@@ -66,7 +66,7 @@ public struct StreamInfo: Sendable {
 
     /// Writes the fields into an object that the caller has opened.
     public func write(domain: String, now: Timestamp, into json: inout JSONWriter) {
-        json.object("config") { StreamConfiguration.table.write(configuration, into: &$0) }
+        json.object("config", writeConfiguration)
         json.field("created", created.apiText)
         json.object("state", writeState)
         if !domain.isEmpty { json.field("domain", domain) }
@@ -75,7 +75,13 @@ public struct StreamInfo: Sendable {
         json.field("ts", now.apiText)
     }
 
-    private func writeState(into json: inout JSONWriter) {
+    /// Writes the fields of `config`.
+    public func writeConfiguration(into json: inout JSONWriter) {
+        StreamConfiguration.table.write(configuration, into: &json)
+    }
+
+    /// Writes the fields of `state`.
+    public func writeState(into json: inout JSONWriter) {
         let hasStarted = next > Sequence(1) || configuration.firstSequence > 0
         json.field("messages", messages)
         json.field("bytes", bytes)

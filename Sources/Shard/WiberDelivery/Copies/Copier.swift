@@ -39,6 +39,8 @@ final class Copier: Job {
     private var phase = Phase.pausing(until: .zero)
     /// The position after the messages so far; its sequence is zero until the start is known.
     private var position: CopyPosition
+    /// Whether the position comes from a snapshot, and so continues in any origin of this name.
+    private var isUnbound: Bool
     /// The origin's group after the last confirmation of the metadata.
     private var confirmedGroup: GroupID?
     /// The creation time of an origin that does not continue this mirror.
@@ -63,6 +65,7 @@ final class Copier: Job {
         status = OriginStatus(key: origin.key)
         position =
             context.lower.broker.consumerLog.appendedPositions(slot)[origin.key] ?? CopyPosition()
+        isUnbound = position.origin == .zero && position.next > .zero
         let end = groups.withTopic(slot) { ($0.admittedNextSequence, $0.newestTime) }
         if isMirror, end.0 > Sequence(1) {
             (position.next, position.lastTime) = (
@@ -161,6 +164,7 @@ final class Copier: Job {
             copy: groups[slot].id,
             key: status.key
         )
+        if isUnbound { (position.origin, isUnbound) = (created, false) }
         if created != position.origin, !hasHistory {
             let isByTime = origin.startSequence == 0 && origin.startTime > .zero
             let start = isByTime ? .zero : Sequence(max(1, origin.startSequence))

@@ -34,8 +34,8 @@ final class Permit {
             } ?? permissions.mayPublish(to: subject)
         if isAllowed { return true }
         // A requester must not be able to open the API to a responder.
-        guard permissions.responses != nil,
-            api == nil || api?.endpoint == .acknowledge || api?.endpoint == .flowControl
+        guard permissions.responses != nil, api?.endpoint != .restoreChunk,
+            api?.endpoint.isReplySubject != false
         else { return false }
         let key = Array(subject)
         guard let reply = replies[key], reply.count > 0, now < reply.deadline else { return false }

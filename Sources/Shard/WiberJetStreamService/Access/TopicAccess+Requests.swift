@@ -34,11 +34,18 @@ extension TopicAccess {
             guard let redrive = try? RedriveRequest(payload: payload) else { return }
             try checkRead(of: topic, filters: [redrive.subject])
             try checkWrite(to: redrive.topic)
-        case .streamSnapshot: try checkRead(of: topic, filters: [])
+        case .streamSnapshot:
+            try checkRead(of: topic, filters: [])
+            if let snapshot = try? SnapshotRequest.decode(payload) {
+                try checkDelivery(to: snapshot.target)
+            }
+        case .streamRestore:
+            guard let new = try? RestoreRequest.uncheckedSettings(payload) else { return }
+            try checkSettings(of: topic, subjects: new.subjects, copying: new.copying, isNew: true)
         case .accountInfo, .streamDelete, .streamNames, .streamList, .streamPeerRemove, .streamInfo,
             .streamPurge, .streamStepDown, .messageDelete, .consumerDelete, .consumerInfo,
             .consumerNames, .consumerList, .consumerPause, .consumerReset, .consumerStepDown, .pull,
-            .acknowledge, .flowControl, .streamRestore, .consumerUnpin:
+            .acknowledge, .flowControl, .consumerUnpin, .snapshotAck, .restoreChunk:
             break
         }
     }
@@ -92,12 +99,12 @@ extension TopicAccess {
         in topic: ByteString
     ) throws(Forbidden) {
         if let target = consumer.deadLetterTopic { try checkWrite(to: target, lettersOf: topic) }
-        let target = consumer.push.subject
-        if consumer.isPush, target != privateInbox,
-            !target.utf8.withUnsafeBytes(permissions.mayDirectReplies)
-        {
-            throw Forbidden(publishTo: target)
-        }
+        if consumer.isPush { try checkDelivery(to: consumer.push.subject) }
+    }
+
+    private func checkDelivery(to target: ByteString) throws(Forbidden) {
+        guard target == privateInbox || target.utf8.withUnsafeBytes(permissions.mayDirectReplies)
+        else { throw Forbidden(publishTo: target) }
     }
 
     /// The consumers in a block of a backup; none if it is invalid, which its performer rejects.

@@ -74,6 +74,10 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
     package func perform(_ request: NATSPublish, _ slot: GroupSlot) {
         guard let subject = JetStreamSubject(request.subject) else { return }
         if subject.endpoint == .directGet { return consumers.directGets.perform(request, slot) }
+        if subject.endpoint == .snapshotAck {
+            _ = streamAPI.snapshots.acknowledge(subject)
+            return
+        }
         if subject.endpoint.isDataPath, let topic = consumers[slot] {
             if let consumer = topic[subject.consumer] { return perform(request, subject, consumer) }
             guard request.reply != nil else { return }
@@ -303,6 +307,6 @@ extension APIError {
     fileprivate static let streamRestoring = APIError(
         500,
         10_118,
-        "stream is offline: its consumers start when `wiber restore` has finished"
+        "stream is offline: its consumers start when its restore has finished"
     )
 }

@@ -23,6 +23,8 @@ package final class RequestRouter {
     private let streams: StreamAPI
     private let pulls: RememberedPulls
     private let directGets: DirectGets
+    private let snapshots: SnapshotSender
+    private let restores: SnapshotReceiver
 
     /// The maximum size of the requests that wait until the topic list is confirmed, in bytes.
     private static let lookupBytesMax = 16 << 20
@@ -49,6 +51,7 @@ package final class RequestRouter {
         self.gateway = gateway
         self.streams = streams
         self.pulls = pulls
+        (snapshots, restores) = (streams.snapshots, streams.restores)
         directGets = lower.consumers.directGets
         domain = Array(shard.configuration.jetStream.domain.utf8)
     }
@@ -73,6 +76,11 @@ package final class RequestRouter {
             responder.refuse(message, endpoint, .apiLevelRequired, or: .apiLevelRequired)
             return endpoint
         }
+        if endpoint == .restoreChunk {
+            restores.receive(message, subject, from: permissions)
+            return endpoint
+        }
+        if endpoint == .snapshotAck, snapshots.acknowledge(subject) { return endpoint }
         guard message.payload.count <= Self.requestBytesMax else {
             responder.refuse(message, endpoint, .requestTooLarge, or: .badRequest("Bad Request"))
             return endpoint
@@ -81,11 +89,10 @@ package final class RequestRouter {
         var message = message
         message.headers = nil
         var access = permissions.map { TopicAccess($0, groups) }
-        if access != nil, endpoint == .consumerCreate || endpoint == .consumerDurableCreate,
-            let push = ConsumerCreateRequest.uncheckedSettings(Array(message.payload))?.push,
-            push.subject.utf8.withUnsafeBytes(isPrivate)
+        if access != nil, let target = Self.deliverSubject(of: message, endpoint),
+            target.utf8.withUnsafeBytes(isPrivate)
         {
-            access?.privateInbox = push.subject
+            access?.privateInbox = target
         }
         // The check of a user with denied subjects looks at all topics.
         if permissions?.subscribe.deny.isEmpty == false { shard.work.charge(steps: groups.count) }
@@ -93,7 +100,7 @@ package final class RequestRouter {
         switch endpoint.isDataPath ? .leader : endpoint.row.performer {
         case .entryNode:
             if access.map({ admit(message, $0) }) != false {
-                streams.perform(APIRequest(subject, message))
+                streams.perform(APIRequest(subject, message), with: permissions)
             }
         case .leader, .replica:
             let isPull =
@@ -101,9 +108,6 @@ package final class RequestRouter {
                 || endpoint == .acknowledge && message.reply != nil
                     && message.payload.starts(with: "+NXT".utf8)
             sendToTopic(message, subject, access, inbox: isPull ? inbox() : nil)
-        case .unsupported:
-            let error = APIError.unsupported("$JS.API.\(endpoint.row.prefix)")
-            responder.refuse(message, endpoint, error, or: .noResponders)
         }
         return endpoint
     }
@@ -129,6 +133,17 @@ package final class RequestRouter {
         guard let reply = gateway.begin(token) else { return }
         StoredRequest(subject: subject, reply: reply, payload: payload).withMessage { message in
             _ = route(message, with: nil, inbox: { nil }, isPrivate: { _ in false })
+        }
+    }
+
+    /// Returns the subject to which a request asks the node to send messages, if it names one.
+    private static func deliverSubject(of message: NATSPublish, _ endpoint: Endpoint) -> ByteString?
+    {
+        switch endpoint {
+        case .consumerCreate, .consumerDurableCreate:
+            ConsumerCreateRequest.uncheckedSettings(Array(message.payload))?.push.subject
+        case .streamSnapshot: try? SnapshotRequest.decode(Array(message.payload)).target
+        case _: nil
         }
     }
 
@@ -201,6 +216,11 @@ package final class RequestRouter {
         inbox: UInt64?
     ) {
         if endpoint == .directGet { return directGets.submit(message, slot) }
+        if endpoint == .streamSnapshot, !groups[slot].proxiesReads,
+            let subject = JetStreamSubject(message.subject)
+        {
+            return snapshots.begin(APIRequest(subject, message), slot)
+        }
         if let inbox, let reply = message.reply { pulls.remember(reply, inbox: inbox, slot) }
         publisher.submit(request: message, slot)
     }

@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 import WiberJetStream
 import WiberShardContext
@@ -14,8 +15,10 @@ final class StreamAPI {
     private let deleter: MessageDeleter
     private let redriver: Redriver
     private let stepDowns: LeaderStepDown
+    let snapshots: SnapshotSender
+    let restores: SnapshotReceiver
 
-    init(_ lower: JetStreamDependencies, _ responder: Responder) {
+    init(_ lower: JetStreamDependencies, _ responder: Responder, _ gateway: APIGateway) {
         self.responder = responder
         queue = CommandThrottle(lower)
         scans = SubjectScans(lower)
@@ -27,15 +30,18 @@ final class StreamAPI {
         deleter = MessageDeleter(lower, responder, scans, queue)
         redriver = Redriver(lower, responder, queue)
         stepDowns = LeaderStepDown(lower, responder, queue)
+        snapshots = SnapshotSender(lower, responder, describer)
+        restores = SnapshotReceiver(lower, responder, describer, gateway)
     }
 
     /// Performs a request on the node that has the client's connection.
-    func perform(_ request: APIRequest) {
+    func perform(_ request: APIRequest, with permissions: Permissions?) {
         run(request) { request, payload throws(APIError) in
             switch request.endpoint {
             case .accountInfo: catalog.describeAccount(request)
             case .streamNames, .streamList:
                 try catalog.list(request, StreamListRequest.table.decodeOptional(payload))
+            case .streamRestore: try restores.begin(request, payload, with: permissions)
             case _: try editor.begin(request, payload)
             }
         }
@@ -45,6 +51,7 @@ final class StreamAPI {
     ///
     /// A majority has confirmed the leadership, and all earlier publishes are applied.
     func perform(_ request: APIRequest, asLeaderOf slot: GroupSlot) {
+        if request.endpoint == .streamSnapshot { return snapshots.begin(request, slot) }
         run(request) { request, payload throws(APIError) in
             switch request.endpoint {
             case .streamInfo:
@@ -72,18 +79,23 @@ final class StreamAPI {
     /// Transfers the leadership of a topic, and thereby of all its consumers, to another replica.
     func stepDown(_ request: APIRequest, _ slot: GroupSlot) { perform(request, asLeaderOf: slot) }
 
-    /// Continues the requests that wait for a subject index.
+    /// Continues the requests that wait for a subject index, and the snapshots and restores.
     ///
     /// Call this after the indexer's sweep.
     func sweep() {
         scans.sweep()
         getter.sweep()
+        snapshots.sweep()
+        restores.sweep()
     }
 
     /// Whether any request waits for a sweep.
-    var isBusy: Bool { scans.isBusy || getter.isBusy }
+    var isBusy: Bool { scans.isBusy || getter.isBusy || snapshots.isBusy }
 
-    var queueLimits: [QueueLimit] { queue.queueLimits + scans.queueLimits + editor.queueLimits }
+    var queueLimits: [QueueLimit] {
+        queue.queueLimits + scans.queueLimits + editor.queueLimits + snapshots.queueLimits
+            + restores.queueLimits
+    }
 
     /// Separates a request from its payload, which a waiting request should not keep in memory.
     private func run(_ request: APIRequest, _ body: (APIRequest, [UInt8]) throws(APIError) -> Void)

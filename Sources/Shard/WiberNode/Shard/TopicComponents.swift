@@ -30,6 +30,7 @@ struct TopicComponents {
             ExpiredFiles(broker.retention), broker.consumerLog, consumers, lower.copies,
             broker.purger, broker.indexer, broker.retention, broker.relocator, broker.timeEntries,
             cluster.reassigner, broker.idle, replicas.lifecycle, replicas.ids, cluster.reports,
+            lower.jetStream.restores,
         ]
         all = withoutSweep + broker.privateComponents + swept
     }

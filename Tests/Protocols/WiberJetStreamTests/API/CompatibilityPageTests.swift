@@ -32,9 +32,7 @@ struct CompatibilityPageTests {
     }
 
     @Test func `every subject is listed with its support`() throws {
-        let rows = Endpoint.allCases.map(\.row).map {
-            "\($0.prefix): \($0.performer == .unsupported ? "No" : "Yes")"
-        }
+        let rows = Endpoint.allCases.map { "\($0.row.prefix): Yes" }
         #expect(try documented(under: "API subjects") == rows.sorted())
     }
 

@@ -12,7 +12,7 @@ struct JetStreamSubjectTests {
         }
     }
 
-    @Test(arguments: Endpoint.allCases.filter { $0 != .acknowledge && $0 != .flowControl })
+    @Test(arguments: Endpoint.allCases.filter { !$0.isReplySubject })
     func `an endpoint is found with and without a domain`(endpoint: Endpoint) {
         let names: [String] =
             switch endpoint.row.arguments {
@@ -33,6 +33,8 @@ struct JetStreamSubjectTests {
         ("$JS.ACK._.account.S.C.1.2.3.4.5", .acknowledge, "1.2.3.4.5"),
         ("$JS.ACK.hub.account.S.C.1.2.3.4.5.x", .acknowledge, "1.2.3.4.5.x"),
         ("$JS.FC.S.C.7", .flowControl, "7"),
+        ("$JS.SNAPSHOT.ACK.S.C.1024.7", .snapshotAck, "1024.7"),
+        ("$JS.SNAPSHOT.RESTORE.S.C", .restoreChunk, ""),
     ])
     func `a reply subject names its consumer`(subject: String, endpoint: Endpoint, rest: String) {
         #expect(parse(subject)?.endpoint == endpoint)

@@ -43,7 +43,7 @@ struct ClientAuthenticationTests {
         harness.restrict(nothing)
         let bob = harness.logIn("bob")
         for endpoint in Endpoint.allCases {
-            let root = endpoint == .acknowledge || endpoint == .flowControl ? "$JS." : "$JS.API."
+            let root = endpoint.isReplySubject ? "$JS." : "$JS.API."
             let arguments =
                 switch endpoint.row.arguments {
                 case .none: ""

@@ -1,0 +1,283 @@
+import WiberBackup
+import WiberBase
+import WiberBroker
+import WiberConsumer
+import WiberDelivery
+import WiberJSON
+import WiberJetStream
+import WiberReplica
+import WiberShardContext
+import WiberSnapshot
+import WiberTopic
+
+/// Answers `STREAM.SNAPSHOT` from the local replica (decision 65).
+///
+/// A snapshot is a backup whose blocks are converted, and sent in chunks as the client acknowledges
+/// them. ``Backups`` limits their number.
+final class SnapshotSender {
+    private final class Transfer {
+        let id: ByteString
+        let stream: ByteString
+        let request: SnapshotRequest
+        /// The number of the session in ``Backups``.
+        let backup: UInt64
+        let started: Timestamp
+        var encoder: SnapshotEncoder
+        /// The subscribers that the chunks are for; `nil` while one is awaited.
+        var audience: Audience?
+        var sentCount: UInt64 = 0
+        /// The numbers of the chunks that are not acknowledged.
+        var unacknowledged: Set<UInt64> = []
+        /// The last time at which the client was not the one to wait for.
+        var lastProgress: Instant
+        var isReading = false
+        var isEncoded = false
+        var isQueued = false
+
+        init(
+            _ stream: ByteString,
+            _ request: SnapshotRequest,
+            backup: UInt64,
+            _ encoder: SnapshotEncoder,
+            _ shard: ShardContext
+        ) {
+            id = ByteString(String(shard.random.next(), radix: 36))
+            self.stream = stream
+            self.request = request
+            self.backup = backup
+            self.encoder = encoder
+            (started, lastProgress) = (shard.clock.estimate, shard.now)
+        }
+    }
+
+    /// The most snapshots in progress, including those whose backup has ended.
+    private static let transfersMax = 16
+    private static let subscriberWait = Instant.Span.seconds(2)
+    private static let ackWait = Instant.Span.seconds(5)
+
+    private let shard: ShardContext
+    private let groups: GroupTable
+    private let backups: Backups
+    private let consumerLog: ConsumerLog
+    private let output: ClientOutput
+    private let responder: Responder
+    private let describer: StreamDescriber
+    private let announcer: TransferAnnouncer
+
+    private var transfers: [Transfer] = []
+    /// The transfers that may have work, next first.
+    private var queue = RingBuffer<Transfer>()
+
+    init(_ lower: JetStreamDependencies, _ responder: Responder, _ describer: StreamDescriber) {
+        shard = lower.shard
+        groups = lower.replicas.groups
+        backups = lower.broker.backups
+        consumerLog = lower.broker.consumerLog
+        output = lower.output
+        self.responder = responder
+        self.describer = describer
+        announcer = TransferAnnouncer(shard: lower.shard, responder: responder)
+    }
+
+    // MARK: - Requests
+
+    /// Starts a snapshot of a topic of which this node has a replica.
+    func begin(_ request: APIRequest, _ slot: GroupSlot) {
+        let wanted: SnapshotRequest
+        do { wanted = try SnapshotRequest.decode(request.payload) } catch {
+            return responder.fail(request, error)
+        }
+        let token = shard.commandToken { [unowned self] outcome in
+            guard case .block(let backup, let block, _) = outcome else {
+                return responder.fail(request, .snapshotFailed(Self.text(of: outcome)))
+            }
+            guard transfers.count < Self.transfersMax,
+                let topic = try? TopicBlock(Block.decode(block[...]))
+            else {
+                backups.end(backup)
+                return responder.fail(request, .tooManyRequests)
+            }
+            start(request, wanted, backup, topic, slot)
+        }
+        backups.begin(token, of: groups[slot].id)
+    }
+
+    /// Responds to a request, in the turn in which its backup has captured the topic.
+    private func start(
+        _ request: APIRequest,
+        _ wanted: SnapshotRequest,
+        _ backup: UInt64,
+        _ topic: TopicBlock,
+        _ slot: GroupSlot
+    ) {
+        let consumers = wanted.omitsConsumers ? [] : consumerLog.consumers(slot)?.all ?? []
+        shard.work.charge(steps: 4 * consumers.count)
+        var info = describer.info(slot)
+        (info.first, info.next) = (topic.firstSequence, topic.nextSequence)
+        info.messages = topic.totals.messages
+        info.bytes = groups.withTopic(slot) { $0.countedBytes }
+        info.consumerCount = UInt64(consumers.count)
+        var state = JSONWriter()
+        state.object(info.writeState)
+        let encoder = SnapshotEncoder(topic, state: state.bytes, consumers: consumers)
+        let transfer = Transfer(request.stream, wanted, backup: backup, encoder, shard)
+        transfers.append(transfer)
+        responder.respond(to: request) { json in
+            json.object("config", info.writeConfiguration)
+            json.object("state", info.writeState)
+        }
+        announcer.announce(.snapshotCreate, request.stream) { $0.object("state", info.writeState) }
+        wake(transfer)
+    }
+
+    /// Takes `$JS.SNAPSHOT.ACK.<stream>.<id>.<size>.<number>`.
+    ///
+    /// - Returns: Whether this node sends that snapshot.
+    func acknowledge(_ subject: JetStreamSubject) -> Bool {
+        guard let transfer = transfers.first(where: { $0.id.utf8.isEqual(to: subject.consumer) })
+        else { return false }
+        let digits = subject.rest.split(separator: UInt8(ascii: ".")).last
+        if let number = digits.flatMap({ UInt64(String(decoding: $0, as: UTF8.self)) }),
+            transfer.unacknowledged.remove(number) != nil
+        {
+            transfer.lastProgress = shard.now
+            wake(transfer)
+        }
+        return true
+    }
+
+    // MARK: - Sending
+
+    /// Whether ``resume()`` has work, so that the next turn should start at once.
+    var hasWork: Bool { !queue.isEmpty }
+
+    /// Whether a transfer may be waiting for a subscriber, or for space on its connection.
+    var isBusy: Bool { !transfers.isEmpty }
+
+    /// Lets the transfers take turns, as far as the budget allows.
+    func resume() {
+        guard hasWork else { return }
+        shard.work.perform(.responses) {
+            while !shard.work.isExhausted, let transfer = queue.popFirst() {
+                transfer.isQueued = false
+                if isRunning(transfer), step(transfer) { wake(transfer) }
+            }
+        }
+    }
+
+    /// Ends the transfers whose clients are silent, and continues the others.
+    func sweep() {
+        for transfer in transfers {
+            if shard.isStopping {
+                end(transfer, status: 500, "The node is stopping. Take the snapshot again.")
+            } else if transfer.isReading || transfer.lastProgress + Self.ackWait > shard.now {
+                wake(transfer)
+            } else if transfer.isEncoded, transfer.encoder.outputCount == 0,
+                transfer.unacknowledged.count == transfer.sentCount
+            {
+                // nats-server sends its first window to a client that never acknowledges.
+                end(transfer)
+            } else {
+                end(transfer, status: 408, "No Flow Response")
+            }
+        }
+    }
+
+    private func wake(_ transfer: Transfer) {
+        guard !transfer.isQueued else { return }
+        transfer.isQueued = true
+        queue.append(transfer)
+    }
+
+    private func isRunning(_ transfer: Transfer) -> Bool { transfers.contains { $0 === transfer } }
+
+    /// Encodes a part of the snapshot or sends a chunk, and returns whether to continue.
+    private func step(_ transfer: Transfer) -> Bool {
+        let available = transfer.encoder.outputCount
+        if available >= transfer.request.chunkSize || transfer.isEncoded && available > 0 {
+            return sendChunk(transfer)
+        }
+        guard !transfer.isEncoded else {
+            // A chunk that was lost on its way would otherwise leave a corrupt file unnoticed.
+            if transfer.unacknowledged.isEmpty { end(transfer) }
+            return false
+        }
+        guard !transfer.isReading else { return false }
+        switch transfer.encoder.advance() {
+        case .worked(let cost): shard.work.charge(bytes: cost)
+        case .needsBlock: read(transfer)
+        case .done: transfer.isEncoded = true
+        }
+        if transfer.audience != nil { transfer.lastProgress = shard.now }
+        return true
+    }
+
+    private func read(_ transfer: Transfer) {
+        transfer.isReading = true
+        let token = shard.commandToken { [unowned self] outcome in
+            guard isRunning(transfer) else { return }
+            guard case .block(_, let block, _) = outcome, (try? transfer.encoder.add(block)) != nil
+            else { return end(transfer, status: 500, Self.text(of: outcome)) }
+            shard.work.charge(bytes: 8 * block.count)
+            (transfer.isReading, transfer.lastProgress) = (false, shard.now)
+            wake(transfer)
+        }
+        backups.read(token, transfer.backup)
+    }
+
+    private func sendChunk(_ transfer: Transfer) -> Bool {
+        let target = transfer.request.target.utf8
+        if transfer.audience == nil {
+            // The client may subscribe after the response, and has a wildcard for its inboxes.
+            if output.reach(of: target, .plain) == .open {
+                transfer.audience = .plain
+            } else if transfer.lastProgress + Self.subscriberWait <= shard.now {
+                transfer.audience = .anyone
+            }
+        }
+        guard let audience = transfer.audience,
+            transfer.unacknowledged.count < transfer.request.windowCount
+        else { return false }
+        switch output.reach(of: target, audience) {
+        case .none:
+            end(transfer, status: 408, "No Interest")
+            return false
+        case .congested: return false
+        case .open: break
+        }
+        let chunk = transfer.encoder.take(transfer.request.chunkSize)
+        transfer.sentCount += 1
+        transfer.unacknowledged.insert(transfer.sentCount)
+        transfer.lastProgress = shard.now
+        let reply =
+            "$JS.SNAPSHOT.ACK.\(transfer.stream).\(transfer.id).\(chunk.count).\(transfer.sentCount)"
+        shard.work.charge(bytes: 2 * chunk.count + 16 * WorkMeter.step)
+        output.send(payload: chunk, reply: Array(reply.utf8), to: target)
+        return true
+    }
+
+    /// Sends the empty message that ends a snapshot, with a status if it has failed.
+    private func end(_ transfer: Transfer, status: Int = 204, _ error: String? = nil) {
+        transfers.removeAll { $0 === transfer }
+        backups.end(transfer.backup)
+        let headers = Array("NATS/1.0 \(status)\(error.map { " " + $0 } ?? "")\r\n\r\n".utf8)
+        output.send(headers: headers, to: transfer.request.target.utf8)
+        announcer.announce(.snapshotComplete, transfer.stream, since: transfer.started) { json in
+            if let error { json.field("error", error) }
+        }
+        guard let error else { return }
+        shard.trace(.warning, "snapshot failed", [("topic", transfer.stream), ("reason", error)])
+    }
+
+    private static func text(of outcome: AdminOutcome) -> String {
+        if case .refused(let text) = outcome {
+            text
+        } else {
+            "The replica cannot be read. Try again."
+        }
+    }
+
+    var queueLimits: [QueueLimit] {
+        [QueueLimit("snapshots", transfers.count, limit: Self.transfersMax)]
+    }
+}

@@ -10,7 +10,7 @@ import WiberShardContext
 @testable import WiberNode
 
 @Suite("STREAM.SNAPSHOT and STREAM.RESTORE")
-struct SnapshotTests {
+struct StreamSnapshotTests {
     /// Three nodes with the stream `S`, whose messages cannot be compressed.
     private func cluster(replicas: Int = 1, messages: Int = 4, size: Int = 3_000) -> NodeHarness {
         var options = NodeHarness.Options()

@@ -364,11 +364,18 @@ targets += folder(
             ]
         ),
         library(
+            "WiberRemote",
+            [
+                "WiberAdminClient", "WiberAuth", "WiberBase", "WiberClient", "WiberConfig",
+                "WiberJSON", "WiberPeerProtocol", "WiberShardContext", "WiberSubject", "Logging",
+            ]
+        ),
+        library(
             "WiberServer",
             [
                 "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
                 "WiberConfig", "WiberCredentials", "WiberDedup", "WiberHTTP", "WiberJSON",
-                "WiberLog", "WiberNIO", "WiberNode", "WiberShardContext", "WiberSubject",
+                "WiberLog", "WiberNIO", "WiberNode", "WiberRemote", "WiberShardContext", "WiberSubject",
                 "Hummingbird", "Logging", "UnixSignals",
             ]
         ),
@@ -421,6 +428,7 @@ targets += folder(
                 "WiberNIO", "WiberNode", "WiberServer", "WiberShardContext",
             ]
         ),
+        tests("WiberRemoteTests", ["WiberBase", "WiberClient", "WiberRemote"]),
         tests(
             "WiberEmbeddedTests",
             ["WiberClient", "WiberEmbedded", "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1"]
@@ -517,7 +525,7 @@ targets += folder(
                 "WiberClient", "WiberClientProtocols", "WiberConfig", "WiberConsole",
                 "WiberConsumer", "WiberCredentials", "WiberHTTP", "WiberJSON", "WiberJetStream",
                 "WiberLog", "WiberMeta", "WiberNIO", "WiberNode", "WiberPeerProtocol",
-                "WiberProcess", "WiberServer", "WiberShardContext", "WiberSim", "WiberTime",
+                "WiberProcess", "WiberRemote", "WiberServer", "WiberShardContext", "WiberSim", "WiberTime",
                 "ArgumentParser", "HTTPTypes", "Hummingbird", "NIOCore", "NIOPosix", "UnixSignals",
             ]
         ),

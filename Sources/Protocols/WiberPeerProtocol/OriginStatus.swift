@@ -22,6 +22,16 @@ public struct OriginStatus: Sendable, Equatable {
         case kept
         /// The origin removes acknowledged messages, and refuses a consumer for the copy.
         case consumerRefused
+        /// The configuration of the copy's leader has no remote of the origin's name.
+        case unknownRemote
+        /// The remote cannot be reached, or its stream has no leader.
+        case unreachable
+        /// The remote refuses the credentials or a request, or TLS has failed.
+        case denied
+        /// The remote's stream ends before the last message that was copied from it.
+        case behind
+        /// The next message of a remote is newer than this cluster's time.
+        case future
 
         /// An explanation that says what to do.
         public var text: String {
@@ -44,6 +54,19 @@ public struct OriginStatus: Sendable, Equatable {
             case .consumerRefused:
                 "The origin refuses a consumer for this topic. Check its max_consumers, and"
                     + " in a work queue remove the consumers with overlapping filters."
+            case .unknownRemote:
+                "The origin's remote is not configured. Add it to `remotes` on every node."
+            case .unreachable:
+                "The remote cannot be reached, or the origin has no leader there. The log of this"
+                    + " topic's leader has the reason."
+            case .denied:
+                "The remote refuses this cluster. Check the remote's credentials, permissions and"
+                    + " TLS settings. The log of this topic's leader has the reason."
+            case .behind:
+                "The origin ends before the last copied message. Check whether it has lost data."
+            case .future:
+                "The next message has a timestamp in the future. Correct the clocks of both"
+                    + " clusters."
             }
         }
     }

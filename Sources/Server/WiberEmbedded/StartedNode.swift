@@ -139,6 +139,7 @@ struct StartedNode: Sendable {
             http: cluster.http
         )
         runner.limits = cluster.limits
+        runner.remotes = cluster.remotes
         runner.listeners.http = http == nil ? .off : .shared
         return runner
     }

@@ -138,7 +138,7 @@ final class NodeProbe {
         case .close(let connection, _): return .closed(connection, wasReset: false)
         case .fatal(let reason): invariant(false, "no client stops a node: \(reason)")
         case .write, .writeShared, .abort, .dial, .setReading, .authenticate, .stopListening,
-            .runRecovery, .runArchive, .adminDone, .trace, .stopped:
+            .runRecovery, .runArchive, .readRemote, .adminDone, .trace, .stopped:
             break
         }
         return nil

@@ -28,6 +28,8 @@ extension TopicConfiguration {
     public struct Origin: Equatable, Sendable {
         /// The topic's name.
         public var name: ByteString
+        /// The name of the remote that has the topic; empty for this cluster (decision 66).
+        public var remote: ByteString = ""
         /// The first sequence to copy; 0 for the oldest message.
         public var startSequence: UInt64 = 0
         /// The time of the first message to copy, unless there is a start sequence; zero for any.
@@ -40,6 +42,11 @@ extension TopicConfiguration {
         /// Creates an origin whose messages are all copied.
         public init(name: ByteString = "") { self.name = name }
 
+        /// Whether the topic is in another cluster.
+        public var isRemote: Bool { !remote.isEmpty }
+        /// The topic's name, which follows that of its remote and a slash if it has one.
+        public var fullName: ByteString { isRemote ? "\(remote)/\(name)" : name }
+
         /// The rules of which a message must match one to be copied; there is at least one.
         public var rules: [Transform] {
             transforms.isEmpty ? [Transform(source: filter)] : transforms
@@ -50,7 +57,7 @@ extension TopicConfiguration {
         /// The log stores this number, which is a 64-bit FNV-1a hash.
         public var key: UInt64 {
             let texts = rules.flatMap { [$0.source.isEmpty ? ">" : $0.source, $0.destination] }
-            let bytes = ([name] + texts).map(\.utf8).joined(separator: [UInt8(ascii: "\n")])
+            let bytes = ([fullName] + texts).map(\.utf8).joined(separator: [UInt8(ascii: "\n")])
             return bytes.reduce(0xcbf2_9ce4_8422_2325) {
                 ($0 ^ UInt64($1)) &* 0x100_0000_01b3
             }
@@ -80,6 +87,8 @@ extension TopicConfiguration {
 
         /// The mirror's origin, or the sources.
         public var origins: [Origin] { mirror.map { [$0] } ?? sources }
+        /// The origins that are in this cluster.
+        public var localOrigins: [Origin] { origins.filter { !$0.isRemote } }
         /// Whether the topic is a mirror or has sources.
         public var hasOrigins: Bool { mirror != nil || !sources.isEmpty }
     }

@@ -6,6 +6,7 @@ extension NodeRunner {
     /// Adds the web console, and the settings of `cluster` that a reload needs.
     mutating func complete(from cluster: ClusterConfiguration) {
         limits = cluster.limits
+        remotes = cluster.remotes
         startupSettings = cluster.startupSettings
         console = { [access = cluster.http.console] router, isMonitoringOnly in
             ConsoleRoutes(mode: .node, access: access, isMonitoringOnly: isMonitoringOnly)

@@ -46,6 +46,7 @@ struct TopicDetails {
     /// The mirror, or one source.
     private struct Origin: JSONReply {
         let kind, name: String
+        let remote: String?
         let rules: [Rule]
         let sequence, lag: UInt64?
         let lastContact, error: String?
@@ -57,7 +58,8 @@ struct TopicDetails {
                 ("Last contact", lastContact.map { "\($0.prefix(19))Z" } ?? "never"),
                 ("Error", error?.unlessEmpty),
             ]
-            return DetailSection.lines("\(kind == "mirror" ? "Mirror of" : "Source") \(name)", rows)
+            let title = "\(kind == "mirror" ? "Mirror of" : "Source") \(name)"
+            return DetailSection.lines(title + (remote.map { " at \($0)" } ?? ""), rows)
         }
     }
 

@@ -11,6 +11,8 @@ struct OriginOptions: ParsableArguments {
     var mirror: String?
     @Option(help: ArgumentHelp("Append this topic's messages. (repeatable)", valueName: "topic"))
     var source: [String] = []
+    @Option(help: ArgumentHelp("Copy from this remote cluster.", valueName: "name"))
+    var remote: String?
     @Option(help: ArgumentHelp("Copy only the messages that match.", valueName: "subject"))
     var filter: String?
 
@@ -18,15 +20,16 @@ struct OriginOptions: ParsableArguments {
         guard mirror == nil || source.isEmpty else {
             throw ValidationError("Use either --mirror or --source.")
         }
-        guard filter == nil || note != nil else {
-            throw ValidationError("--filter needs --mirror or --source.")
+        for (option, value) in [("--filter", filter), ("--remote", remote)]
+        where value != nil && note == nil {
+            throw ValidationError("\(option) needs --mirror or --source.")
         }
     }
 
     /// The fields for `POST /api/topics`.
     var body: [String: Any] {
         func origin(_ name: String) -> [String: String] {
-            ["name": name, "filter": filter].compactMapValues { $0 }
+            ["name": name, "remote": remote, "filter": filter].compactMapValues { $0 }
         }
         if let mirror { return ["mirror": origin(mirror)] }
         return source.isEmpty ? [:] : ["sources": source.map(origin)]

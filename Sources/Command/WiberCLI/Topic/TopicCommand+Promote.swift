@@ -8,13 +8,21 @@ extension TopicCommand {
             abstract: "Turn a mirror into an ordinary topic.",
             discussion: """
                 The topic keeps its messages, stops copying and accepts publishes. This cannot be \
-                undone. It captures NAME and NAME.>, which `wiber topic edit` can change.
+                undone. It recognizes duplicates of the messages in its deduplication window.
 
                 Examples:
                   wiber topic promote orders-copy
+                  wiber topic promote KV_settings --subjects '$KV.settings.>'
                 """
         )
         @Argument(help: "The mirror.") var topic: ProtocolToken
+        @Option(
+            help: ArgumentHelp(
+                "Capture these subjects, separated by commas. (default: NAME,NAME.>)",
+                valueName: "list"
+            )
+        )
+        var subjects: String?
         @OptionGroup var client: ClientOptions
 
         func run() async throws {
@@ -34,7 +42,10 @@ extension TopicCommand {
                         throw ClientError.refused("Topic \(topic) is not a mirror.")
                     }
                     settings.mirror = nil
-                    settings.subjects = [topic.text, "\(topic.text).>"]
+                    settings.subjects =
+                        subjects?.split(separator: ",").map(String.init) ?? [
+                            topic.text, "\(topic.text).>",
+                        ]
                 }
             } catch let error as WiberError where !error.mayBeStored {
                 guard let reason = error.serverDescription else { throw error }

@@ -99,6 +99,9 @@ public final class WiberClient: Sendable {
     /// Whether the client has a connection at this moment.
     public var isConnected: Bool { connection.isConnected }
 
+    /// Whether the client was closed, or has given up reconnecting.
+    package var isClosed: Bool { connection.isClosed }
+
     /// Returns the changes to the connection from now on, until the client is closed.
     ///
     /// The sequence keeps the newest 64 events that have not been read.

@@ -9,7 +9,8 @@ extension JetStream {
     /// The most that the pages of one list may add up to, in bytes.
     private static let listSizeMax = 64 << 20
 
-    func subject(for endpoint: String) throws -> String {
+    /// Returns the subject of an endpoint, such as `STREAM.INFO.orders`.
+    package func subject(for endpoint: String) throws -> String {
         let subject = "$JS.\(domain.map { "\($0)." } ?? "")API.\(endpoint)"
         try Subjects.validate(subject, allowsWildcards: true)
         return subject
@@ -138,6 +139,13 @@ extension WiberError {
     static let offlineCodes = [10_118, 10_119]
     /// With this code, nats-server says that it is still storing a message with the same ID.
     static let duplicateInProgressCode = 10_158
+
+    /// Reads a response that lacks the expected result.
+    package init(response bytes: [UInt8], to request: String) {
+        self =
+            JSON(object: bytes).flatMap { WiberError(response: $0, to: request) }
+            ?? .unexpected(bytes)
+    }
 
     /// Reads the `error` of a response or an acknowledgement; `nil` if there is none.
     init?(response: JSON, to request: String) {

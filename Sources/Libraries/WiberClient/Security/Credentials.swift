@@ -60,6 +60,27 @@ public struct Credentials: Sendable, Equatable, CustomStringConvertible, CustomR
         return try nkey(seed: text)
     }
 
+    /// Reads a user's JWT and seed from a `.creds` file, for a nats-server with an operator.
+    ///
+    /// - Throws: ``WiberError/Code/invalidArgument`` if the file is unreadable or lacks either.
+    public static func file(_ path: String) throws -> Credentials {
+        let text = (try? String(contentsOfFile: path, encoding: .utf8)) ?? ""
+        // Every JWT starts with the base64 of `{"`.
+        guard
+            let jwt = text.split(whereSeparator: \.isWhitespace).first(where: {
+                $0.hasPrefix("eyJ")
+            }),
+            case .nkey(var seed)? = try? nkey(seed: text).kind
+        else {
+            throw WiberError(
+                .invalidArgument,
+                "Cannot read the credentials. Give the path of a .creds file with a JWT and a seed."
+            )
+        }
+        seed.jwt = String(jwt)
+        return Credentials(kind: .nkey(seed))
+    }
+
     /// Always `[redacted]`.
     public var description: String { "[redacted]" }
     /// A mirror without children.
@@ -72,6 +93,7 @@ public struct Credentials: Sendable, Equatable, CustomStringConvertible, CustomR
         case .token(let token): return ["auth_token": token]
         case .nkey(let seed):
             guard let proof = try nonce.map(seed.sign(nonce:)) else { return [:] }
+            if let jwt = seed.jwt { return ["jwt": jwt, "sig": proof.signature] }
             return ["nkey": proof.key, "sig": proof.signature]
         }
     }
@@ -85,6 +107,8 @@ package struct NKeySeed: Sendable, Equatable {
     private static let httpPrefix = "wiber-http:"
 
     fileprivate let bytes: [UInt8]
+    /// The token in which an account vouches for the key, if there is one.
+    fileprivate var jwt: String?
 
     /// Signs the nonce of `INFO`, unless the signature would also be valid for another purpose.
     package func sign(nonce: String) throws -> Proof {

@@ -25,6 +25,7 @@ extension TopicStatus {
             json.object { json in
                 json.field("kind", configuration.isMirror ? "mirror" : "source")
                 json.field("name", origin.name)
+                if origin.isRemote { json.field("remote", origin.remote) }
                 json.array("rules", origin.rules) { json, rule in
                     json.object { write(rule, into: &$0) }
                 }

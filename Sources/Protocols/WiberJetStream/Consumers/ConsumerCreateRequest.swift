@@ -19,6 +19,7 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         var fields = ConsumerFields()
         var action = Action.createOrUpdate
         var isPedantic = false
+        var start: UInt64 = 0
 
         static let table = FieldTable(
             Envelope(),
@@ -31,6 +32,7 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
                     .choice(["": .createOrUpdate, "create": .create, "update": .update])
                 ),
                 Field("pedantic", \.isPedantic, .flag),
+                Field("wiber_start_seq", \.start, .unsigned),
             ]
         )
     }
@@ -42,6 +44,8 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
     public var configuration: ConsumerConfiguration
     /// The outcomes that the client accepts.
     public var action: Action
+    /// The sequence at which a new consumer starts whatever its settings say, as in a migration.
+    public var start: Sequence?
 
     /// Parses and checks a request.
     ///
@@ -72,6 +76,8 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         fields.applyDefaults(limits: topic.stream)
         configuration = try ConsumerRules.check(fields, topic: topic)
         action = envelope.action
+        guard envelope.start <= ConsumerRules.sequenceMax else { throw .badRequest }
+        start = envelope.start > 0 ? Sequence(envelope.start) : nil
     }
 
     /// The settings as the client sent them; `nil` if the payload cannot be decoded.

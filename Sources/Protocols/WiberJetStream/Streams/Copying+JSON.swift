@@ -20,6 +20,27 @@ enum CopyingFields {
         ]
     )
 
+    private static let external = FieldTable(
+        ByteString(""),
+        [Field("api", \.self, .text, .always)]
+    )
+
+    /// The name of a remote as `{"api":"$JS.<remote>.API"}`, which clients write for a domain.
+    ///
+    /// The field `deliver` is ignored, because a remote is read without a consumer.
+    private static let remote = FieldKind<ByteString> { json in
+        guard let prefix = try FieldKind.object(external).read(&json), !prefix.isEmpty else {
+            return nil
+        }
+        let tokens = prefix.utf8.split(separator: UInt8(ascii: ".")).map { ByteString(bytes: $0) }
+        guard tokens.count == 3, tokens[0] == "$JS", tokens[2] == "API",
+            TopicConfiguration.isPlainName(tokens[1].utf8)
+        else { throw APIError.unsupported("an external.api other than $JS.<remote>.API") }
+        return tokens[1]
+    } write: { name, json in
+        json.object { external.write("$JS.\(name).API", into: &$0) }
+    }
+
     static let origin = FieldTable(
         TopicConfiguration.Origin(),
         [
@@ -28,7 +49,7 @@ enum CopyingFields {
             Field("opt_start_time", \.startTime, .time),
             Field("filter_subject", \.filter, .text),
             Field("subject_transforms", \.transforms, .list(.object(transform))),
-            .unsupported("external", "mirrors and sources in another account or domain (external)"),
+            Field("external", \.remote, remote),
             .unsupported("consumer", "mirrors and sources that name their own consumer"),
         ]
     )
@@ -57,6 +78,10 @@ enum CopyingFields {
         into json: inout JSONWriter
     ) {
         json.field("name", origin.name)
+        if origin.isRemote {
+            json.key("external")
+            remote.write(origin.remote, &json)
+        }
         json.field("lag", status.lag)
         let silence = now.rawValue - min(now, status.lastContact).rawValue
         json.field("active", signed: status.lastContact == .zero ? -1 : Int64(clamping: silence))
@@ -79,14 +104,14 @@ extension OriginStatus.Problem {
     fileprivate var error: APIError {
         switch self {
         case .missing: .streamNotFound
-        case .unavailable: APIError(503, 10_008, text)
-        case .recreated: APIError(500, 10_029, text)
+        case .unavailable, .unreachable: APIError(503, 10_008, text)
+        case .recreated, .behind: APIError(500, 10_029, text)
         case .full: APIError(503, 10_077, text)
         case .tooLarge: APIError(400, 10_054, text)
         case .sealed: APIError(400, 10_109, text)
-        case .resources: APIError(503, 10_023, text)
+        case .resources, .future: APIError(503, 10_023, text)
         case .kept: APIError(500, 10_111, text)
-        case .consumerRefused: APIError(500, 10_045, text)
+        case .consumerRefused, .unknownRemote, .denied: APIError(500, 10_045, text)
         }
     }
 }

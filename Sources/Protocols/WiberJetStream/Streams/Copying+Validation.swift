@@ -30,7 +30,7 @@ extension TopicConfiguration.Copying {
     /// The approximate size of the settings in the meta log, in bytes.
     var byteCount: Int {
         let rules = origins.flatMap(\.rules) + [transform, republish?.transform].compactMap { $0 }
-        return origins.reduce(0) { $0 + $1.name.utf8.count + 32 }
+        return origins.reduce(0) { $0 + $1.fullName.utf8.count + 32 }
             + rules.reduce(0) { $0 + $1.source.utf8.count + $1.destination.utf8.count + 8 }
     }
 

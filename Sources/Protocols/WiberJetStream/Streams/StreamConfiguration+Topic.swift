@@ -97,7 +97,9 @@ extension StreamConfiguration {
         if deleteMarkerTimeToLive > 0, !isPedantic {
             (stream.allowsTimeToLive, stream.allowsRollup, stream.deniesPurge) = (true, true, false)
         }
-        guard duplicateWindow == 0, !copying.hasOrigins else { return stream }
+        // The mirror of a remote stream is a standby, which needs the IDs once it is promoted.
+        let hasWindow = !copying.hasOrigins || copying.mirror?.isRemote == true
+        guard duplicateWindow == 0, hasWindow else { return stream }
         stream.duplicateWindow = Self.defaultWindow
         if (1..<Self.defaultWindow).contains(limits.age) {
             guard !isPedantic else {

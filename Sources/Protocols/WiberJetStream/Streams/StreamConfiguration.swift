@@ -96,7 +96,8 @@ public struct StreamConfiguration: Equatable, Sendable {
             "mirror",
             \.copying.mirror,
             .optional(.object(CopyingFields.origin)),
-            update: .restricted(.mirrorChanged) { _, new in new == nil }
+            // The copier checks that another origin continues the sequences of a remote one.
+            update: .restricted(.mirrorChanged) { old, new in new == nil || old?.isRemote == true }
         ),
         Field("sources", \.copying.sources, .list(.object(CopyingFields.origin))),
         Field("compression", \.isCompressed, .choice(["none": false, "s2": true]), .always),

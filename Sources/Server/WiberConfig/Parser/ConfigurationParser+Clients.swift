@@ -8,7 +8,7 @@ extension ConfigurationParser {
     static let reloadedKeys =
         accessKeys + [
             "client_memory", "max_payload", "max_connections", "max_pending", "ping_interval",
-            "max_topics", "mappings",
+            "max_topics", "mappings", "remotes",
         ]
 
     /// Reads the limits; `topicCount` is the number of topics that the file lists.

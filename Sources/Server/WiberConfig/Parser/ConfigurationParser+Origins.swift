@@ -17,7 +17,7 @@ extension ConfigurationParser {
         for node in sources {
             guard let source = parseOrigin(node) else { continue }
             if copying.sources.contains(where: { $0.key == source.key }) {
-                reader.error(node, "Duplicate source '\(source.name)'. Keep only one.")
+                reader.error(node, "Duplicate source '\(source.fullName)'. Keep only one.")
             }
             copying.sources.append(source)
         }
@@ -25,11 +25,12 @@ extension ConfigurationParser {
             reader.error(other, "A mirror cannot have subjects or sources. Use only `sources`.")
         }
         guard copying.hasOrigins else { return }
-        (topic.stream.copying, topic.subjects, topic.dedupWindow) = (copying, [], 0)
+        (topic.stream.copying, topic.subjects) = (copying, [])
+        if copying.mirror?.isRemote != true { topic.dedupWindow = 0 }
     }
 
     private mutating func parseOrigin(_ node: Node) -> TopicConfiguration.Origin? {
-        let known = ["name", "filter", "start_sequence"]
+        let known = ["name", "remote", "filter", "start_sequence"]
         guard let fields = reader.fields(node, "an origin", known: known) else { return nil }
         guard let name = reader.text(fields["name"], "name"),
             TopicConfiguration.isValidName(name.utf8)
@@ -38,6 +39,7 @@ extension ConfigurationParser {
             return nil
         }
         var origin = TopicConfiguration.Origin(name: ByteString(name))
+        origin.remote = ByteString(remoteName(fields["remote"]) ?? "")
         origin.filter = ByteString(reader.text(fields["filter"], "filter") ?? "")
         if !origin.filter.isEmpty, !SubjectPattern.isValid(origin.filter) {
             let shown = ConfigurationReader.shown(origin.filter.text)

@@ -121,7 +121,7 @@ extension ConfigurationParser {
         return .none
     }
 
-    private mutating func credential(_ fields: [String: Node], _ key: String) -> String? {
+    mutating func credential(_ fields: [String: Node], _ key: String) -> String? {
         // A template that lacks a value must not yield the password "null".
         guard fields[key]?.isNull != true else {
             reader.error(fields[key], "Invalid \(key): expected non-empty text.")

@@ -58,6 +58,7 @@ struct ConfigurationParser {
         configuration.topics = parseTopics(fields["topics"], nodes: nodeCount)
         configuration.jetStream = parseJetStream(fields["jetstream"], nodes: nodeCount)
         configuration.limits = parseClientLimits(fields, topicCount: configuration.topics.count)
+        configuration.remotes = parseRemotes(fields["remotes"])
         configuration.tls = parseTLS(fields["tls"], hasWebSocket: !webSocketPorts.isEmpty)
         configuration.access = parseAccess(fields, tls: configuration.tls)
         configuration.mappings = parseMappings(fields["mappings"])

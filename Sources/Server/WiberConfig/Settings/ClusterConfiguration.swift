@@ -57,6 +57,8 @@ package struct ClusterConfiguration: Sendable {
     package var mappings: [SubjectMapping] = []
     /// Whether nodes may run beyond loopback without peer TLS (`insecure_peers`).
     package var allowsInsecurePeers = false
+    /// The other clusters from which topics may copy.
+    package var remotes: [RemoteSettings] = []
     /// The topics to create.
     package var topics: [TopicConfiguration] = []
     /// Warnings about the file, each formatted as `file:line:column: …`.
@@ -108,10 +110,24 @@ package struct ClusterConfiguration: Sendable {
     ///
     /// - Throws: ``ConfigurationError`` with every error in the file.
     package static func read(_ path: String) throws(ConfigurationError) -> ClusterConfiguration {
-        let data: Data
+        try parse(contents(of: path), path: path)
+    }
+
+    /// Reads only the remotes of a configuration file, which needs no other settings.
+    package static func remotes(in path: String) throws(ConfigurationError) -> [RemoteSettings] {
+        var parser = ConfigurationParser()
+        let root = try root(of: contents(of: path), path: path)
+        let remotes = parser.parseRemotes(root.mapping?["remotes"])
+        guard parser.reader.errors.isEmpty else {
+            throw ConfigurationError(path: path, problems: parser.reader.sortedErrors)
+        }
+        return remotes
+    }
+
+    private static func contents(of path: String) throws(ConfigurationError) -> Data {
         do {
             let file = try FileHandle(forReadingFrom: URL(filePath: path))
-            data = try file.read(upToCount: YAMLGuard.lengthMax + 1) ?? Data()
+            return try file.read(upToCount: YAMLGuard.lengthMax + 1) ?? Data()
         } catch {
             var reason = "The file cannot be read"
             if !FileManager.default.fileExists(atPath: path) { reason = "The file does not exist" }
@@ -122,7 +138,6 @@ package struct ClusterConfiguration: Sendable {
             )
             throw ConfigurationError(path: path, problems: [problem])
         }
-        return try parse(data, path: path)
     }
 
     /// Parses and validates YAML; `path` appears only in error messages.

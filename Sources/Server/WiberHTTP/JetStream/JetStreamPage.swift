@@ -86,7 +86,8 @@ struct JetStreamPage {
 
     private func write(_ stream: Stream, into json: inout JSONWriter) {
         json.field("name", stream.name)
-        let names = ["created", "cluster", "state"] + (showsSettings ? ["config"] : [])
+        let names =
+            ["created", "cluster", "state", "mirror", "sources"] + (showsSettings ? ["config"] : [])
         Self.copy(stream.info, into: &json, where: names.contains)
         guard let consumers = stream.consumers else {
             return json.field("wiber_consumers_unavailable", true)

@@ -7,6 +7,7 @@ public import WiberCredentials
 import WiberFrontend
 public import WiberLog
 public import WiberNode
+import WiberPeerProtocol
 public import WiberShardContext
 public import WiberSubject
 
@@ -27,6 +28,13 @@ public final class ShardHost: @unchecked Sendable {
         public var fatal: @Sendable (String) -> Void
         /// Called when an orderly shutdown is complete.
         public var stopped: @Sendable () -> Void
+        /// Reads a stream in another cluster, and answers once on any thread.
+        ///
+        /// It must not answer after ``ShardHost/close(drainTime:)`` was called.
+        public var readRemote:
+            @Sendable (RemoteRead, @escaping @Sendable (RemoteReply) -> Void) -> Void = {
+                $1(RemoteReply(to: $0, problem: .unknownRemote))
+            }
 
         /// Creates the handlers, which must not block.
         public init(
@@ -390,6 +398,10 @@ public final class ShardHost: @unchecked Sendable {
         case .runRecovery(let token, let plan): run(plan, token: token)
         case .runIDs(let token, let job): run(job, token: token)
         case .runArchive(let token, let job): run(job, token: token)
+        case .readRemote(let read):
+            callbacks.readRemote(read) { reply in
+                self.loop.execute { self.handle(.remoteRead(reply)) }
+            }
         case .adminDone(let token, let outcome): commandDone(token, outcome)
         case .trace(let event): callbacks.trace(event)
         case .fatal(let reason): fail(reason)

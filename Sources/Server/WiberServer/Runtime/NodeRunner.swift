@@ -11,6 +11,7 @@ package import WiberHTTP
 package import WiberLog
 import WiberNIO
 import WiberNode
+import WiberRemote
 package import WiberShardContext
 
 /// Runs one node until it is asked to stop.
@@ -37,6 +38,8 @@ package struct NodeRunner: Sendable {
     package var console: ConsoleInstaller?
     /// The limits on clients, until SIGHUP reloads them.
     package var limits = ClientLimits()
+    /// The other clusters from which topics may copy, until SIGHUP reloads them.
+    package var remotes: [RemoteSettings] = []
     /// The settings of the configuration file that a reload compares.
     package var startupSettings: [String: Int] = [:]
     /// Reads the file at ``configurationPath`` for a reload.
@@ -155,6 +158,7 @@ package struct NodeRunner: Sendable {
                 startupSettings: startupSettings,
                 host: node.host,
                 certificates: node.certificates,
+                remotes: node.remotes,
                 sink: sink,
                 audit: audit,
                 logger: logger
@@ -286,6 +290,20 @@ package struct NodeRunner: Sendable {
         }
         let (address, configuration) = resolveListenAddress(logger)
         let tls = try loadCertificates()
+        let remotes = RemotePool(remotes, clientName: "wiber \(own.name)", logger: logger)
+        var callbacks = ShardHost.Callbacks(
+            trace: { event in
+                guard event.level == .audit else { return logger.log(event) }
+                surroundings.audit(AuditRecord(event))
+            },
+            tracesConnections: isVerbose,
+            fatal: { reason in
+                surroundings.fatal(reason)
+                events.continuation.yield(.failed)
+            },
+            stopped: { events.continuation.yield(.stopped) }
+        )
+        callbacks.readRemote = { remotes.read($0, completion: $1) }
         let host = ShardHost(
             core: try openShard(configuration, data.disk, logger, clientsMax),
             disk: data.disk,
@@ -294,18 +312,7 @@ package struct NodeRunner: Sendable {
             clock: clock,
             authenticator: Authenticator(configuration.access),
             tls: tls,
-            callbacks: ShardHost.Callbacks(
-                trace: { event in
-                    guard event.level == .audit else { return logger.log(event) }
-                    surroundings.audit(AuditRecord(event))
-                },
-                tracesConnections: isVerbose,
-                fatal: { reason in
-                    surroundings.fatal(reason)
-                    events.continuation.yield(.failed)
-                },
-                stopped: { events.continuation.yield(.stopped) }
-            )
+            callbacks: callbacks
         )
         return RunningNode(
             address: address,
@@ -314,6 +321,7 @@ package struct NodeRunner: Sendable {
             webSocket: configuration.webSocket,
             host: host,
             certificates: CertificateWatch(host: host, logger: logger),
+            remotes: remotes,
             surroundings: surroundings,
             settings: http,
             version: configuration.version,

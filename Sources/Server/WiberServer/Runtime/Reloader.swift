@@ -4,6 +4,7 @@ import WiberConfig
 import WiberCredentials
 import WiberHTTP
 import WiberNIO
+import WiberRemote
 import WiberShardContext
 import WiberSubject
 
@@ -24,6 +25,7 @@ struct Reloader: Sendable {
     let startupSettings: [String: Int]
     let host: ShardHost
     let certificates: CertificateWatch
+    let remotes: RemotePool
     let sink: LogSink
     let audit: AuditLog
     let logger: Logger
@@ -94,6 +96,7 @@ struct Reloader: Sendable {
             host.reload(mappings)
             changes.append("mappings")
         }
+        if remotes.reload(file.remotes) { changes.append("remotes") }
         let changed = changes.isEmpty ? "nothing" : changes.joined(separator: ", ")
         record(path, AuditRecord.ok)
         logger.info("configuration reloaded", metadata: ["changed": "\(changed)"])

@@ -6,6 +6,7 @@ import WiberConfig
 import WiberCredentials
 import WiberHTTP
 import WiberNIO
+import WiberRemote
 import WiberShardContext
 
 /// How a node is asked to stop.
@@ -54,6 +55,7 @@ struct RunningNode: Sendable {
     let webSocket: WebSocketSettings?
     let host: ShardHost
     let certificates: CertificateWatch
+    let remotes: RemotePool
     let surroundings: NodeSurroundings
     let settings: HTTPSettings
     let version: String
@@ -93,6 +95,7 @@ struct RunningNode: Sendable {
     /// Closes the ports and connections, and waits for the threads to end.
     func close() async {
         await http.stop()
+        remotes.close()
         await host.close(drainTime: listeners.drainTime)
     }
 

@@ -70,30 +70,33 @@ package final class CopyWriter {
     ///
     /// `size` is the size of the original, which is what `max_msg_size` limits.
     package func append(_ body: MessageBody, size: Int, _ slot: GroupSlot) -> Outcome {
-        var body = body
-        if groups[slot].configuration.dedupWindow == 0 { body.id = nil }
-        return admit(body, size: size, at: clocks.messageTime(slot), slot)
+        admit(body, size: size, at: clocks.messageTime(slot), slot)
     }
 
     /// Adds a message to a mirror with its sequence and time, after logging any gap before it.
     package func mirror(_ message: Message, size: Int, _ slot: GroupSlot) -> Outcome {
-        while case let next = groups.withTopic(slot, { $0.admittedNextSequence }),
-            next != message.sequence
-        {
-            guard next < message.sequence else { return .done }
+        guard groups.withTopic(slot, { $0.admittedNextSequence }) <= message.sequence else {
+            return .done
+        }
+        let outcome = skip(to: message.sequence, slot)
+        guard case .done = outcome else { return outcome }
+        return admit(message.body, size: size, at: message.time, slot)
+    }
+
+    /// Logs a gap in a mirror, so that its next sequence is at least `sequence`.
+    package func skip(to sequence: Sequence, _ slot: GroupSlot) -> Outcome {
+        while groups.withTopic(slot, { $0.admittedNextSequence }) < sequence {
             commits.finishChunk(slot)
             if let outcome = obstacle(slot) { return outcome }
             let (id, last) = (groups[slot].id, groups[slot].lastEntry)
             let entry = EntryID(index: last.index.next, term: last.term)
             let gap = groups.withTopic(slot) {
-                try? $0.importGap(to: message.sequence, group: id, entry: entry)
+                try? $0.importGap(to: sequence, group: id, entry: entry)
             }
             guard let gap else { return .refused(.resources) }
             consensus.propose(slot, gap)
         }
-        var body = message.body
-        body.id = nil  // The origin has deduplicated, and a mirror may not skip a message.
-        return admit(body, size: size, at: message.time, slot)
+        return .done
     }
 
     /// Logs a position together with the open chunk, so that both count or neither does.
@@ -114,6 +117,7 @@ package final class CopyWriter {
         let sizeMax = group.configuration.stream.messageSizeMax
         guard sizeMax == 0 || size <= sizeMax else { return .refused(.tooLarge) }
         var body = copy
+        if group.configuration.dedupWindow == 0 { body.id = nil }
         body.internalID = nil  // It names a consumer of the origin.
         let ownLifetime = group.configuration.allowsTimeToLive ? body.timeToLive : nil
         body.timeToLive = ownLifetime ?? group.configuration.timeToLiveDefault

@@ -146,7 +146,8 @@ final class PublishAdmission: TopicComponent {
             key.digest = context.rules.dedupKey.digest(of: body, shard.digester)
         }
         if let digest = key.digest {
-            key.older = hasSpaceForIDs(slot) ? ids[slot]?.match(digest) ?? .known(nil) : .unknown
+            let older = context.group.configuration.isMirror ? nil : ids[slot]
+            key.older = hasSpaceForIDs(slot) ? older?.match(digest) ?? .known(nil) : .unknown
         }
         defer { finish(context) }
         return add(body, conditions, key, &context)

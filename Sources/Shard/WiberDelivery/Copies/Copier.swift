@@ -45,6 +45,8 @@ final class Copier: Job {
     private var confirmedGroup: GroupID?
     /// The creation time of an origin that does not continue this mirror.
     private var rejectedOrigin: Timestamp?
+    /// `nil` if the origin is in this cluster.
+    private var remote: RemoteOrigin?
     private(set) var status: OriginStatus
 
     init(
@@ -72,6 +74,7 @@ final class Copier: Job {
                 max(position.next, end.0), max(position.lastTime, end.1)
             )
         }
+        if origin.isRemote { remote = RemoteOrigin(created: position.origin) }
         if position.next > .zero { status.sequence = position.next.previous }
     }
 
@@ -124,6 +127,14 @@ final class Copier: Job {
         sweep()
     }
 
+    func receive(_ answer: RemoteReply) {
+        remote?.learn(from: answer, at: shard.now)
+        guard let change = answer.change else { return receive(answer.reply) }
+        if change == .rewound { position.origin = .zero }  // The next request searches by time.
+        guard remote?.created != rejectedOrigin else { return pause(.recreated) }
+        enter(.pausing(until: shard.now + .milliseconds(10)))
+    }
+
     private func enter(_ next: Phase) {
         if case .requesting(let request, _) = phase { client.cancel(request.request) }
         if case .storing(let reply, _) = phase { client.release(reply) }
@@ -131,7 +142,7 @@ final class Copier: Job {
     }
 
     private func pause(_ problem: OriginStatus.Problem) {
-        let isBrief = problem == .missing || problem == .unavailable
+        let isBrief = problem == .missing && remote == nil || problem == .unavailable
         enter(.pausing(until: shard.now + .milliseconds(isBrief ? 100 : 1_000)))
         report(problem)
     }
@@ -142,7 +153,7 @@ final class Copier: Job {
         groups.markActive(slot)  // The next report of the topic has the news.
         guard let problem, problem != .unavailable else { return }
         let metadata: [(String, any UTF8Text)] = [
-            ("topic", groups[slot].configuration.name), ("origin", origin.name),
+            ("topic", groups[slot].configuration.name), ("origin", origin.fullName),
             ("reason", problem.text),
         ]
         shard.trace(.warning, "copying has stopped", metadata)
@@ -151,6 +162,7 @@ final class Copier: Job {
     // MARK: Requesting
 
     private func request() {
+        if let remote { return request(from: remote) }
         let cluster = context.lower.cluster
         guard let originSlot = groups.slotOfName[Array(origin.name.utf8)],
             let created = cluster.meta.state.topic(groups[originSlot].id)?.created
@@ -158,6 +170,31 @@ final class Copier: Job {
         let id = groups[originSlot].id
         guard id == confirmedGroup else { return confirm(id) }
         guard created != rejectedOrigin else { return pause(.recreated) }
+        var request = prepareRequest(to: id, created: created)
+        request.committed = committed(from: created)
+        request.mayWait = status.lastContact > .zero && status.lag == 0 && status.problem == nil
+        enter(.requesting(request, created: created))
+        client.send(request, to: groups[originSlot].leader, for: self)
+    }
+
+    private func request(from remote: RemoteOrigin) {
+        let id = groups[slot].id
+        guard id == confirmedGroup else { return confirm(id) }
+        let request = prepareRequest(to: id, created: remote.created)
+        var read = RemoteRead(
+            remote: origin.remote.text,
+            stream: origin.name.text,
+            request: request
+        )
+        // A rejected stream is only watched, in case that another one replaces it.
+        if remote.created != rejectedOrigin { read.created = remote.created }
+        (read.lastTime, read.pace) = (position.lastTime, remote.pace)
+        enter(.requesting(request, created: remote.created))
+        client.remotes.send(read, for: self)
+    }
+
+    /// Returns the request for the next messages, or for a start by time.
+    private func prepareRequest(to id: GroupID, created: Timestamp) -> OriginRequest {
         var request = OriginRequest(
             request: shard.token(),
             origin: id,
@@ -177,16 +214,13 @@ final class Copier: Job {
             request.since = max(request.since, position.lastTime.next)
         }
         request.filters = rules.filters
-        request.committed = committed(from: created)
-        request.mayWait = status.lastContact > .zero && status.lag == 0 && status.problem == nil
-        enter(.requesting(request, created: created))
-        client.send(request, to: groups[originSlot].leader, for: self)
+        return request
     }
 
     /// Whether an earlier topic of the origin's name has left anything that could be repeated.
     private var hasHistory: Bool {
-        position.lastTime > .zero
-            && (!isMirror || groups.withTopic(slot) { $0.admittedNextSequence } > Sequence(1))
+        guard isMirror else { return position.lastTime > .zero }
+        return groups.withTopic(slot) { $0.admittedNextSequence } > Sequence(1)
     }
 
     /// Confirms the metadata, because a stale origin or setting could cause duplicates.
@@ -211,8 +245,10 @@ final class Copier: Job {
             rejectedOrigin = created
             return pause(.recreated)
         }
+        // A remote does not say whether it was restored, so only its later messages are copied.
         let isRestored =
-            groups.slotOfGroup[id].flatMap { groups[$0].configuration.restoredFrom } != nil
+            origin.isRemote
+            || groups.slotOfGroup[id].flatMap { groups[$0].configuration.restoredFrom } != nil
         position.origin = created
         position.next = max(start, Sequence(1))
         if !isContinued, !isRestored { position = CopyPosition(origin: created, next: Sequence(1)) }
@@ -243,7 +279,8 @@ final class Copier: Job {
         (status.lag, status.sequence) = (reply.remaining &+ rest, position.next.previous)
         switch outcome {
         case .done:
-            enter(.pausing(until: .zero))
+            let poll = reply.remaining == 0 ? remote?.nextPoll(at: shard.now) : nil
+            enter(.pausing(until: poll ?? .zero))
             report(nil)
         case .chunkFull:
             phase = .storing(reply, offset: offset)
@@ -281,6 +318,11 @@ final class Copier: Job {
             (reader, count) = (after, count + 1)
             (position.next, position.lastTime) = (message.sequence.next, message.time)
         }
+        // A promoted standby must not reuse the sequences of messages that the origin has deleted.
+        if case .done = outcome, isMirror, origin.isRemote {
+            outcome = writer.skip(to: reply.next, slot)
+            groups.markDirty(slot)
+        }
         if case .done = outcome {
             (position.next, position.lastTime) = (
                 reply.next, max(position.lastTime, reply.lastTime)
@@ -305,6 +347,10 @@ final class Copier: Job {
     }
 
     private func store(_ message: Message) -> CopyWriter.Outcome {
+        // A stored timestamp advances the clock of the whole cluster.
+        if isMirror, origin.isRemote, message.time > shard.clock.clientLimit.hlc {
+            return .refused(.future)
+        }
         let size = message.body.payload.count + (message.body.headers?.count ?? 0)
         return rules.withCopy(of: message, origin: position.origin) { copy in
             isMirror

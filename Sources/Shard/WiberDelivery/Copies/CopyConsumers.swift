@@ -89,7 +89,7 @@ final class CopyConsumers {
                 let copy = settings.metadata[Self.copyKey]
             else { return false }
             let origins = groups.slotOfName[Array(copy.utf8)].map {
-                groups[$0].configuration.stream.copying.origins
+                groups[$0].configuration.stream.copying.localOrigins
             }
             return origins?.contains { Self.name(copy: copy, key: $0.key) == settings.name } != true
         }

@@ -101,6 +101,8 @@ package final class CopyService: TopicComponent {
 
     package func receive(_ reply: OriginReply) { client.receive(reply) }
 
+    package func receive(_ answer: RemoteReply) { client.remotes.receive(answer) }
+
     package func linkEnded(_ node: NodeID) { client.linkEnded(node) }
 
     // MARK: - Metrics
@@ -126,6 +128,6 @@ package final class CopyService: TopicComponent {
                 "Mirrors and sources on this leader that report an error.",
                 statuses.count { $0.problem != nil }
             ),
-        ]
+        ] + client.remotes.metrics
     }
 }

@@ -10,6 +10,7 @@ final class OriginClient {
     private let peers: PeerTable
     private let links: PeerTransport
     private let server: OriginServer
+    let remotes: RemoteClient
 
     /// The maximum size of the replies that wait until a log takes their messages, in bytes.
     private static let heldBytesMax = 32 << 20
@@ -31,6 +32,7 @@ final class OriginClient {
         peers = context.lower.transport.peers
         links = context.lower.transport.links
         self.server = server
+        remotes = RemoteClient(shard)
         server.receiveLocally = { [unowned self] in receive($0) }
     }
 
@@ -50,7 +52,10 @@ final class OriginClient {
         }
     }
 
-    func cancel(_ request: UInt64) { requests[request] = nil }
+    func cancel(_ request: UInt64) {
+        requests[request] = nil
+        remotes.cancel(request)
+    }
 
     func receive(_ reply: OriginReply) {
         requests.removeValue(forKey: reply.request)?.copier.receive(reply)

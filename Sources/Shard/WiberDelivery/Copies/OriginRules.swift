@@ -14,7 +14,7 @@ struct OriginRules {
     let filters: [ByteString]
 
     init(_ origin: TopicConfiguration.Origin, isSource: Bool) {
-        name = origin.name
+        name = origin.isRemote ? "\(origin.name):\(origin.remote)" : origin.name
         rules = origin.rules.compactMap { try? SubjectTransform($0) }
         filters = origin.rules.map { $0.source.isEmpty ? ">" : $0.source }
         let destinations = origin.rules.map { rule in

@@ -141,7 +141,7 @@ package struct TopicAccess {
             patterns += settings.localSubjects + (withNames ? settings.nameSubjects : [])
             for origin in settings.stream.copying.origins {
                 // Only an older topic is certain to be the one from which all copies came.
-                guard origin.filter.isEmpty, origin.transforms.isEmpty,
+                guard origin.filter.isEmpty, origin.transforms.isEmpty, !origin.isRemote,
                     settings.restoredFrom == nil,
                     let source = slot(origin.name), groups[source].id < groups[next].id
                 else {
@@ -205,9 +205,13 @@ package struct TopicAccess {
         if !isNew { try checkRead(of: topic, filters: []) }
         let renames = copying.transform != nil || copying.republish != nil
         for origin in copying.origins {
+            // The node reads a remote with its own credentials, which not every user may borrow.
+            if origin.isRemote {
+                try checkPublish(to: "$JS.\(origin.remote).API.STREAM.MSG.GET.\(origin.name)")
+            }
             // No later check could recognize a renamed message, whatever the origin stores then.
             let hidden =
-                renames || !origin.transforms.isEmpty
+                renames || !origin.transforms.isEmpty || origin.isRemote
                 ? denied : hidden(among: denied, in: origin.name)
             try Self.check(origin.rules.map(\.source), against: hidden, in: origin.name)
         }

@@ -133,12 +133,10 @@ final class ConsumerAPI {
         guard most == 0 || topic.count < most else { throw .consumerLimit }
         try checkWorkQueue(configuration, topic, slot)
         guard topic.hasMemory else { throw .consumerMemoryFull }
-        let (start, latestBefore) = start(of: configuration, horizon: request.horizon, slot)
-        let consumer = topic.create(
-            configuration,
-            start: foundStart ?? start,
-            latestBefore: latestBefore
-        )
+        let (start, latestBefore) =
+            (wanted.start ?? foundStart).map { ($0, .zero) }
+            ?? start(of: configuration, horizon: request.horizon, slot)
+        let consumer = topic.create(configuration, start: start, latestBefore: latestBefore)
         describe(consumer, topic, slot, request) { isCommitted in
             consumer.start()
             if isCommitted { consumer.report(.created) }

@@ -96,6 +96,14 @@ final class MessageGetter {
     /// Finds the oldest or newest message from `start` on whose subject matches, and reads it.
     private func search(_ job: Job, from start: Sequence, _ slot: GroupSlot) {
         let isLast = job.query.nextSubject.isEmpty
+        if job.query.nextSubject == ">" {
+            // Remote mirrors send this for each message, so it must not scan the subjects.
+            let (next, end) = groups.withTopic(slot) {
+                ($0.firstKept(from: min(start, $0.appliedNextSequence)), $0.appliedNextSequence)
+            }
+            guard next < end else { return responder.fail(job.request, .messageNotFound) }
+            return read(next, job, searchedFrom: start, slot)
+        }
         let subject = isLast ? job.query.lastSubject : job.query.nextSubject
         var best: Sequence?
         scans.scan(SubjectPattern(subject), in: start..<Sequence(.max), for: .ends, slot) { found in

@@ -120,7 +120,7 @@ struct StreamPlanner {
         of requested: TopicConfiguration
     ) throws(APIError) -> TopicConfiguration {
         var topic = requested
-        for name in requested.stream.copying.origins.map(\.name) {
+        for name in requested.stream.copying.localOrigins.map(\.name) {
             guard let slot = groups.slotOfName[Array(name.utf8)] else { continue }
             let origin = groups[slot].configuration
             try topic.stream.copying.validate(sizeMax: topic.stream.messageSizeMax, origin: origin)

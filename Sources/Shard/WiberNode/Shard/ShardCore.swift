@@ -171,6 +171,7 @@ public final class ShardCore {
             repair.segmentRepair.recoveryCompleted(token, result)
         case .idsCompleted(let token, let result): replicas.ids.jobCompleted(token, result)
         case .archiveCompleted(let token, let result): broker.archiveCompleted(token, result)
+        case .remoteRead(let reply): copies.receive(reply)
         case .admin(let token, let command): jetStream.commands.submit(token, command)
         case .lameDuck: shutdown.beginLameDuck()
         case .shutdown: shutdown.begin()

@@ -55,6 +55,10 @@ public enum ShardEffect: Sendable {
     ///
     /// The host answers with `.archiveCompleted`.
     indirect case runArchive(token: UInt64, ArchiveJob)
+    /// Reads a stream in another cluster.
+    ///
+    /// The host answers with `.remoteRead`, also after a failure or a timeout.
+    indirect case readRemote(RemoteRead)
     /// Reports the outcome of the `.admin` event with this token.
     indirect case adminDone(UInt64, AdminOutcome)
     /// Writes a line to the node's log.

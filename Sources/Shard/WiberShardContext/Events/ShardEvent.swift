@@ -76,6 +76,8 @@ public enum ShardEvent: Sendable {
     indirect case idsCompleted(token: UInt64, IDJob.Result)
     /// A `.runArchive` has finished.
     indirect case archiveCompleted(token: UInt64, Result<ArchiveAnswer, ArchiveError>)
+    /// A `.readRemote` has finished.
+    indirect case remoteRead(RemoteReply)
     /// An operator's command.
     ///
     /// The shard answers with `.adminDone` and the same token.

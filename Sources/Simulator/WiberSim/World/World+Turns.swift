@@ -2,6 +2,7 @@ import WiberBase
 import WiberDedup
 import WiberLog
 import WiberNode
+import WiberPeerProtocol
 package import WiberShardContext
 
 /// The simulated host, which feeds events to a node and performs its effects.
@@ -121,6 +122,11 @@ extension World {
             }
         case .runIDs(let token, let job): run(job, token: token, machineIndex)
         case .runArchive(let token, let job): runArchive(machineIndex, token, job)
+        case .readRemote(let read):
+            onMachine(machineIndex, after: diskTime(machineIndex)) { world, _ in
+                let reply = RemoteReply(to: read, problem: .unknownRemote)
+                world.handle(machineIndex, .remoteRead(reply))
+            }
         case .trace(let event): record(event, machineIndex)
         case .fatal(let reason): gaveUp(machineIndex, reason)
         case .stopped: stopped(machineIndex)

@@ -5,8 +5,8 @@ import WiberBase
 ///     flags      8 bits: 1 transform, 2 republish, 4 headers only, 8 mirror, 16 mirror_direct
 ///     transform  source and destination as strings, only with its flag
 ///     republish  the same, only with its flag
-///     origins    a 16-bit count, then for each: name, start sequence u64, start time u64, filter,
-///                and its transforms after their 16-bit count
+///     origins    a 16-bit count, then for each: name, remote, start sequence u64, start time u64,
+///                filter, and its transforms after their 16-bit count
 extension TopicConfiguration.Copying {
     private typealias Transform = TopicConfiguration.Transform
 
@@ -26,6 +26,7 @@ extension TopicConfiguration.Copying {
         bytes.appendInteger(UInt16(clamping: origins.count))
         for origin in origins {
             bytes.appendString(origin.name)
+            bytes.appendString(origin.remote)
             bytes.appendInteger(origin.startSequence)
             bytes.appendInteger(origin.startTime.rawValue)
             bytes.appendString(origin.filter)
@@ -46,6 +47,7 @@ extension TopicConfiguration.Copying {
         let isMirror = flags & 8 != 0
         for _ in 0..<(try Self.count(&reader, most: isMirror ? 1 : Self.sourcesMax)) {
             var origin = TopicConfiguration.Origin(name: try reader.byteString(limit: 255))
+            origin.remote = try reader.byteString(limit: 255)
             origin.startSequence = try reader.integer()
             origin.startTime = try reader.identifier()
             origin.filter = try reader.byteString(limit: 4_096)

@@ -48,11 +48,11 @@ struct OriginGraph {
     /// Returns whether the names alone form a cycle.
     private func isOwnOrigin() -> Bool {
         var visited: Set<ByteString> = []
-        var open = topic.stream.copying.origins.map(\.name)
+        var open = topic.stream.copying.localOrigins.map(\.name)
         while let name = open.popLast() {
             if name == topic.name { return true }
             guard visited.insert(name).inserted else { continue }
-            open += others(name)?.stream.copying.origins.map(\.name) ?? []
+            open += others(name)?.stream.copying.localOrigins.map(\.name) ?? []
         }
         return false
     }
@@ -63,7 +63,7 @@ struct OriginGraph {
             return []
         }
         let ingest = copying.transform.flatMap { try? SubjectTransform($0) }
-        let found = copying.origins.flatMap { origin in
+        let found = copying.localOrigins.flatMap { origin in
             origin.rules.compactMap { try? SubjectTransform($0) }.map { rule in
                 let renamed = ingest.flatMap { $0.overlaps(rule.results) ? [$0.results] : nil }
                 return Edge(

@@ -31,8 +31,9 @@ extension TopicState {
     ) -> Admission {
         var time = openChunk.nextTime(at: wall)
         if Mutant.timeNotAfterLast.isOn, openChunk.isEmpty { time = wall }
+        // A mirror may not skip a message. It only records IDs, for the time after a promotion.
         if let digest, let original = dedup.record(of: digest) ?? earlier,
-            original.time >= windowStart(time)
+            original.time >= windowStart(time), !configuration.isMirror
         {
             return .duplicate(of: original.sequence, at: original.index)
         }

@@ -16,6 +16,8 @@ struct CopyingSettingsTests {
     @Test(arguments: [
         #""mirror":{"name":"S","opt_start_seq":2,"opt_start_time":"2020-01-01T00:00:00Z","filter_subject":"a.*"}"#,
         #""sources":[{"name":"S"},{"name":"S","subject_transforms":[{"src":"a.*","dest":"b.$1"}]}]"#,
+        #""mirror":{"name":"S","external":{"api":"$JS.hub.API"}}"#,
+        #""sources":[{"name":"S"},{"name":"S","external":{"api":"$JS.hub.API"}}]"#,
         #""subject_transform":{"src":"","dest":"a.>"},"republish":{"src":">","dest":"r.>","headers_only":true}"#,
     ])
     func `the settings are echoed`(fields: String) throws {
@@ -42,7 +44,7 @@ struct CopyingSettingsTests {
             (#""subject_transform":{"src":"a.>","dest":"c"}"#, 10_156),
             (#""subjects":["x.>"],"republish":{"src":">","dest":"x.a.>"}"#, 10_052),
             (#""mirror_direct":true"#, 10_052),
-            (#""mirror":{"name":"S","external":{"api":"$JS.hub.API"}}"#, 10_003),
+            (#""mirror":{"name":"S","external":{"api":"hub.API"}}"#, 10_003),
             (#""allow_atomic":true"#, 10_003), (#""allow_msg_counter":true"#, 10_003),
             (#""allow_msg_schedules":true"#, 10_003),
         ] as [(String, UInt64)]

@@ -46,6 +46,13 @@ extension NATSServerOptions {
             cluster.warnings.append("A password is plain text. Use the hash from `wiber passwd`.")
         }
         try self.cluster.apply(to: &cluster, serverName: serverName)
+        do {
+            if let remotesFile {
+                cluster.remotes = try ClusterConfiguration.remotes(in: remotesFile)
+            }
+        } catch {
+            throw OptionError("\(error)")
+        }
         return cluster
     }
 

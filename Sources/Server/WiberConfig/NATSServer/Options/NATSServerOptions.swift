@@ -16,6 +16,8 @@ package struct NATSServerOptions: Equatable, Sendable {
     package var httpPort: Int?
     /// Whether the HTTP port serves the whole API without users, which nats-server has no key for.
     var opensHTTPAPI = false
+    /// The YAML file with the `remotes`, which nats-server has no key for.
+    var remotesFile: String?
     package var serverName: String?
     package var hasJetStream = false
     var domain = ""
@@ -62,6 +64,7 @@ package struct NATSServerOptions: Equatable, Sendable {
                 throw OptionError("expected HOST or HOST:PORT")
             }
         case "http_api": opensHTTPAPI = try value.flag()
+        case "remotes_file": remotesFile = try value.optionalString()
         case "server_name": serverName = try value.optionalString()
         case "server_tags": for item in value.items { addTag(try item.string().lowercased()) }
         case "jetstream":

@@ -1,0 +1,48 @@
+package import Logging
+import Synchronization
+package import WiberConfig
+import WiberPeerProtocol
+package import WiberShardContext
+
+/// Answers a shard's reads of streams in other clusters (decision 66).
+///
+/// A remote that no topic copies from has no connection and no task.
+package final class RemotePool: Sendable {
+    private let clientName: String
+    private let logger: Logger
+    /// The links by the name of their remote; `nil` once the pool is closed.
+    private let links = Mutex<[String: RemoteLink]?>([:])
+
+    /// Creates a pool, whose clients the remotes show as `clientName`.
+    package init(_ remotes: [RemoteSettings], clientName: String, logger: Logger) {
+        self.clientName = clientName
+        self.logger = logger
+        _ = reload(remotes)
+    }
+
+    /// Calls `completion` once on any thread, unless the pool is closed first.
+    package func read(_ read: RemoteRead, completion: @escaping @Sendable (RemoteReply) -> Void) {
+        let link = links.withLock { $0?[read.remote] }
+        Task {
+            let reply = await link?.perform(read) ?? RemoteReply(to: read, problem: .unknownRemote)
+            links.withLock { if $0 != nil { completion(reply) } }
+        }
+    }
+
+    /// Replaces the remotes, keeps the connections of unchanged ones, and returns whether any differ.
+    package func reload(_ remotes: [RemoteSettings]) -> Bool {
+        links.withLock { links in
+            guard let old = links else { return false }
+            var new = old.filter { remotes.contains($0.value.settings) }
+            let isSame = new.count == old.count && new.count == remotes.count
+            for remote in remotes where new[remote.name] == nil {
+                new[remote.name] = RemoteLink(remote, clientName: clientName, logger: logger)
+            }
+            links = new
+            return !isSame
+        }
+    }
+
+    /// Drops the replies of all reads, after whose end the connections close.
+    package func close() { links.withLock { $0 = nil } }
+}

@@ -1,0 +1,37 @@
+import Logging
+import WiberAuth
+import WiberBase
+package import WiberClient
+package import WiberConfig
+
+extension RemoteSettings {
+    /// Reads the remote's files, and connects to it.
+    ///
+    /// The client gives up reconnecting after `reconnectTimeout`.
+    package func connect(as name: String, reconnectTimeout: Duration) async throws -> JetStream {
+        var options = WiberClient.Options(name: name)
+        options.reconnectTimeout = reconnectTimeout
+        options.logger = Logger(label: "wiber.remote") { _ in SwiftLogNoOpLogHandler() }
+        options.inboxPrefix = inboxPrefix ?? options.inboxPrefix
+        options.credentials = try login.map(Self.credentials)
+        options.tls = tls.map {
+            TLSOptions(
+                caFile: $0.authorityFile,
+                certificateFile: $0.certificateFile,
+                keyFile: $0.keyFile,
+                handshakeFirst: $0.isHandshakeFirst
+            )
+        }
+        let client = try await WiberClient.connect(urls.joined(separator: ","), options: options)
+        return JetStream(client, domain: domain)
+    }
+
+    private static func credentials(_ login: Login) throws -> Credentials {
+        switch login {
+        case .password(let user, let password): .user(user, password: password.revealed.text)
+        case .token(let token): .token(token.revealed.text)
+        case .nkey(let path): try .nkey(seedFile: path)
+        case .credentials(let path): try .file(path)
+        }
+    }
+}

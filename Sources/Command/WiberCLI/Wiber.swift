@@ -46,6 +46,7 @@ struct Wiber: AsyncParsableCommand {
                 name: "Storage",
                 subcommands: [
                     BackupCommand.self, RestoreCommand.self, ArchiveCommand.self, DataCommand.self,
+                    MigrateCommand.self,
                 ]
             ),
             CommandGroup(

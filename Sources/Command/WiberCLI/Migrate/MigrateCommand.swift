@@ -1,0 +1,154 @@
+import ArgumentParser
+import WiberAdminClient
+import WiberClient
+import WiberConfig
+import WiberRemote
+
+/// The command `wiber migrate`.
+struct MigrateCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "migrate",
+        abstract: "Move streams, buckets and consumers from nats-server to this cluster.",
+        discussion: """
+            The origin is a remote in the nodes' configuration. It keeps serving its clients \
+            until the last step, and is never changed. Each step can be interrupted and run again.
+
+            Examples:
+              wiber migrate plan old --config cluster.yaml
+              wiber migrate copy old --config cluster.yaml
+              wiber migrate finish old --config cluster.yaml
+            """,
+        subcommands: [Plan.self, Copy.self, Finish.self]
+    )
+
+    struct Plan: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Show what would move, and what cannot be carried over.",
+            discussion: """
+                This changes nothing. It exits with status 1 if a stream cannot move.
+
+                Examples:
+                  wiber migrate plan old --config cluster.yaml
+                """
+        )
+        @OptionGroup var options: MigrationOptions
+
+        func run() async throws {
+            try await options.run { migration, _ in
+                migration.report.conclude("Nothing was changed. Next, run `wiber migrate copy`.")
+            }
+        }
+    }
+
+    struct Copy: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Start a mirror of each stream, and verify it.",
+            discussion: """
+                The command ends once every mirror has caught up and matches its origin. The \
+                mirrors then keep following the origin. Run it again to remove the messages that \
+                the origin has deleted meanwhile.
+
+                Examples:
+                  wiber migrate copy old --config cluster.yaml
+                  wiber migrate copy old --config cluster.yaml --stream ORDERS --replicas 1
+                """
+        )
+        @OptionGroup var options: MigrationOptions
+
+        func run() async throws {
+            try await options.run { migration, items in
+                try await migration.copy(items, trustsCounts: false)
+                migration.report.conclude(
+                    "The mirrors keep following the origin. To cut over, stop its clients, and run"
+                        + " `wiber migrate finish`."
+                )
+            }
+        }
+    }
+
+    struct Finish: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Cut over: move the consumers, and turn the mirrors into ordinary topics.",
+            discussion: """
+                Stop the origin's publishers and consumers first. The command copies the last \
+                messages, removes those that the origin has deleted, and verifies the result. It \
+                promotes no mirror while the origin is still in use.
+
+                Examples:
+                  wiber migrate finish old --config cluster.yaml
+                  wiber migrate finish old --config cluster.yaml --quick
+                """
+        )
+        @Flag(help: "Do not read a stream again if its counts match on both sides.")
+        var quick = false
+        @OptionGroup var options: MigrationOptions
+
+        func run() async throws {
+            try await options.run { migration, items in
+                try await migration.finish(items, trustsCounts: quick)
+                migration.report.conclude("Done. Point the clients at this cluster.")
+            }
+        }
+    }
+}
+
+/// The options that all steps of a migration share.
+struct MigrationOptions: ParsableArguments {
+    @Argument(help: "The name of the remote to move from.") private var remote: String
+    @Option(
+        name: [.short, .long],
+        help: ArgumentHelp("A YAML file with the nodes' `remotes`.", valueName: "file")
+    )
+    private var config: String
+    @Option(help: ArgumentHelp("Move only this stream. (repeatable)", valueName: "name"))
+    private var stream: [String] = []
+    @Option(help: ArgumentHelp("Leave this stream out. (repeatable)", valueName: "name"))
+    private var exclude: [String] = []
+    @Option(help: "Number of replicas of each topic. (default: as at the origin)")
+    private var replicas: UInt64?
+    @OptionGroup private var client: ClientOptions
+
+    /// Connects to both clusters and prints the plan, then runs `step` unless a stream cannot move.
+    func run(_ step: (Migration, [Migration.Item]) async throws -> Void) async throws {
+        try await client.guarded {
+            let origin = MigrationOrigin(jetStream: try await connect(), replicas: replicas)
+            try await client.connected(as: "migrate") { target in
+                guard target.server.isWiber else {
+                    throw ClientError.notWiber(address: target.server.address)
+                }
+                let migration = Migration(
+                    remote: remote,
+                    origin: origin,
+                    target: target.jetStream,
+                    report: MigrationReport(format: client.output)
+                )
+                let names = stream.isEmpty ? try await origin.streamNames() : stream
+                let items = try await migration.survey(names.filter { !exclude.contains($0) })
+                migration.report.show(items)
+                guard items.allSatisfy(\.plan.obstacles.isEmpty) else {
+                    throw ClientError.refused(
+                        "Some streams cannot move. Change them, or leave them out with --exclude."
+                    )
+                }
+                try await step(migration, items)
+            }
+        }
+    }
+
+    private func connect() async throws -> JetStream {
+        let remotes: [RemoteSettings]
+        do {
+            remotes = try ClusterConfiguration.remotes(in: config)
+        } catch {
+            throw ClientError.refused("\(error)")
+        }
+        guard let settings = remotes.first(where: { $0.name == remote }) else {
+            throw ClientError.refused("\(config) has no remote '\(remote)'. Add it to `remotes`.")
+        }
+        do {
+            return try await settings.connect(as: "wiber migrate", reconnectTimeout: .seconds(60))
+        } catch let error as WiberError {
+            throw ClientError.refused("Cannot use the remote \(remote): \(error.message)")
+        }
+    }
+}

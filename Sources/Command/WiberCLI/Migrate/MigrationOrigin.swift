@@ -1,0 +1,72 @@
+import WiberAdminClient
+import WiberClient
+
+/// The deployment that a migration reads, to which it sends only requests that change nothing.
+struct MigrationOrigin {
+    let jetStream: JetStream
+    /// The number of replicas that replaces each stream's own, if any.
+    let replicas: UInt64?
+
+    func streamNames() async throws -> [String] {
+        try await jetStream.names("STREAM.NAMES", field: "streams")
+    }
+
+    /// Reads the settings and the state of a stream and of its consumers.
+    func plan(_ name: String) async throws -> StreamPlan {
+        var consumers: [ConsumerPlan] = []
+        // The list of descriptions would omit the consumers that have no leader.
+        for consumer in try await jetStream.names("CONSUMER.NAMES.\(name)", field: "consumers") {
+            do {
+                let info = try await describe("CONSUMER.INFO.\(name).\(consumer)")
+                consumers.append(ConsumerPlan(info, keepsReplicas: replicas == nil))
+            } catch let error as WiberError where error.code == .consumerNotFound {
+                continue
+            }
+        }
+        let info = try await describe("STREAM.INFO.\(name)")
+        return StreamPlan(name, info: info, consumers: consumers, replicas: replicas)
+    }
+
+    /// Returns the stream's subjects if all of its messages have one of them, and otherwise none.
+    ///
+    /// Permissions treat a mirror without filters as if it could have messages on any subject.
+    func filters(for plan: StreamPlan) async throws -> [String] {
+        var (matching, all) = (UInt64(0), UInt64?.none)
+        for subject in plan.ownSubjects {
+            var query = RawSettings()
+            query.set("subjects_filter", subject)
+            query.set("offset", UInt64(Int32.max))
+            guard let info = try? await jetStream.ask("STREAM.INFO.\(plan.name)", query) else {
+                return []  // There are too many subjects to count.
+            }
+            matching &+= info.number("total") ?? 0
+            all = all ?? info.object("state")?.number("num_subjects") ?? 0
+        }
+        return matching >= all ?? 0 ? plan.ownSubjects : []
+    }
+
+    /// Returns the stream's sources, each of which starts after the messages that it has copied.
+    func sources(of plan: StreamPlan) async throws -> [RawSettings] {
+        var sources: [RawSettings] = []
+        for source in plan.sources {
+            var settings = RawSettings(source)
+            let info = try await jetStream.describe(stream: source.text("name") ?? "")
+            if let last = info?.object("state")?.number("last_seq"), last > 0 {
+                settings.set("opt_start_seq", max(last &+ 1, source.number("opt_start_seq") ?? 0))
+                settings["opt_start_time"] = nil
+            }
+            sources.append(settings)
+        }
+        return sources
+    }
+
+    /// Waits for a leader, because nats-server answers with outdated figures while there is none.
+    private func describe(_ endpoint: String) async throws -> EncodedObject {
+        try await StreamCursor.retrying {
+            let info = try await jetStream.ask(endpoint)
+            guard let cluster = info.object("cluster"), cluster.text("leader")?.isEmpty != false
+            else { return info }
+            throw WiberError(.unavailable, "The origin has no leader for \(endpoint).")
+        }
+    }
+}

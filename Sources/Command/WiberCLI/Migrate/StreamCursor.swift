@@ -1,0 +1,49 @@
+import WiberAdminClient
+import WiberBase
+import WiberClient
+import WiberRemote
+import WiberShardContext
+
+/// Reads the messages of a stream in order, and continues after a failover.
+struct StreamCursor {
+    private let stream: RemoteStream
+    private let created: Timestamp
+    private let end: UInt64
+    private var position: UInt64
+    private var waiting: ArraySlice<RemoteMessage> = []
+    private var pace = RemoteRead.Pace()
+
+    /// Reads the messages before `end` of the stream that had the state `state`.
+    init(_ stream: RemoteStream, _ state: RemoteStream.State, end: UInt64) {
+        self.stream = stream
+        self.end = end
+        (created, position) = (state.created, state.first)
+    }
+
+    /// Returns the next message, or `nil` at the end.
+    mutating func next() async throws -> RemoteMessage? {
+        while waiting.isEmpty, position < end {
+            let batch = try await Self.retrying {
+                let state = try await stream.state()
+                guard state.created == created, state.end >= end else {
+                    throw WiberError(.unavailable, "The stream was replaced, or has lost messages.")
+                }
+                return try await stream.read(from: position, in: state, pace: &pace)
+            }
+            (waiting, position) = (batch.messages.prefix { $0.sequence < end }, batch.end)
+        }
+        return waiting.popFirst()
+    }
+
+    /// Repeats a read for as long as an election may take.
+    static func retrying<Value>(_ read: () async throws -> Value) async throws -> Value {
+        let deadline = ContinuousClock.now + .seconds(60)
+        while true {
+            do {
+                return try await read()
+            } catch let error as WiberError where error.isTemporary && .now < deadline {
+                try await Task.sleep(for: .milliseconds(250))
+            }
+        }
+    }
+}

@@ -1,0 +1,168 @@
+import WiberAdminClient
+import WiberBase
+import WiberJetStream
+
+/// The way in which one stream moves: first as a mirror, and then with its own settings.
+struct StreamPlan {
+    let name: String
+    /// The origin's response to `STREAM.INFO`.
+    let info: EncodedObject
+    /// The consumers that move.
+    let consumers: [ConsumerPlan]
+    /// The differences that the stream will have.
+    private(set) var notes: [String] = []
+    /// The reasons why the stream cannot move.
+    var obstacles: [String] = []
+    /// The settings after the cut-over, except for the positions of sources.
+    private(set) var settings: RawSettings
+
+    /// The settings that a mirror cannot have, or that would make it differ from its origin.
+    ///
+    /// Until a comparison, the mirror also has messages that the origin has deleted. A limit would
+    /// count those, and delete others.
+    private static let laterSettings = [
+        "subjects", "sources", "subject_transform", "republish", "subject_delete_marker_ttl",
+        "max_msgs", "max_bytes", "max_msg_size", "discard", "discard_new_per_subject", "sealed",
+        "deny_delete", "deny_purge",
+    ]
+
+    init(_ name: String, info: EncodedObject, consumers all: [ConsumerPlan], replicas: UInt64?) {
+        self.name = name
+        self.info = info
+        consumers = all.filter(\.isMoved)
+        settings = RawSettings(info.object("config"))
+        if let replicas { settings.set("num_replicas", replicas) }
+        dropExternalOrigins()
+        dropUnsupportedSettings()
+        for consumer in all where !consumer.isMoved {
+            notes.append("Consumer \(consumer.name) is temporary or internal, and is not moved.")
+        }
+        check()
+    }
+
+    // MARK: The origin
+
+    var kind: String {
+        name.hasPrefix("KV_") ? "bucket" : name.hasPrefix("OBJ_") ? "object store" : "stream"
+    }
+    var messages: UInt64 { info.object("state")?.number("messages") ?? 0 }
+    var bytes: UInt64 { info.object("state")?.number("bytes") ?? 0 }
+    var lastSequence: UInt64 { info.object("state")?.number("last_seq") ?? 0 }
+    /// The age at which messages expire, in nanoseconds; 0 for none.
+    var ageMax: UInt64 { config?.number("max_age") ?? 0 }
+    /// Whether messages disappear without a client's action.
+    var expires: Bool { ageMax > 0 || config?.flag("allow_msg_ttl") == true }
+    /// The sources that continue after the cut-over.
+    var sources: [EncodedObject] {
+        config?.objects("sources").filter { !Self.isExternal($0) } ?? []
+    }
+    /// Whether a source has yet to copy messages of another stream of the origin.
+    var isSourcing: Bool {
+        info.objects("sources").contains { !Self.isExternal($0) && $0.number("lag") ?? 0 > 0 }
+    }
+    /// The subjects of the stream, unless it also stores messages on other ones.
+    var ownSubjects: [String] {
+        guard ["mirror", "sources", "subject_transform"].allSatisfy({ config?[$0] == nil }),
+            let subjects = config?.texts("subjects"),
+            subjects.count <= TopicConfiguration.Copying.transformsMax
+        else { return [] }
+        return subjects
+    }
+
+    private var config: EncodedObject? { info.object("config") }
+
+    // MARK: The mirror
+
+    /// The settings until the cut-over, with which the topic copies the subjects `filters`.
+    func mirrorSettings(remote: String, filters: [String]) -> RawSettings {
+        var (mirror, origin, external) = (settings, RawSettings(), RawSettings())
+        mirror.remove(Self.laterSettings)
+        let retention = config?.text("retention") ?? "limits"
+        if retention != "limits" || config?.flag("discard_new_per_subject") == true {
+            mirror["max_msgs_per_subject"] = nil
+        }
+        if retention == "interest" { mirror.set("retention", "limits") }
+        external.set("api", "$JS.\(remote).API")
+        origin.set("name", name)
+        origin["external"] = external.bytes
+        let transforms = filters.map { filter in
+            var transform = RawSettings()
+            transform.set("src", filter)
+            return transform
+        }
+        origin.set("subject_transforms", transforms)
+        mirror["mirror"] = origin.bytes
+        return mirror
+    }
+
+    // MARK: Checking
+
+    private static func isExternal(_ origin: EncodedObject) -> Bool {
+        origin.object("external")?.text("api")?.isEmpty == false
+    }
+
+    private mutating func dropExternalOrigins() {
+        let origins =
+            (config?.object("mirror").map { [$0] } ?? []) + (config?.objects("sources") ?? [])
+        for origin in origins where Self.isExternal(origin) {
+            notes.append(
+                "It stops copying from \(origin.text("name") ?? ""), which is in another domain or"
+                    + " account. Add a remote for that stream."
+            )
+            settings["mirror"] = nil
+        }
+        settings["mirror_direct"] = nil
+        guard settings["sources"] != nil else { return }
+        settings.set("sources", sources.map { RawSettings($0) })
+        guard !sources.isEmpty else { return }
+        notes.append("Its sources get an opt_start_seq, so that they continue without duplicates.")
+    }
+
+    private mutating func dropUnsupportedSettings() {
+        if config?.number("first_seq") ?? 0 > 0 {
+            notes.append("first_seq is dropped. The sequences stay the same.")
+        }
+        if config?.object("placement")?.fields.isEmpty == false {
+            notes.append("placement is dropped. Use `wiber topic edit --tag` afterwards.")
+        }
+        settings.remove(["first_seq", "placement"])
+        // A stream cannot do without its origins, so a problem with them is an obstacle.
+        for field in settings.names where field != "mirror" && field != "sources" {
+            var single = RawSettings()
+            single[field] = settings[field]
+            do {
+                _ = try StreamConfiguration.table.decode(single.bytes)
+            } catch {
+                notes.append("\(field) is dropped: \(error.text)")
+                settings[field] = nil
+            }
+        }
+    }
+
+    /// Applies the server's own rules to each step.
+    private mutating func check() {
+        let stream = ByteString(name)
+        let topic: TopicConfiguration
+        do {
+            let first = mirrorSettings(remote: "origin", filters: []).bytes
+            let mirror = try StreamConfiguration(first, for: stream).newTopic(defaultReplicas: 1)
+            topic = try StreamConfiguration(settings.bytes, for: stream).updated(mirror)
+        } catch {
+            return obstacles.append("Wiber refuses its settings: \(error.text)")
+        }
+        for consumer in consumers {
+            do {
+                _ = try ConsumerCreateRequest(
+                    payload: consumer.request(in: name).bytes,
+                    endpoint: .consumerCreate,
+                    stream: stream,
+                    consumer: ByteString(consumer.name),
+                    filter: "",
+                    topic: topic
+                )
+            } catch {
+                obstacles.append("Wiber refuses consumer \(consumer.name): \(error.text)")
+            }
+        }
+    }
+}

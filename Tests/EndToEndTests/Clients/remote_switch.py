@@ -1,0 +1,209 @@
+"""Follows the guide "Switch from nats-server", with load and with a failure on each side."""
+
+import asyncio
+import os
+import pathlib
+import re
+import signal
+
+import nats
+from remote_setup import BINARY, NODES, PORTS, ROOT, WIBER, add_to_configuration, api, connect
+from remote_setup import create, messages, start_server, until
+
+GUIDE = (ROOT / "docs/how-to/switch-from-nats-server.md").read_text()
+OLD = [f"nats://127.0.0.1:{port}" for port in PORTS[:3]]
+WINDOW = {"duplicate_window": 600 * 10**9, "num_replicas": 3}
+STREAMS = {
+    "ORDERS": {"subjects": ["orders.>"], "deny_purge": True, **WINDOW},
+    "JOBS": {"subjects": ["jobs.*"], "retention": "workqueue", **WINDOW},
+    "EVENTS": {"subjects": ["events.a", "events.b"], "retention": "interest", **WINDOW},
+}
+CONSUMERS = {
+    ("ORDERS", "billing"): {"deliver_policy": "new"},
+    ("JOBS", "workers"): {},
+    ("EVENTS", "audit"): {},
+    ("EVENTS", "mail"): {},
+}
+SUBJECTS = {"ORDERS": "orders.new", "JOBS": "jobs.run", "EVENTS": "events.a"}
+FILE = os.urandom(300_000)
+FAILURES = (nats.errors.Error, asyncio.TimeoutError)
+
+
+def blocks(language):
+    return re.findall(f"```{language}\n(.*?)```", GUIDE, re.DOTALL)
+
+
+async def begin(command):
+    path = f"{pathlib.Path(BINARY).parent}:{os.environ['PATH']}"
+    return await asyncio.create_subprocess_shell(
+        f"exec {command}",
+        env=os.environ | {"PATH": path, "WIBER_SERVER": ",".join(WIBER)},
+        stdout=asyncio.subprocess.PIPE,
+        stderr=asyncio.subprocess.STDOUT,
+    )
+
+
+async def run(command, status=0):
+    process = await begin(command)
+    output = (await process.communicate())[0].decode()
+    print(output)
+    assert process.returncode == status, f"{command}{output}"
+    return output
+
+
+def start_old_cluster():
+    routes = ", ".join(f'"nats://127.0.0.1:{port}"' for port in PORTS[3:])
+    return {
+        f"s{index}": start_server(
+            f"s{index}",
+            f"""server_name: s{index}
+            listen: 127.0.0.1:{PORTS[index]}
+            jetstream {{ store_dir: s{index} }}
+            cluster {{ name: old, listen: 127.0.0.1:{PORTS[3 + index]}, routes: [{routes}] }}
+            authorization {{ users: [{{ user: app, password: pw }}, {blocks("conf")[0]}] }}
+            """,
+        )
+        for index in range(3)
+    }
+
+
+async def declare(client):
+    """Creates the streams and consumers, as an application does at each start."""
+    for name, settings in STREAMS.items():
+        await until(name, lambda: create(client, name, **settings))
+        if name == "ORDERS":
+            await client.jetstream().publish("orders.old", b"old", headers={"Nats-Msg-Id": "old"})
+    for (stream, name), settings in CONSUMERS.items():
+        config = {"durable_name": name, "ack_policy": "explicit", "ack_wait": 600 * 10**9}
+        query = {"stream_name": stream, "config": config | settings, "action": "create"}
+        await api(client, f"CONSUMER.CREATE.{stream}.{name}", query)
+
+
+async def fill(old):
+    await declare(old)
+    js = old.jetstream(timeout=20)
+    await (await js.create_key_value(bucket="settings", replicas=3)).put("fixed", b"1")
+    await (await js.create_object_store("files", replicas=3)).put("file", FILE)
+    await create(old, "COPY", mirror={"name": "ORDERS"}, num_replicas=3)
+    await create(old, "ALL", sources=[{"name": "ORDERS"}], num_replicas=3)
+    await create(old, "FULL", subjects=["full"], max_bytes=1000, allow_atomic=True, num_replicas=3)
+    for number in range(30):
+        await js.publish("full", b"x", headers={"Nats-Msg-Id": f"{number:030}"})
+
+
+class Load:
+    """Publishes and consumes, and remembers what the servers have confirmed."""
+
+    def __init__(self, client):
+        self.js, self.is_running, self.count = client.jetstream(timeout=2), True, 0
+        self.published = {stream: set() for stream in STREAMS}
+        # The messages whose acknowledgement was sent, and those for which it was confirmed.
+        self.handled = {consumer: set() for consumer in CONSUMERS}
+        self.confirmed = {consumer: set() for consumer in CONSUMERS}
+        self.tasks = asyncio.gather(self.publish(), *map(self.consume, CONSUMERS))
+
+    async def publish(self):
+        bucket = await self.js.key_value("settings")
+        while self.is_running:
+            self.count += 1
+            text = str(self.count)
+            for stream, subject in SUBJECTS.items():
+                headers = {"Nats-Msg-Id": text}
+                await until(text, lambda: self.js.publish(subject, text.encode(), headers=headers))
+                self.published[stream].add(text)
+            await until(text, lambda: bucket.put(f"key{self.count % 5}", text.encode()))
+            await asyncio.sleep(0.05)
+
+    async def consume(self, consumer):
+        pulls = await self.js.pull_subscribe_bind(consumer[1], consumer[0])
+        while self.is_running:
+            try:
+                for message in await pulls.fetch(5, timeout=1):
+                    text = message.data.decode()
+                    if consumer[1] != "audit" and int(text) % 10 == 7:
+                        continue
+                    self.handled[consumer].add(text)
+                    await message.ack_sync(timeout=2)
+                    self.confirmed[consumer].add(text)
+            except FAILURES:
+                await asyncio.sleep(0.1)
+
+    async def advance(self, count):
+        goal = self.count + count
+        await until("more load", lambda: asyncio.sleep(0, self.count >= goal))
+
+
+async def check_consumers(wiber, load):
+    for (stream, name), handled in load.handled.items():
+        pending = (await api(wiber, f"CONSUMER.INFO.{stream}.{name}"))["num_pending"]
+        pulls = await wiber.jetstream().pull_subscribe_bind(name, stream)
+        delivered = []
+        while len(delivered) < pending:
+            delivered += [m.data.decode() for m in await pulls.fetch(pending, timeout=5)]
+        assert load.published[stream] <= handled | set(delivered), f"{name} has lost messages"
+        assert len(set(delivered)) == len(delivered) and not {"old", "1"} & set(delivered), name
+        if stream == "JOBS":
+            assert not load.confirmed[stream, name] & set(delivered), "jobs have returned"
+
+
+async def check(old, wiber, load):
+    for stream in [*STREAMS, "KV_settings", "OBJ_files", "COPY", "ALL", "FULL"]:
+        assert await messages(wiber, stream) == await messages(old, stream), stream
+    await declare(wiber)
+    await check_consumers(wiber, load)
+    js = wiber.jetstream(timeout=10)
+    assert (await (await js.object_store("files")).get("file")).data == FILE
+    bucket = await js.key_value("settings")
+    await bucket.update("fixed", b"2", last=(await bucket.get("fixed")).revision)
+    assert (await js.publish("orders.new", b"", headers={"Nats-Msg-Id": "1"})).duplicate
+    last = (await api(old, "STREAM.INFO.ORDERS"))["state"]["last_seq"]
+    assert (await js.publish("orders.new", b"next")).seq == last + 1
+    for stream in "COPY", "ALL":
+        expected = [m["data"] for m in await messages(old, stream)] + ["bmV4dA=="]
+
+        async def continues():
+            return [m["data"] for m in await messages(wiber, stream)] == expected
+
+        await until(f"the next message in {stream}", continues)
+
+
+async def main():
+    plan, copy, finish, inspect = blocks("sh")
+    servers = start_old_cluster()
+    old = await connect(OLD, user="app", password="pw")
+    await fill(old)
+    load = Load(old)
+    urls = iter(OLD)
+    add_to_configuration(re.sub(r"nats://[\d.:]+", lambda _: next(urls), blocks("yaml")[0]))
+    await load.advance(30)
+    wiber = await connect(WIBER)
+    assert "FULL: allow_atomic is dropped" in await run(plan)
+    assert not (await api(wiber, "STREAM.NAMES"))["streams"]
+
+    interrupted = await begin(copy)
+    await until("the first mirror", lambda: api(wiber, "STREAM.INFO.ALL"))
+    interrupted.kill()
+    await run(copy)
+    assert "still in use" in await run(finish, status=1)
+
+    await api(old, "STREAM.MSG.DELETE.ORDERS", {"seq": 5})
+    load.published["ORDERS"].remove("4")
+    servers[(await api(old, "STREAM.INFO.JOBS"))["cluster"]["leader"]].kill()
+    leader = (await api(wiber, "STREAM.INFO.ORDERS"))["cluster"]["leader"]
+    os.kill(NODES[leader]["pid"], signal.SIGKILL)
+    await load.advance(20)
+    load.is_running = False
+    await load.tasks
+
+    async def is_idle():
+        infos = [await api(old, f"STREAM.INFO.{name}") for name in ("ORDERS", "COPY", "ALL")]
+        return len({info["state"]["last_seq"] for info in infos}) == 1
+
+    await until("the copies of the old cluster", is_idle)
+    assert "JOBS: Moved with 1 consumer." in await run(finish)
+    assert "Moved" not in await run(finish.strip() + " --quick")
+    assert "billing" in await run(inspect)
+    await check(old, wiber, load)
+
+
+asyncio.run(main())

@@ -3,7 +3,7 @@
     jetstream_differential.py WIBER-PORT NATS-PORT [--only REGEX] [--show]
 
 Both servers must serve the domain `hub`. If replies differ, the conversation is printed, and the
-exit status is 1. The conversations are in jetstream_conversations.py.
+exit status is 1. The conversations are in the files *_conversations.py.
 """
 
 import argparse
@@ -18,6 +18,7 @@ import zlib
 from concurrent.futures import ThreadPoolExecutor
 
 import jetstream_conversations
+import stream_conversations  # noqa: F401
 
 # Seconds to wait for a message that is expected, and for one that is not.
 PATIENCE = 10.0
@@ -38,9 +39,6 @@ DELIBERATE = {
     "A single Wiber node is a cluster, and names its leader.": r"()\n.*cluster\.leader = .*",
     "The details of a parse error are the parser's own.": (
         r'(invalid JSON|sampling configuration|400 Bad Request - (?!heartbeat))(\\.|[^"\n])*'
-    ),
-    "A purge does not move `delivered` to a message that was never delivered.": (
-        r'(purge_response"\nstate of C\n).*delivered\.stream_seq=\d+'
     ),
     "nats-server counts a message before a future start sequence as pending.": (
         r"(ACK\.S\.BEYOND\.1\.8\.1\.<time>\.)\d"

@@ -49,6 +49,8 @@ public struct StreamInfo: Sendable {
     public var deleted: [Sequence] = []
     /// The number of consumers.
     public var consumerCount: UInt64 = 0
+    /// The name of the cluster; `nil` on a single node.
+    public var cluster: String?
     /// The name of the leader's node, if one is known.
     public var leader: String?
     /// The other replicas.
@@ -107,6 +109,7 @@ public struct StreamInfo: Sendable {
 
     /// Writes the fields of `cluster`, which a stream shares with its consumers.
     public func writeCluster(into json: inout JSONWriter) {
+        if let cluster { json.field("name", cluster) }
         if let leader { json.field("leader", leader) }
         guard !replicas.isEmpty else { return }
         json.array("replicas", replicas) { json, replica in

@@ -3,6 +3,7 @@ package import WiberConsumer
 import WiberJetStream
 import WiberReplica
 import WiberShardContext
+import WiberSubject
 import WiberTopic
 
 /// One consumer on its topic's leader: runs its dispatcher against the log and the clients.
@@ -30,6 +31,8 @@ package final class ConsumerRunner: Job {
     private var isCommitting = false
     /// The range with the deletions that the dispatcher does not know yet.
     private var missedDeletions: Range<Sequence>?
+    /// The subjects of a purge that the dispatcher does not know yet; empty for all subjects.
+    private var missedPurge: [UInt8]?
     /// Whether the request that has created the consumer is still unanswered.
     var isNew = false
     /// Whether the consumer is in its topic's list of those that wait for messages.
@@ -216,7 +219,28 @@ package final class ConsumerRunner: Job {
         context.scheduler.wake(self)
     }
 
+    /// Notes a purge of the subjects `pattern`, or of all subjects.
+    func didPurge(_ pattern: [UInt8]?) {
+        missedPurge = missedPurge?.isEmpty == true ? [] : pattern ?? []
+        context.scheduler.wake(self)
+    }
+
+    private func skipPurged() {
+        guard let pattern = missedPurge.take() else { return }
+        let filters = dispatcher.configuration.filters.map(\.utf8)
+        context.scheduler.charge(steps: filters.count)
+        guard !pattern.isEmpty, !filters.isEmpty else {
+            return dispatcher.skipPurged(ofAllFilters: false, host)
+        }
+        guard filters.contains(where: { Subject.overlaps(pattern, $0) }) else { return }
+        let isCovered = pattern.withUnsafeBytes { outer in
+            filters.allSatisfy { $0.withUnsafeBytes { Subject.covers(outer, $0) } }
+        }
+        dispatcher.skipPurged(ofAllFilters: isCovered, host)
+    }
+
     private func forgetMissedDeletions() {
+        defer { skipPurged() }
         guard let range = missedDeletions.take() else { return }
         let (groups, slot) = (context.lower.replicas.groups, topic.slot)
         let steps = dispatcher.didDelete(in: range) { word in

@@ -161,6 +161,12 @@ package final class TopicConsumers {
         whenCommitted([]) { if $0 { consumer.report(.deleted) } }
     }
 
+    /// Moves the consumers past a purge of the subjects `pattern`, or of all subjects.
+    package func didPurge(_ pattern: [UInt8]?) {
+        context.shard.work.charge(steps: ordered.count)
+        for consumer in ordered where !consumer.isCancelled { consumer.didPurge(pattern) }
+    }
+
     /// Calls `completion` once these consumers' present state and all deletions are committed.
     ///
     /// It gets `false` if this node stops leading first, or if too many requests wait.

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberCluster
+import WiberDelivery
 import WiberJSON
 import WiberJetStream
 import WiberReplica
@@ -15,6 +16,7 @@ final class MessageDeleter {
 
     private let groups: GroupTable
     private let commands: CommandRouter
+    private let consumers: ConsumerService
     private let responder: Responder
     private let scans: SubjectScans
     private let queue: CommandThrottle
@@ -27,6 +29,7 @@ final class MessageDeleter {
     ) {
         groups = lower.replicas.groups
         commands = lower.cluster.commands
+        consumers = lower.consumers
         self.responder = responder
         self.scans = scans
         self.queue = queue
@@ -92,7 +95,10 @@ final class MessageDeleter {
         count: UInt64,
         _ slot: GroupSlot
     ) {
-        let respond = { [responder] in
+        let respond = { [responder, groups, consumers, id = groups[slot].id] in
+            let pattern =
+                if case .purgeSubject(let purge) = command { purge.pattern } else { [UInt8]?.none }
+            if let slot = groups.slotOfGroup[id] { consumers[slot]?.didPurge(pattern) }
             responder.respond(to: request) { json in
                 json.field("success", true)
                 json.field("purged", count)
@@ -115,13 +121,16 @@ final class MessageDeleter {
         guard !group.configuration.stream.deniesDelete else {
             throw .messageDeleteFailed("message delete not permitted")
         }
+        // The two stores of nats-server have different errors for a sequence outside the stream.
+        let notFound = APIError.sequenceNotFound(sequence.rawValue)
+        let isMemory = group.configuration.stream.isMemory
         guard sequence < min(request.horizon, group.topic.appliedNextSequence) else {
-            throw .messageDeleteFailed("stream store EOF")
+            throw isMemory ? notFound : .messageDeleteFailed("stream store EOF")
         }
         guard sequence >= group.topic.firstSequence else {
-            throw .messageDeleteFailed("no message found")
+            throw isMemory ? notFound : .messageDeleteFailed("no message found")
         }
-        guard !group.topic.isRemoved(sequence) else { throw .sequenceNotFound(sequence.rawValue) }
+        guard !group.topic.isRemoved(sequence) else { throw notFound }
         submit(query.skipsErasure ? .remove(sequence) : .erase(sequence), request, slot) {
             [responder] in
             responder.respond(to: request) { $0.field("success", true) }

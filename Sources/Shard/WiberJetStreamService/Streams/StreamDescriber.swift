@@ -49,6 +49,7 @@ struct StreamDescriber {
         let nodes = group.members.map(\.node)
         // A create does not wait for the first election, which a sole replica cannot lose.
         let leader = group.leader ?? (nodes.count == 1 ? nodes.first(where: peers.isUp) : nil)
+        if peers.present.count > 1 { info.cluster = shard.configuration.cluster }
         info.leader = leader.map { peers.name(of: $0) }
         info.replicas = nodes.filter { $0 != leader }.map { replica(on: $0, report) }
         return info

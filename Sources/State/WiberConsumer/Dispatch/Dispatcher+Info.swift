@@ -11,17 +11,13 @@ extension Dispatcher {
 
     /// Returns the consumer's settings and state, as of the last run.
     public mutating func info(_ host: any DispatchHost) -> ConsumerInfo {
-        func clusterTime(of instant: Instant) -> Timestamp {
-            let time = host.time.rawValue
-            return Timestamp(time - min(time, host.now.since(instant).nanoseconds))
-        }
         pulls.dropAbandoned(host)
         push?.checkInterest(host)
         var info = ConsumerInfo(configuration: configuration, created: definition.created)
         info.delivered = tracker.progress.marks.delivered
         info.ackFloor = tracker.progress.marks.ackFloor
-        info.lastDelivery = lastDelivery.map(clusterTime)
-        info.lastAck = lastAck.map(clusterTime)
+        let times = activity(host)
+        (info.lastDelivery, info.lastAck) = (times.lastDelivery, times.lastAck)
         info.ackPending = UInt64(tracker.progress.open.deliveredCount)
         info.redelivered = UInt64(tracker.progress.open.redeliveredCount)
         if configuration.deliveriesMax != 1 { info.redelivered += tracker.progress.exhausted.count }
@@ -33,6 +29,19 @@ extension Dispatcher {
         info.pin = priority.pin
         info.condition = condition(info, host)
         return info
+    }
+
+    /// Returns the times of the last delivery and acknowledgement, under this leader or before.
+    func activity(_ host: any DispatchHost) -> ConsumerActivity {
+        func clusterTime(of instant: Instant) -> Timestamp {
+            let time = host.time.rawValue
+            return Timestamp(time - min(time, host.now.since(instant).nanoseconds))
+        }
+        let logged = tracker.progress.activity
+        return ConsumerActivity(
+            lastDelivery: lastDelivery.map(clusterTime) ?? logged.lastDelivery,
+            lastAck: lastAck.map(clusterTime) ?? logged.lastAck
+        )
     }
 
     func unreadCount(_ host: any DispatchHost) -> UInt64 {

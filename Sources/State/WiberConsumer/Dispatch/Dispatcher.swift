@@ -276,6 +276,25 @@ public struct Dispatcher {
         return tracker.forget(from: start, to: end)
     }
 
+    /// Moves the reported positions up to the stream's first message after a purge, as nats-server
+    /// does.
+    ///
+    /// If the purge had the subjects `ofAllFilters`, they move up to the first matching message.
+    public mutating func skipPurged(ofAllFilters: Bool, _ host: any DispatchHost) {
+        guard backlog?.isChoosingLatest != true else { return }
+        var start = min(host.firstKept(from: .zero), host.nextSequence)
+        if ofAllFilters, let backlog, backlog.scanPosition == nil {
+            start = max(start, backlog.candidates.first ?? host.nextSequence)
+        }
+        start = min(start, tracker.progress.open.first?.sequence ?? start)
+        guard start > tracker.progress.marks.ackFloor.stream.next else { return }
+        tracker.updateMarks(.soon) { marks in
+            marks.cursor = max(marks.cursor, start)
+            marks.delivered.stream = max(marks.delivered.stream, start.previous)
+        }
+        tracker.raiseFloor()
+    }
+
     private mutating func restartScan(_ host: any DispatchHost) {
         let marks = tracker.progress.marks
         guard !configuration.filters.isEmpty else {
@@ -337,6 +356,7 @@ public struct Dispatcher {
 
     /// Updates the marks that only the log needs.
     private mutating func refreshMarks(_ host: any DispatchHost) {
+        tracker.setActivity(activity(host).inWholeSeconds)
         guard let backlog, !backlog.isChoosingLatest else { return }
         let first = backlog.candidates.first ?? backlog.scanPosition ?? host.nextSequence
         tracker.updateMarks(.none) { $0.scanFrom = first }

@@ -30,6 +30,7 @@ struct ProgressTracker {
     /// The dead messages that the dispatcher's owner does not know yet.
     private var newDeaths: [Sequence]
     private var loggedCounts: DeadLetterCounts
+    private var loggedActivity: ConsumerActivity
 
     init(_ progress: ConsumerProgress, ordersByKey: Bool) {
         self.progress = progress
@@ -37,6 +38,7 @@ struct ProgressTracker {
         logged = progress.marks
         newDeaths = progress.open.deadSequences
         loggedCounts = progress.deadLetterCounts
+        loggedActivity = progress.activity
     }
 
     /// The consumer sequence of the last delivery that was written.
@@ -109,6 +111,9 @@ struct ProgressTracker {
         defer { newDeaths = [] }
         return newDeaths
     }
+
+    /// Sets the times that the next record states, without asking for a record.
+    mutating func setActivity(_ activity: ConsumerActivity) { progress.activity = activity }
 
     mutating func countCopiedDeadLetter() { progress.deadLetterCounts.copied &+= 1 }
 
@@ -199,7 +204,7 @@ struct ProgressTracker {
     ///
     /// - Precondition: All changes were written, and no message is exhausted.
     mutating func restartLogging(from start: Sequence) {
-        logged = ProgressMarks(start: start)
+        (logged, loggedActivity) = (ProgressMarks(start: start), ConsumerActivity())
         raise(to: .soon)
     }
 
@@ -233,6 +238,10 @@ struct ProgressTracker {
         if loggedCounts != progress.deadLetterCounts {
             loggedCounts = progress.deadLetterCounts
             writer.append(.deadLetterCounts(id: id, loggedCounts))
+        }
+        if loggedActivity != progress.activity {
+            loggedActivity = progress.activity
+            writer.append(.activity(id: id, loggedActivity))
         }
         logged = progress.marks
         urgency = .none

@@ -30,7 +30,7 @@ public struct CheckpointPiece: Sendable {
             case .position(let key, _, let awaitsChunk):
                 if awaitsChunk { throw .invalid(field: "position", value: key) }
             case .delete(let id): throw .invalid(field: "record", value: id)
-            case .deadLetterCounts(let id, _):
+            case .deadLetterCounts(let id, _), .activity(let id, _):
                 guard id == self.id ?? id else { throw .invalid(field: "counts", value: id) }
             case .progress(let id, let marks, let runs):
                 // A piece may continue the last consumer of the previous piece.

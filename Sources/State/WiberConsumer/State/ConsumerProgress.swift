@@ -28,6 +28,21 @@ struct ProgressMarks: Equatable, Sendable {
     }
 }
 
+/// The times at which a consumer last delivered a message, and last got an acknowledgement.
+struct ConsumerActivity: Equatable, Sendable {
+    var lastDelivery: Timestamp?
+    var lastAck: Timestamp?
+
+    /// The times rounded down, so that a busy consumer logs them only once a second.
+    var inWholeSeconds: ConsumerActivity {
+        func rounded(_ time: Timestamp) -> Timestamp? {
+            let nanoseconds = time.rawValue - time.rawValue % 1_000_000_000
+            return nanoseconds > 0 ? Timestamp(nanoseconds) : nil
+        }
+        return Self(lastDelivery: lastDelivery.flatMap(rounded), lastAck: lastAck.flatMap(rounded))
+    }
+}
+
 /// A statement about the consecutive sequences `first..<end`.
 struct ProgressRun: Equatable, Sendable {
     enum Kind: UInt8, Sendable {
@@ -106,6 +121,7 @@ public struct ConsumerProgress: Sendable {
     var exhausted = SequenceBitmap()
     /// The numbers of dead messages that were copied or lost.
     public internal(set) var deadLetterCounts = DeadLetterCounts()
+    var activity = ConsumerActivity()
 
     init(start: Sequence) { marks = ProgressMarks(start: start) }
 

@@ -11,6 +11,7 @@ import WiberBase
 ///     progress  3, id u64, the eight numbers of `ProgressMarks` as u64, count u32, runs
 ///               4, the same with `recentFrom` u64 before the count
 ///     counts    8, id u64, copied dead letters u64, lost dead letters u64
+///     activity  9, id u64, last delivery u64, last acknowledgement u64, each 0 if there is none
 ///     position  16, key u64, origin u64, next u64, lastTime u64, awaitsChunk u8
 ///
 ///     run       kind u8, first u64, then for `done`: end u64
@@ -28,6 +29,8 @@ enum ConsumerRecord: Equatable {
     case progress(id: UInt64, ProgressMarks, [ProgressRun])
     /// States a consumer's counts of dead letters. It is skipped if the ID is unknown.
     case deadLetterCounts(id: UInt64, DeadLetterCounts)
+    /// States when a consumer was last active. It is skipped if the ID is unknown.
+    case activity(id: UInt64, ConsumerActivity)
     /// Moves a mirror or a source on; see ``CopyPositions``.
     case position(key: UInt64, CopyPosition, awaitsChunk: Bool)
 
@@ -71,6 +74,11 @@ enum ConsumerRecord: Equatable {
         case .deadLetterCounts(let id, let counts):
             bytes.append(8)
             for number in [id, counts.copied, counts.lost] { bytes.appendInteger(number) }
+        case .activity(let id, let activity):
+            bytes.append(9)
+            bytes.appendInteger(id)
+            bytes.appendInteger(activity.lastDelivery?.rawValue ?? 0)
+            bytes.appendInteger(activity.lastAck?.rawValue ?? 0)
         }
     }
 
@@ -124,6 +132,10 @@ enum ConsumerRecord: Equatable {
             var counts = DeadLetterCounts()
             (counts.copied, counts.lost) = (try reader.integer(), try reader.integer())
             return .deadLetterCounts(id: id, counts)
+        case 9:
+            let times: [Timestamp] = [try reader.identifier(), try reader.identifier()]
+            let known = times.map { $0 == .zero ? nil : $0 }
+            return .activity(id: id, ConsumerActivity(lastDelivery: known[0], lastAck: known[1]))
         case 16:
             let position = CopyPosition(
                 origin: try reader.identifier(),
@@ -234,6 +246,9 @@ public struct RecordWriter {
     mutating func restate(_ definition: ConsumerDefinition, _ progress: ConsumerProgress) {
         append(.define(definition))
         append(id: definition.id, progress.marks, progress.allRuns) { _ in progress.marks }
+        if progress.activity != ConsumerActivity() {
+            append(.activity(id: definition.id, progress.activity))
+        }
         guard progress.deadLetterCounts != DeadLetterCounts() else { return }
         append(.deadLetterCounts(id: definition.id, progress.deadLetterCounts))
     }

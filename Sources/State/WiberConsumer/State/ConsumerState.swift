@@ -102,6 +102,7 @@ public struct ConsumerState: Sendable {
             for run in runs { consumers.values[index].progress.apply(run) }
         case .deadLetterCounts(let id, let counts):
             consumers[id]?.progress.deadLetterCounts = counts
+        case .activity(let id, let activity): consumers[id]?.progress.activity = activity
         }
     }
 

@@ -4,6 +4,7 @@ import WiberAuth
 import WiberBase
 import WiberDedup
 import WiberLog
+import WiberPeerProtocol
 import WiberSim
 import WiberTopic
 

@@ -31,6 +31,33 @@ struct TakeoverTests {
         expectDelivery(after: 2)
     }
 
+    @Test func `the times of the last delivery and acknowledgement outlive the leader`() throws {
+        rig.publish("a")
+        rig.create()
+        rig.pull(1)
+        rig.wait(milliseconds: 2_500)
+        #expect(rig.ack(1))
+        try rig.flush()
+        let before = [rig.info.lastDelivery, rig.info.lastAck].compactMap { $0?.rawValue }
+        rig.wait(milliseconds: 5_000)
+        try rig.failOver()
+        let after = [rig.info.lastDelivery, rig.info.lastAck].compactMap { $0?.rawValue }
+        #expect(after.count == 2 && after == before.map { $0 - $0 % FakeHost.second })
+    }
+
+    @Test func `the positions after a purge outlive the leader, and skip no message`() throws {
+        rig.publish("a", "b", "a", "b", "a")
+        rig.create { $0.filterSubject = "a" }
+        rig.pull(1)
+        rig.delete(1..<2)
+        rig.delete(3..<4)
+        rig.dispatcher.skipPurged(ofAllFilters: true, rig.host)
+        try rig.flush()
+        try rig.failOver()
+        #expect(rig.floor == "c1/s4" && rig.info.delivered.stream == Sequence(4))
+        #expect(rig.pull(9) == ["s5/c2/d1/p0"])
+    }
+
     @Test func `the next record gives such a window its leases`() throws {
         try turnWindowOver()
         #expect(rig.dispatcher.urgency == .soon)

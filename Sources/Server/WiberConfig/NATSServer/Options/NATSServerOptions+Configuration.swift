@@ -45,6 +45,12 @@ extension NATSServerOptions {
         ) {
             cluster.warnings.append("A password is plain text. Use the hash from `wiber passwd`.")
         }
+        if cluster.access.protectsData, httpPort != nil {
+            cluster.warnings.append(
+                "The monitoring port needs a login, except for /healthz. Give tools such as the"
+                    + " Prometheus exporter a URL of the form http://USER:PASSWORD@HOST:PORT."
+            )
+        }
         try self.cluster.apply(to: &cluster, serverName: serverName)
         do {
             if let remotesFile {

@@ -14,6 +14,7 @@ extension OptionBlock {
         .honored("https", "As `http`, with the certificate of the `tls` block."),
         .honored("https_port", "As `http_port`, with the certificate of the `tls` block."),
         .honored("http_api", "Serve the whole HTTP API without users. Only Wiber has this key."),
+        .honored("remotes_file", "A YAML file with `remotes`. Only Wiber has this key."),
         .ignored("http_base_path", "The monitoring pages are always directly below `/`."),
         .honored("tls", "TLS on the client port.", .tls),
         .honored("allow_non_tls", "Also accept clients without TLS."),

@@ -65,8 +65,11 @@ package final class Readiness {
         guard groups.meta.leader != nil else {
             return explained("the meta group has no leader") + ". " + RecoveryAdvice.lostMajority
         }
-        guard meta.state.node(shard.selfID) != nil else {
+        guard let own = meta.state.node(shard.selfID) else {
             return "this node is joining the cluster and waiting for the meta log"
+        }
+        guard own.tags == shard.configuration.tags || own.isLeaving else {
+            return "this node has not registered its tags yet"
         }
         if let reason = discovery.problem { return reason }
         guard topicSync.areTopicsKnown, !topicSync.isCreatingConfiguredTopics else {

@@ -5,9 +5,11 @@ import Glibc
 /// The ports are below the kernel's ephemeral range. Otherwise an outgoing connection could take a
 /// node's port while that node is down.
 enum FreePorts {
-    /// `./dev check` runs these tests in two processes, which must not choose the same port.
-    private static let range =
-        getenv("WIBER_LOW_PORTS") == nil ? 20_000..<32_000 : 15_000..<20_000
+    /// `./dev check` runs these tests in several processes, which must not choose the same port.
+    private static let range: Range<Int> = {
+        let part = getenv("WIBER_TEST_PART").flatMap { Int(String(cString: $0)) } ?? 0
+        return part == 0 ? 20_000..<32_000 : 20_000 - 4_000 * part..<24_000 - 4_000 * part
+    }()
 
     static func take(_ count: Int) throws -> [Int] {
         var ports: [Int] = []

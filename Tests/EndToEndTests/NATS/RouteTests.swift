@@ -61,6 +61,11 @@ extension EndToEnd {
             try servers.start(0)
             try servers.awaitCluster(of: 0, 1, 2)
             try servers.awaitFirstMessage(through: 0)
+            try eventually("the old s0 has no more replicas", within: .seconds(60)) {
+                let status = ["cluster", "status", "--server", "127.0.0.1:\(servers.port(1))"]
+                let command = try Command.wiber(status)
+                return command.isSuccess && !command.output.contains("leaving")
+            }
 
             try servers.kill(2)
             try servers.wipe(2)
@@ -77,7 +82,8 @@ extension EndToEnd {
             let servers = try RoutedServers(3)
             let (single, port) = try servers.dropIn.start("-js", "-sd", "store2")
             let client = try NATSSocket(port: port)
-            try client.send("SUB r 1\r\nPUB $JS.API.STREAM.CREATE.orders r 2\r\n{}\r\n")
+            try client.send("SUB r 1\r\nPUB $JS.API.STREAM.CREATE.orders r 17\r\n")
+            try client.send(#"{"name":"orders"}"# + "\r\n")
             try eventually("the stream") { try client.line().contains(#""created":"#) }
             try client.send("PUB orders r 1\r\na\r\n")
             try eventually("the message") { try client.line().contains(#""seq":1"#) }

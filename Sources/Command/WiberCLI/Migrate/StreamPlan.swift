@@ -37,6 +37,13 @@ struct StreamPlan {
         for consumer in all where !consumer.isMoved {
             notes.append("Consumer \(consumer.name) is temporary or internal, and is not moved.")
         }
+        for consumer in consumers where consumer.unacknowledged > 0 {
+            let open = Units.count(consumer.unacknowledged, "unacknowledged message")
+            notes.append(
+                "Consumer \(consumer.name) has \(open). After a cut-over now, it would continue at"
+                    + " the oldest, and deliver the later messages again."
+            )
+        }
         check()
     }
 

@@ -114,6 +114,7 @@ final class Greeter: @unchecked Sendable {
         greeting.hasJetStream = hasJetStream
         greeting.isHostCertain = settings.advertised != nil
         greeting.contacts = table.contacts(at: .now())
+        greeting.hasSilentRoute = !table.silentRoutes(at: .now()).isEmpty
         return greeting
     }
 

@@ -14,7 +14,7 @@ import WiberShardContext
 ///     15    4     length  of the rest: 0 ... lengthMax
 ///     19    4+n   refusal        if it is not empty, the message ends here
 ///     …     1     flags          1 isLink, 2 hasJetStream, 4 isHostCertain, 8 isEmpty,
-///                                16 hasTemporaryStore
+///                                16 hasTemporaryStore, 32 hasSilentRoute
 ///     …     8     process
 ///     …     32    store, cluster
 ///     …     4+n   clusterName, name, peer address and client address, the last two as host:port
@@ -49,6 +49,8 @@ struct RouteGreeting: Equatable, Sendable {
     var isHostCertain = false
     /// Whether the connection becomes a peer link, and does not close after the reply.
     var isLink = false
+    /// Whether one of the sender's routes has not replied, and so may lead to a node with data.
+    var hasSilentRoute = false
     var contacts: [Contact] = []
     var credentials: RouteSettings.Credentials?
 
@@ -59,7 +61,10 @@ struct RouteGreeting: Equatable, Sendable {
     var encoded: ByteBuffer {
         var bytes: [UInt8] = []
         bytes.appendString("")
-        let flags = [isLink, hasJetStream, isHostCertain, node.isEmpty, node.hasTemporaryStore]
+        let flags = [
+            isLink, hasJetStream, isHostCertain, node.isEmpty, node.hasTemporaryStore,
+            hasSilentRoute,
+        ]
         bytes.append(flags.reversed().reduce(0) { $0 << 1 | ($1 ? 1 : 0) })
         bytes.appendInteger(process)
         for id in [node.store, node.cluster] { id.encode(into: &bytes) }
@@ -137,7 +142,9 @@ struct RouteGreeting: Equatable, Sendable {
         (greeting.node.cluster, greeting.clusterName) = (cluster, clusterName)
         (greeting.isLink, greeting.hasJetStream) = (flags & 1 != 0, flags & 2 != 0)
         (greeting.isHostCertain, greeting.node.isEmpty) = (flags & 4 != 0, flags & 8 != 0)
-        greeting.node.hasTemporaryStore = flags & 16 != 0
+        (greeting.node.hasTemporaryStore, greeting.hasSilentRoute) = (
+            flags & 16 != 0, flags & 32 != 0
+        )
         for _ in 0..<(try reader.integer(UInt8.self)) {
             greeting.contacts.append(try contact(&reader))
         }

@@ -201,6 +201,11 @@ struct RouteTable {
 
     // MARK: Founding
 
+    /// The routes that have not replied recently.
+    func silentRoutes(at now: NIODeadline) -> [HostPort] {
+        routes.map(\.address).filter { answer(at: $0, now) == nil }
+    }
+
     /// The reason why this empty node must not found a cluster now, or `nil` if it must.
     ///
     /// Only replies count, because a node records the sender of a greeting before it replies. Of two
@@ -212,9 +217,7 @@ struct RouteTable {
             return "A cluster exists on \(members.joined(separator: ", ")). Its leader adds this"
                 + " node once a majority of the cluster is up."
         }
-        let silent =
-            routes.filter { answer(at: $0.address, now) == nil }.map { "\($0.address)" }
-            + names.filter { !isAnswering($0, now) }
+        let silent = silentRoutes(at: now).map { "\($0)" } + names.filter { !isAnswering($0, now) }
         guard silent.isEmpty else {
             return "No reply from \(silent.joined(separator: ", ")). A new cluster needs all of its"
                 + " routes and nodes, because any of them may have data."
@@ -222,6 +225,9 @@ struct RouteTable {
         guard names.count + 1 >= founderCount else {
             return "Found \(names.count + 1) of \(founderCount) nodes. Start the others, or set"
                 + " WIBER_CLUSTER_SIZE to the number of nodes."
+        }
+        if let name = names.first(where: { nodes[$0]?.last?.greeting.hasSilentRoute == true }) {
+            return "Node \(name) has no reply from one of its routes. Its log names that route."
         }
         return names.first.flatMap { $0 < ownName ? "Node \($0) founds the cluster." : nil }
     }

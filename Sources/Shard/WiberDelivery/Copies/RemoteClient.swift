@@ -13,9 +13,9 @@ final class RemoteClient {
     /// The copiers that wait for a reply, by the ID of their request.
     private var copiers: [UInt64: Copier] = [:]
     /// The reads that have not started, by remote.
-    private var waiting: [String: [RemoteRead]] = [:]
+    private var waiting: [ByteString: [RemoteRead]] = [:]
     /// The remote of each read that the host performs, even if it was cancelled.
-    private var running: [UInt64: String] = [:]
+    private var running: [UInt64: ByteString] = [:]
     private var readCount: UInt64 = 0
     private var failureCount: UInt64 = 0
 
@@ -24,13 +24,13 @@ final class RemoteClient {
     /// Starts a read, or queues it; the copier gets one reply unless it cancels the request.
     func send(_ read: RemoteRead, for copier: Copier) {
         copiers[read.request.request] = copier
-        waiting[read.remote, default: []].append(read)
-        startNext(at: read.remote)
+        waiting[copier.origin.remote, default: []].append(read)
+        startNext(at: copier.origin.remote)
     }
 
     func cancel(_ request: UInt64) {
         guard !copiers.isEmpty, let copier = copiers.removeValue(forKey: request) else { return }
-        let remote = copier.origin.remote.text
+        let remote = copier.origin.remote
         waiting[remote]?.removeAll { $0.request.request == request }
         startNext(at: remote)
     }
@@ -43,7 +43,7 @@ final class RemoteClient {
         copiers.removeValue(forKey: answer.reply.request)?.receive(answer)
     }
 
-    private func startNext(at remote: String) {
+    private func startNext(at remote: ByteString) {
         if waiting[remote]?.isEmpty == false,
             running.values.count(where: { $0 == remote }) < Self.runningMax,
             let read = waiting[remote]?.removeFirst()

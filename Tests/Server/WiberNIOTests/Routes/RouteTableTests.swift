@@ -68,6 +68,7 @@ private struct Network {
 
     private func own(_ node: Int) -> RouteGreeting {
         var own = greeting(node, knowing: tables[node].contacts(at: now))
+        own.hasSilentRoute = !tables[node].silentRoutes(at: now).isEmpty
         own.node.isEmpty = !founders.contains(node)
         return own
     }

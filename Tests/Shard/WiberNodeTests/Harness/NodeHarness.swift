@@ -404,11 +404,7 @@ final class NodeHarness {
             }
         case .runIDs(let token, let job): runIDs(nodeIndex, token, job)
         case .runArchive(let token, let job): runArchive(nodeIndex, token, job)
-        case .readRemote(let read):
-            onMachine(nodeIndex, after: microseconds(50...2_000)) { harness, _ in
-                let reply = RemoteReply(to: read, problem: .unknownRemote)
-                harness.handle(nodeIndex, .remoteRead(reply))
-            }
+        case .readRemote(let read): refuse(nodeIndex, read)
         case .trace(let event):
             let facts = event.metadata.map { "\($0.0)=\($0.1)" }.joined(separator: " ")
             note(nodeIndex, "\(event.message) \(facts)")
@@ -419,6 +415,12 @@ final class NodeHarness {
             note(nodeIndex, "stopped")
             ended(nodeIndex)
             resetLinks(of: nodeIndex)
+        }
+    }
+
+    private func refuse(_ nodeIndex: Int, _ read: RemoteRead) {
+        onMachine(nodeIndex, after: microseconds(50...2_000)) { harness, _ in
+            harness.handle(nodeIndex, .remoteRead(RemoteReply(to: read, problem: .unknownRemote)))
         }
     }
 

@@ -22,7 +22,7 @@ struct StreamLifecycleTests {
         let cluster = NodeHarness.stream(nodes: 3)
         for node in 0..<3 {
             let created = cluster.streams("CREATE.T\(node)", #"{"name":"T\#(node)"}"#, at: node)
-            #expect(created.contains(#""cluster":{"leader":"n"#), "\(created)")
+            #expect(created.contains(#/"cluster":\{"name":"\w+","leader":"n/#), "\(created)")
             #expect(!created.contains(#""replicas":["#), "\(created)")
         }
         let single = NodeHarness.stream()

@@ -81,6 +81,7 @@ struct RecordTests {
         }
         var writer = RecordWriter()
         rig.dispatcher.writeChanges(to: &writer, rig.host)
-        #expect(writer.pieces.map(\.count) == [94])
+        // The record with the time of the acknowledgements has 25 bytes.
+        #expect(writer.pieces.map(\.count) == [94 + 25])
     }
 }

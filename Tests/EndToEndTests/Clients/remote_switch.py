@@ -178,6 +178,7 @@ async def main():
     await load.advance(30)
     wiber = await connect(WIBER)
     assert "FULL: allow_atomic is dropped" in await run(plan)
+    assert "has no stream JOB." in await run(plan.strip() + " --exclude JOB", status=1)
     assert not (await api(wiber, "STREAM.NAMES"))["streams"]
 
     interrupted = await begin(copy)
@@ -204,6 +205,8 @@ async def main():
     assert "Moved" not in await run(finish.strip() + " --quick")
     assert "billing" in await run(inspect)
     await check(old, wiber, load)
+    await old.jetstream(timeout=20).publish("jobs.late", b"0")
+    assert "looks like an earlier copy" in await run(f"{plan.strip()} --stream JOBS", status=1)
 
 
 asyncio.run(main())

@@ -64,10 +64,18 @@ extension EndToEnd {
             try east.node.startAndWait()
             try onEast("wiber pub orders.new 4 -H Nats-Msg-Id:4")
             try shows("Read up to +4$")
+            try onEast("wiber kv add config && wiber kv put config a 1 && wiber kv put config b 2")
+            try onEast("wiber kv purge config a --yes")
+            try west.succeed("wiber topic add KV_config --mirror KV_config --remote east")
+            try eventually("the bucket", within: .seconds(60)) {
+                try west.shell("wiber topic info KV_config | grep -E 'Read up to +3$'").isSuccess
+            }
             let messages = "wiber topic view orders --json"
             try onEast("\(messages) > \(west.folder.path)/east.json")
             try east.node.kill()
             try west.succeed("wiber topic promote orders --subjects 'orders.>'")
+            try west.succeed("wiber topic promote KV_config && wiber kv put config c 3")
+            try west.succeed("wiber kv get config b && wiber kv purge config b --yes")
             try west.nodes[0].kill()
             try west.startAll()
             func stored(_ json: String) -> [Substring] {

@@ -77,9 +77,14 @@ extension EndToEnd {
             let open = try FileManager.default.contentsOfDirectory(atPath: folder).compactMap {
                 try? FileManager.default.destinationOfSymbolicLink(atPath: "\(folder)/\($0)")
             }
-            let table = try String(contentsOfFile: "/proc/net/" + name, encoding: .utf8)
-            return table.split(separator: "\n").map { $0.split(separator: " ") }
-                .count { $0[3] == "0A" && open.contains("socket:[\($0[9])]") }
+            // The kernel returns the table in pages, and can repeat or skip a row between two.
+            var found: Set<Substring> = []
+            for _ in 0..<3 {
+                let table = try Command.run(["/bin/cat", "/proc/net/" + name]).output
+                let rows = table.split(separator: "\n").map { $0.split(separator: " ") }
+                found.formUnion(rows.filter { $0[3] == "0A" }.map { $0[9] })
+            }
+            return found.count { open.contains("socket:[\($0)]") }
         }
 
         @Test func `a plain server has one port, no JetStream, and leaves nothing behind`() throws {

@@ -122,12 +122,14 @@ struct MigrationOptions: ParsableArguments {
                     target: target.jetStream,
                     report: MigrationReport(format: client.output)
                 )
-                let names = stream.isEmpty ? try await origin.streamNames() : stream
-                let items = try await migration.survey(names.filter { !exclude.contains($0) })
+                let names = try await origin.explained(as: remote) {
+                    try await origin.streamNames(chosen: stream, excluded: exclude)
+                }
+                let items = try await migration.survey(names)
                 migration.report.show(items)
                 guard items.allSatisfy(\.plan.obstacles.isEmpty) else {
                     throw ClientError.refused(
-                        "Some streams cannot move. Change them, or leave them out with --exclude."
+                        "Some streams cannot move. Follow the advice above, or leave them out with --exclude."
                     )
                 }
                 try await step(migration, items)
@@ -140,7 +142,9 @@ struct MigrationOptions: ParsableArguments {
         do {
             remotes = try ClusterConfiguration.remotes(in: config)
         } catch {
-            throw ClientError.refused("\(error)")
+            throw ClientError.refused(
+                "\(error)\n--config needs the nodes' cluster.yaml, or their `remotes_file`."
+            )
         }
         guard let settings = remotes.first(where: { $0.name == remote }) else {
             throw ClientError.refused("\(config) has no remote '\(remote)'. Add it to `remotes`.")

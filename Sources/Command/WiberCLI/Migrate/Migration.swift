@@ -34,13 +34,13 @@ struct Migration {
     func survey(_ names: [String]) async throws -> [Item] {
         var items: [Item] = []
         for name in names {
-            var plan = try await origin.plan(name)
-            let stage = try await stage(of: plan)
-            if stage == .taken {
-                plan.obstacles.append(
-                    "This cluster has a topic of that name, which is not a complete copy."
-                )
+            var plan = try await origin.explained(as: remote) {
+                let plan = try await origin.plan(name)
+                try await origin.checkRead(of: plan)
+                return plan
             }
+            let stage = try await stage(of: plan)
+            if stage == .taken { plan.obstacles.append(try await conflict(with: plan)) }
             if stage != .moved, let other = try await topic(overlapping: plan) {
                 plan.obstacles.append("Its subjects overlap those of topic \(other).")
             }
@@ -58,6 +58,25 @@ struct Migration {
         let last = info.object("state")?.number("last_seq") ?? 0
         guard last >= plan.lastSequence else { return .taken }
         return try await wasPromoted(plan) ? .moved : .taken
+    }
+
+    /// Explains why the topic with a stream's name is not its copy, and what to do.
+    private func conflict(with plan: StreamPlan) async throws -> String {
+        let info = try await target.describe(stream: plan.name)
+        let removal = "`wiber topic rm \(plan.name)`"
+        guard info?.object("config")?.object("mirror") == nil else {
+            return
+                "This cluster has a mirror of that name with another origin. Delete it with \(removal)."
+        }
+        guard try await wasPromoted(plan) else {
+            return "This cluster has another topic of that name. If it has no data that you need,"
+                + " delete it with \(removal)."
+        }
+        let last = info?.object("state")?.number("last_seq") ?? 0
+        return "The topic here looks like an earlier copy that ends at sequence \(last), but the"
+            + " origin has stored messages up to \(plan.lastSequence). Stop the origin's"
+            + " publishers. If no client has written here, delete the topic with \(removal)."
+            + " Otherwise publish the missing messages again."
     }
 
     /// Whether an ordinary topic has the origin's consumers and its oldest message.

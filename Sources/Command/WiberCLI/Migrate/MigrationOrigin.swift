@@ -1,5 +1,6 @@
 import WiberAdminClient
 import WiberClient
+import WiberRemote
 
 /// The deployment that a migration reads, to which it sends only requests that change nothing.
 struct MigrationOrigin {
@@ -7,8 +8,37 @@ struct MigrationOrigin {
     /// The number of replicas that replaces each stream's own, if any.
     let replicas: UInt64?
 
-    func streamNames() async throws -> [String] {
-        try await jetStream.names("STREAM.NAMES", field: "streams")
+    /// Returns the `chosen` streams, or all but the `excluded` ones, and refuses unknown names.
+    func streamNames(chosen: [String], excluded: [String]) async throws -> [String] {
+        let all = try await jetStream.names("STREAM.NAMES", field: "streams")
+        if let unknown = (chosen + excluded).first(where: { !all.contains($0) }) {
+            throw ClientError.refused(
+                "The origin has no stream \(unknown). `wiber migrate plan` without --stream and"
+                    + " --exclude lists its streams."
+            )
+        }
+        return (chosen.isEmpty ? all : chosen).filter { !excluded.contains($0) }
+    }
+
+    /// Runs requests to the origin, and says so if the origin refuses one.
+    func explained<Value>(as remote: String, _ body: () async throws -> Value) async throws -> Value
+    {
+        do {
+            return try await body()
+        } catch let error as WiberError where error.code == .permissionDenied {
+            throw ClientError.refused(
+                "The remote \(remote) has refused a request. \(error.message) Give the remote's"
+                    + " user the permissions in docs/how-to/switch-from-nats-server.md."
+            )
+        }
+    }
+
+    /// Throws if this user may not read the stream's messages.
+    func checkRead(of plan: StreamPlan) async throws {
+        let stream = RemoteStream(plan.name, on: jetStream)
+        _ = try await StreamCursor.retrying {
+            try await stream.message(from: plan.lastSequence &+ 1)
+        }
     }
 
     /// Reads the settings and the state of a stream and of its consumers.

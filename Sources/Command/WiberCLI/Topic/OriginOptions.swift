@@ -1,4 +1,5 @@
 import ArgumentParser
+import WiberClient
 
 /// The options that make a new topic a mirror, or give it sources.
 struct OriginOptions: ParsableArguments {
@@ -35,9 +36,18 @@ struct OriginOptions: ParsableArguments {
         return source.isEmpty ? [:] : ["sources": source.map(origin)]
     }
 
+    /// The settings with which the mirror of a bucket deletes old values as its origin does.
+    var defaults: [String: Any] {
+        guard let kind = mirror.flatMap(Bucket.Kind.init(topic:)) else { return [:] }
+        let history =
+            kind == .keyValue ? ["retention.max_per_subject": Bucket.Configuration.historyMax] : [:]
+        return (history as [String: Any]).merging(["rollup": true]) { $1 }
+    }
+
     /// A sentence that names the origins, or `nil` if there are none.
     var note: String? {
-        if let mirror { return " It mirrors \(mirror)." }
-        return source.isEmpty ? nil : " It copies from \(source.joined(separator: ", "))."
+        let end = remote.map { " of the remote \($0). Check it with `wiber topic info`." } ?? "."
+        if let mirror { return " It mirrors \(mirror)\(end)" }
+        return source.isEmpty ? nil : " It copies from \(source.joined(separator: ", "))\(end)"
     }
 }

@@ -8,11 +8,13 @@ extension TopicCommand {
             abstract: "Turn a mirror into an ordinary topic.",
             discussion: """
                 The topic keeps its messages, stops copying and accepts publishes. This cannot be \
-                undone. It recognizes duplicates of the messages in its deduplication window.
+                undone. It recognizes duplicates of the messages in its deduplication window. \
+                A topic named KV_NAME or OBJ_NAME gets the subjects and the settings of a bucket.
 
                 Examples:
                   wiber topic promote orders-copy
-                  wiber topic promote KV_settings --subjects '$KV.settings.>'
+                  wiber topic promote orders --subjects 'orders.>,returns.>'
+                  wiber topic promote KV_settings
                 """
         )
         @Argument(help: "The mirror.") var topic: ProtocolToken
@@ -36,16 +38,21 @@ extension TopicCommand {
         }
 
         private func promote(on server: WiberClient) async throws {
+            let bucket = Bucket.Kind(topic: topic.text).flatMap { kind in
+                let name = String(topic.text.dropFirst(kind.topicPrefix.count))
+                return try? Bucket(kind, name, in: server.jetStream)
+            }
             do {
                 try await server.jetStream.topic(topic.text).update { settings in
                     guard settings.mirror != nil else {
                         throw ClientError.refused("Topic \(topic) is not a mirror.")
                     }
                     settings.mirror = nil
-                    settings.subjects =
-                        subjects?.split(separator: ",").map(String.init) ?? [
-                            topic.text, "\(topic.text).>",
-                        ]
+                    settings.subjects = [topic.text, "\(topic.text).>"]
+                    bucket?.makeWritable(&settings)
+                    if let subjects {
+                        settings.subjects = subjects.split(separator: ",").map(String.init)
+                    }
                 }
             } catch let error as WiberError where !error.mayBeStored {
                 guard let reason = error.serverDescription else { throw error }

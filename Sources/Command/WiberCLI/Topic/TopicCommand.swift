@@ -56,7 +56,8 @@ struct TopicCommand: ParsableCommand {
 
         func run() async throws {
             let body = limits.body(
-                adding: ["name": topic.text, "replicas": replicas, "dedup.by": dedup]
+                adding: ["name": topic.text, "replicas": replicas, "dedup.by": dedup],
+                defaults: origins.defaults
             ).merging(origins.body) { $1 }
             try await client.post("/api/topics", body) { line in
                 if let note = origins.note { return "Created topic \(topic)." + note }

@@ -123,9 +123,12 @@ struct TopicLimits: ParsableArguments {
     }
 
     /// The settings that were passed, and `others`, in the form that the HTTP API accepts.
-    func body(adding others: [String: Any?] = [:]) -> [String: Any] {
+    ///
+    /// `defaults` has values for the settings that were not passed.
+    func body(adding others: [String: Any?] = [:], defaults: [String: Any] = [:]) -> [String: Any] {
         var body: [String: Any] = [:]
-        for case (let path, let value?) in settings.merging(others, uniquingKeysWith: { $1 }) {
+        let passed = settings.merging(others) { $1 }.compactMapValues { $0 }
+        for (path, value) in defaults.merging(passed, uniquingKeysWith: { $1 }) {
             let keys = path.components(separatedBy: ".")
             let block = body[keys[0]] as? [String: Any] ?? [:]
             body[keys[0]] = keys.count == 1 ? value : block.merging([keys[1]: value]) { $1 }

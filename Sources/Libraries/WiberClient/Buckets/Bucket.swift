@@ -18,7 +18,15 @@ public struct Bucket: Sendable, CustomStringConvertible {
         /// The term for a bucket of this kind, such as `object bucket`.
         public var description: String { self == .keyValue ? "key-value bucket" : "object bucket" }
 
-        var topicPrefix: String { self == .keyValue ? "KV_" : "OBJ_" }
+        /// The kind of bucket that clients expect in a topic of this name, if any.
+        package init?(topic: String) {
+            guard let kind = Self.allCases.first(where: { topic.hasPrefix($0.topicPrefix) }) else {
+                return nil
+            }
+            self = kind
+        }
+
+        package var topicPrefix: String { self == .keyValue ? "KV_" : "OBJ_" }
         var subjectPrefix: String { self == .keyValue ? "$KV." : "$O." }
     }
 
@@ -87,21 +95,23 @@ public struct Bucket: Sendable, CustomStringConvertible {
     /// Deletes the bucket with all of its contents.
     public func delete() async throws { try await explained { try await topic.delete() } }
 
-    /// Creates the bucket, or does nothing if it exists with the same configuration.
-    package func create(_ configuration: Configuration) async throws {
-        let filters = kind == .keyValue ? [">"] : ["C.>", "M.>"]
-        var settings = Topic.Configuration(
-            name: topic.name,
-            subjects: filters.map { subjectPrefix + $0 }
-        )
+    /// Gives a topic the subjects and the settings that clients need to write to this bucket.
+    package func makeWritable(_ settings: inout Topic.Configuration) {
+        settings.subjects = (kind == .keyValue ? [">"] : ["C.>", "M.>"]).map { subjectPrefix + $0 }
         settings.discard = .new
         settings.allowsRollup = true
         settings.allowsDirectGet = true
-        if kind == .keyValue {
-            settings.maxMessagesPerSubject = 1
-            settings.deniesDelete = true
-            settings.allowsMessageTimeToLive = true
-        }
+        guard kind == .keyValue else { return }
+        settings.maxMessagesPerSubject = settings.maxMessagesPerSubject ?? Configuration.historyMax
+        settings.deniesDelete = true
+        settings.allowsMessageTimeToLive = true
+    }
+
+    /// Creates the bucket, or does nothing if it exists with the same configuration.
+    package func create(_ configuration: Configuration) async throws {
+        var settings = Topic.Configuration(name: topic.name, subjects: [])
+        settings.maxMessagesPerSubject = kind == .keyValue ? 1 : nil
+        makeWritable(&settings)
         try configuration.apply(to: &settings, of: kind, replacing: Configuration(name: name))
         _ = try await explained { try await jetStream.createTopic(settings) }
     }

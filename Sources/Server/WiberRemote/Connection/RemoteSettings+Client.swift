@@ -22,9 +22,23 @@ extension RemoteSettings {
                 handshakeFirst: $0.isHandshakeFirst
             )
         }
-        let client = try await WiberClient.connect(urls.joined(separator: ","), options: options)
-        return JetStream(client, domain: domain)
+        do {
+            let client = try await WiberClient.connect(
+                urls.joined(separator: ","),
+                options: options
+            )
+            return JetStream(client, domain: domain)
+        } catch var error as WiberError {
+            for (option, key) in Self.keys { error.message.replace(option, with: key) }
+            throw error
+        }
     }
+
+    /// The client's options that its errors name, and the keys that set them for a remote.
+    private static let keys = [
+        ("caFile", "ca_file"), ("certificateFile", "cert_file"), ("keyFile", "key_file"),
+        ("handshakeFirst", "handshake_first"), ("the client's options", "the remote's settings"),
+    ]
 
     private static func credentials(_ login: Login) throws -> Credentials {
         switch login {

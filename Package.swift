@@ -375,7 +375,8 @@ targets += folder(
             [
                 "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
                 "WiberConfig", "WiberCredentials", "WiberDedup", "WiberHTTP", "WiberJSON",
-                "WiberLog", "WiberNIO", "WiberNode", "WiberRemote", "WiberShardContext", "WiberSubject",
+                "WiberLog", "WiberNIO", "WiberNode", "WiberRemote", "WiberShardContext",
+                "WiberSubject",
                 "Hummingbird", "Logging", "UnixSignals",
             ]
         ),
@@ -525,7 +526,8 @@ targets += folder(
                 "WiberClient", "WiberClientProtocols", "WiberConfig", "WiberConsole",
                 "WiberConsumer", "WiberCredentials", "WiberHTTP", "WiberJSON", "WiberJetStream",
                 "WiberLog", "WiberMeta", "WiberNIO", "WiberNode", "WiberPeerProtocol",
-                "WiberProcess", "WiberRemote", "WiberServer", "WiberShardContext", "WiberSim", "WiberTime",
+                "WiberProcess", "WiberRemote", "WiberServer", "WiberShardContext", "WiberSim",
+                "WiberTime",
                 "ArgumentParser", "HTTPTypes", "Hummingbird", "NIOCore", "NIOPosix", "UnixSignals",
             ]
         ),

@@ -376,8 +376,7 @@ targets += folder(
                 "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
                 "WiberConfig", "WiberCredentials", "WiberDedup", "WiberHTTP", "WiberJSON",
                 "WiberLog", "WiberNIO", "WiberNode", "WiberRemote", "WiberShardContext",
-                "WiberSubject",
-                "Hummingbird", "Logging", "UnixSignals",
+                "WiberSubject", "Hummingbird", "Logging", "UnixSignals",
             ]
         ),
         library(
@@ -527,8 +526,8 @@ targets += folder(
                 "WiberConsumer", "WiberCredentials", "WiberHTTP", "WiberJSON", "WiberJetStream",
                 "WiberLog", "WiberMeta", "WiberNIO", "WiberNode", "WiberPeerProtocol",
                 "WiberProcess", "WiberRemote", "WiberServer", "WiberShardContext", "WiberSim",
-                "WiberTime",
-                "ArgumentParser", "HTTPTypes", "Hummingbird", "NIOCore", "NIOPosix", "UnixSignals",
+                "WiberTime", "ArgumentParser", "HTTPTypes", "Hummingbird", "NIOCore", "NIOPosix",
+                "UnixSignals",
             ]
         ),
         executable(

@@ -236,9 +236,10 @@ public enum PublishOutcome: UInt8, Sendable, CaseIterable {
     case lamportInvalid = 62
     /// Not stored: the clock policy is strict, and the clocks do not agree.
     case clockUntrusted = 63
-
-    /// Whether the error quotes a value, which ``ForwardRun/detail`` carries.
-    public var hasDetail: Bool { self == .idConflict || self == .rollupInvalid }
+    /// Not stored: a `FeatureError`, whose raw value takes the place of the sequence.
+    case rejected = 70
+    /// Not stored: an earlier message on which the publish depends is still being loaded.
+    case messageLoading = 71
 }
 
 /// Consecutive publishes of a batch with the same outcome and consecutive sequences.
@@ -251,7 +252,7 @@ public struct ForwardRun: Sendable, Equatable {
     public var outcome: PublishOutcome
     /// The clocks of a single message whose publisher asked for them.
     public var stamp: LogicalTime?
-    /// The last message's ID or the invalid header value, if the outcome has such a detail.
+    /// The value that an error quotes, or for one stored publish, that of its counter or batch.
     public var detail = ""
     /// The maximum length of ``detail``, in bytes.
     public static let detailLengthMax = 1_024

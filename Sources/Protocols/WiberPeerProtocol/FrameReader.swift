@@ -229,12 +229,13 @@ public struct FrameReader: Sendable {
             guard let outcome = PublishOutcome(rawValue: code) else {
                 throw .invalid(field: "outcome", value: UInt64(code))
             }
-            let stamp = try reader.integer(UInt8.self) == 0 ? nil : try logicalTime(&reader)
-            guard stamp == nil || count == 1 else {
+            let flags = try reader.integer(UInt8.self)
+            let stamp = flags & 1 == 0 ? nil : try logicalTime(&reader)
+            guard flags == 0 || count == 1 else {
                 throw .invalid(field: "count", value: UInt64(count))
             }
             var run = ForwardRun(first: first, count: count, outcome: outcome, stamp: stamp)
-            if outcome.hasDetail {
+            if flags & 2 != 0 {
                 run.detail = try reader.string(limit: ForwardRun.detailLengthMax)
             }
             runs.append(run)

@@ -219,9 +219,9 @@ public enum FrameWriter {
             bytes.appendInteger(run.first.rawValue)
             bytes.appendInteger(run.count)
             bytes.append(run.outcome.rawValue)
-            bytes.append(run.stamp == nil ? 0 : 1)
+            bytes.append((run.stamp == nil ? 0 : 1) | (run.detail.isEmpty ? 0 : 2))
             if let stamp = run.stamp { write(stamp, &bytes) }
-            if run.outcome.hasDetail { bytes.appendString(run.detail) }
+            if !run.detail.isEmpty { bytes.appendString(run.detail) }
         }
     }
 }

@@ -33,6 +33,7 @@ package final class Broker {
     package let relocator: Relocator
     package let indexer: SubjectIndexer
     package let purger: Purger
+    package let timers: TimerWriter
     package let messages: MessageReader
     package let admin: AdminService
     package let copies: CopyWriter
@@ -74,6 +75,7 @@ package final class Broker {
         relocator = Relocator(lower, commits, consumerLog)
         indexer = SubjectIndexer(lower, commits)
         purger = Purger(lower, commits, archive)
+        timers = TimerWriter(lower, commits, admission, purger)
         restorer = Restorer(lower, commits, consumerLog, purger)
         messages = MessageReader(lower, archive)
         admin = AdminService(lower, backups, messages)
@@ -86,7 +88,7 @@ package final class Broker {
     package func connect(to interest: any InterestOracle) { admission.interest = interest }
 
     /// The components with state for each topic that other targets cannot name.
-    package var privateComponents: [any TopicComponent] { [admission, restorer] }
+    package var privateComponents: [any TopicComponent] { [admission, restorer, timers] }
 
     // MARK: - Group events
 
@@ -94,6 +96,7 @@ package final class Broker {
     /// are due.
     package func endTurn(of slot: GroupSlot) {
         consumerLog.load(slot)
+        timers.advance(slot)
         publisher.flush(slot)
         backups.endTurn(of: slot)
         restorer.advance(slot)
@@ -171,7 +174,7 @@ package final class Broker {
         [
             commits.metrics, admission.metrics, publisher.metrics, autoCreation.metrics,
             backups.metrics, archive.metrics, archiver.metrics, retention.metrics, purger.metrics,
-            relocator.metrics, restorer.metrics, messages.metrics, admin.metrics,
+            relocator.metrics, restorer.metrics, messages.metrics, admin.metrics, timers.metrics,
         ].flatMap { $0 }
     }
 }

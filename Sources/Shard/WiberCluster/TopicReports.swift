@@ -134,7 +134,7 @@ package final class TopicReports: TopicComponent {
 
     /// Whether a mirror or a source has an error in ``current(_:)``.
     package func isCopyingStopped(_ slot: GroupSlot) -> Bool {
-        guard groups[slot].configuration.stream.copying.hasOrigins else { return false }
+        guard groups[slot].configuration.copiesMessages else { return false }
         return current(slot)?.origins.contains { $0.problem != nil } ?? false
     }
 

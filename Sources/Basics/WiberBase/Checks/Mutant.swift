@@ -316,6 +316,14 @@ package enum Mutant: String, CaseIterable, Sendable {
     case positionsNotRestated
     /// Entries without messages advance a mirror's log time.
     case mirrorMovesTime
+    /// The messages of an atomic batch are logged in two entries.
+    case batchInTwoChunks
+    /// An increment adds to the last committed value, and misses those that are in progress.
+    case counterFromCommitted
+    /// A timer fires a second before it is due.
+    case timerFiresEarly
+    /// A delayed message or a schedule stays in the log after it has fired.
+    case firedMessageKept
 
     #if Mutants
     /// The active mutant, which is set once at startup.

@@ -2,12 +2,12 @@
 ///
 ///     byte  size  field
 ///     0     1     flags        1 subject, 2 event time, 4 message id, 8 headers, 16 time to live,
-///                              32 internal id, 64 hops
+///                              32 internal id, 64 hops, 128 batch
 ///     1     2+n   subject      length u16, bytes; absent: the topic's name
 ///     …     8     event time   nanoseconds since 1970
 ///     …     2+n   message id   length u16, bytes
 ///     …     4+n   headers      length u32, bytes
-///     …     8     time to live nanoseconds of log time
+///     …     8     time to live nanoseconds of log time; with its highest bit, a timer
 ///     …     2+n   internal id  length u16, bytes
 ///     …     1     hops
 ///     …           payload      the rest
@@ -28,6 +28,8 @@ public struct MessageBody {
     public var internalID: UnsafeRawBufferPointer?
     /// The number of times that topics have republished the message.
     public var hops: UInt8 = 0
+    /// Whether the payload is a list of bodies on their way to the leader, which is never stored.
+    public var isBatch = false
     /// The application's data.
     public var payload: UnsafeRawBufferPointer
 
@@ -38,19 +40,44 @@ public struct MessageBody {
     /// Whether the message has an ID of either kind.
     public var hasID: Bool { id != nil || internalID != nil }
 
+    /// The cluster time at which the leader examines a delayed message or a schedule.
+    ///
+    /// A timer takes the place of the TTL, where it looks like one of more than 292 years.
+    public var timer: Timestamp? {
+        get { timeToLive.flatMap(Self.timer(in:)) }
+        set { timeToLive = newValue.map { min($0.rawValue, Self.timerBit - 1) | Self.timerBit } }
+    }
+
+    /// The longest TTL in nanoseconds, which is 292 years.
+    public static let timeToLiveMax = timerBit - 1
+    private static let timerBit: UInt64 = 1 << 63
+
+    /// Returns the timer that a value of ``timeToLive`` stands for, if any.
+    public static func timer(in timeToLive: UInt64) -> Timestamp? {
+        timeToLive >= timerBit ? Timestamp(timeToLive - timerBit) : nil
+    }
+
+    /// Gives the schedule of another server a timer, so that a leader finds it.
+    public mutating func adoptSchedule() {
+        guard let headers, NATSHeaders.value(of: "Nats-Schedule", in: headers) != nil else {
+            return
+        }
+        timer = .zero
+    }
+
     /// Creates a body that has only a payload.
     public init(payload: UnsafeRawBufferPointer) { self.payload = payload }
 
     /// Decodes a body, which keeps borrowing `bytes`.
     ///
-    /// - Throws: ``CodecError`` for unknown flags or a truncated field.
+    /// - Throws: ``CodecError`` for a truncated field.
     public static func decode(
         _ bytes: UnsafeRawBufferPointer
     ) throws(CodecError) -> MessageBody {
         var reader = ByteReader(bytes)
         let flags = try reader.integer(UInt8.self)
-        guard flags < 128 else { throw .invalid(field: "flags", value: UInt64(flags)) }
         var body = MessageBody(payload: bytes)
+        body.isBatch = flags & 128 != 0
         if flags & 1 != 0 { body.subject = try reader.slice(Int(try reader.integer(UInt16.self))) }
         if flags & eventTimeFlag != 0 { body.eventTime = try reader.identifier() }
         if flags & 4 != 0 { body.id = try reader.slice(Int(try reader.integer(UInt16.self))) }
@@ -80,7 +107,8 @@ public struct MessageBody {
         let flags: UInt8 =
             (subject == nil ? 0 : 1) | (eventTime == nil ? 0 : Self.eventTimeFlag)
             | (id == nil ? 0 : 4) | (headers == nil ? 0 : 8) | (timeToLive == nil ? 0 : 16)
-        let ownFlags: UInt8 = (internalID == nil ? 0 : 32) | (hops > 0 ? 64 : 0)
+        let ownFlags: UInt8 =
+            (internalID == nil ? 0 : 32) | (hops > 0 ? 64 : 0) | (isBatch ? 128 : 0)
         bytes.append(flags | ownFlags)
         if let subject {
             bytes.appendInteger(UInt16(subject.count))

@@ -11,6 +11,17 @@ public enum NATSHeaders {
         valueOrEmpty(of: key, in: headers).flatMap { $0.isEmpty ? nil : $0 }
     }
 
+    /// The same as ``value(of:in:)``, as a copy, for a message that may have no headers.
+    public static func bytes(of key: StaticString, in headers: UnsafeRawBufferPointer?) -> [UInt8]?
+    {
+        headers.flatMap { value(of: key, in: $0) }.map { Array($0) }
+    }
+
+    /// The same as ``bytes(of:in:)``, as text.
+    public static func text(of key: StaticString, in headers: UnsafeRawBufferPointer?) -> String? {
+        bytes(of: key, in: headers).map { String(decoding: $0, as: UTF8.self) }
+    }
+
     /// The same as ``value(of:in:)``, but an empty value is returned too.
     public static func valueOrEmpty(
         of key: StaticString,

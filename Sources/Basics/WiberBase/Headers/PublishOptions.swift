@@ -34,10 +34,16 @@ public struct PublishOptions: Sendable {
         case batch
         /// `Nats-Stream-Source`.
         case source
-        /// `Nats-Incr`.
+        /// `Nats-Incr`; this header and the following ones count for ``PublishOptions/usesFeature``.
         case counter
         /// `Nats-Schedule`.
         case schedule
+        /// `Nats-Scheduler`.
+        case scheduler
+        /// `Nats-Schedule-Next`.
+        case scheduleNext
+        /// `Wiber-Delay`.
+        case delay
 
         @inlinable var bit: UInt32 { 1 &<< UInt32(truncatingIfNeeded: rawValue) }
 
@@ -61,12 +67,15 @@ public struct PublishOptions: Sendable {
             case .source: "Nats-Stream-Source"
             case .counter: "Nats-Incr"
             case .schedule: "Nats-Schedule"
+            case .scheduler: "Nats-Scheduler"
+            case .scheduleNext: "Nats-Schedule-Next"
+            case .delay: "Wiber-Delay"
             }
         }
 
         /// Identifies the header of a line.
         fileprivate init?(line: UnsafeRawBufferPointer) {
-            for number in 0...Header.schedule.rawValue {
+            for number in 0...Header.delay.rawValue {
                 guard let header = Header(rawValue: number), case let name = header.name,
                     case let count = name.utf8CodeUnitCount, line.count > count,
                     line[count] == UInt8(ascii: ":"),
@@ -101,6 +110,10 @@ public struct PublishOptions: Sendable {
     /// Whether no header but the ID and the expected topic occurs.
     @inlinable
     public var isPlain: Bool { present.all & ~(Header.id.bit | Header.expectedTopic.bit) == 0 }
+
+    /// Whether the message is an increment, is delayed, or sets or cancels a schedule.
+    @inlinable
+    public var usesFeature: Bool { present.filled >= Header.counter.bit }
 
     /// The trimmed value of a header up to ``Header/lamport``, or `nil` if it is missing or empty.
     ///

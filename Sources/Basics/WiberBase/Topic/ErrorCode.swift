@@ -40,12 +40,8 @@ public enum ErrorCode: String, Sendable, CaseIterable {
     case kept = "KEPT"
     /// The topic does not allow rollups; nothing was stored.
     case rollup = "ROLLUP"
-    /// Atomic batches are not supported; nothing was stored.
-    case batch = "BATCH"
-    /// Counters are not supported; nothing was stored.
-    case counter = "COUNTER"
-    /// Scheduled messages are not supported; nothing was stored.
-    case schedule = "SCHEDULE"
+    /// The publish breaks a rule of delays, schedules, counters or batches; nothing was stored.
+    case rejected = "REJECTED"
     /// The topic is a mirror, or the publish has the header of a source; nothing was stored.
     case copy = "COPY"
     /// The publisher expects another topic; nothing was stored.

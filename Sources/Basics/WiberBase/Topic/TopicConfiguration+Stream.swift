@@ -70,6 +70,20 @@ extension TopicConfiguration {
         public var copying = Copying()
         /// The patterns of stored subjects that the settings do not imply, as of dead letters.
         public var inheritedSubjects: [ByteString] = []
+        /// Whether publishers may store several messages as one atomic batch.
+        public var allowsAtomicBatches = false
+        /// Whether publishers may use fast ingest, which acknowledges many messages at once.
+        public var allowsFastIngest = false
+        /// Whether each subject is a counter, and each publish an increment.
+        public var isCounter = false
+        /// Whether a message can be a schedule, which stores other messages later.
+        public var allowsSchedules = false
+        /// Whether the client asked for asynchronous persistence; messages are synced nevertheless.
+        public var isAsynchronous = false
+        /// Whether the topic holds the delayed messages of another one (decision 67).
+        public var isDelayQueue = false
+        /// Whether such a queue exists for this topic, which only the metadata changes.
+        public var hasDelayQueue = false
 
         /// The highest value of ``firstSequence``, which leaves space for all later sequences.
         public static let firstSequenceMax = UInt64.max / 4 - 1

@@ -23,7 +23,7 @@ struct StreamPlan {
     private static let laterSettings = [
         "subjects", "sources", "subject_transform", "republish", "subject_delete_marker_ttl",
         "max_msgs", "max_bytes", "max_msg_size", "discard", "discard_new_per_subject", "sealed",
-        "deny_delete", "deny_purge",
+        "deny_delete", "deny_purge", "allow_atomic", "allow_batched", "allow_msg_schedules",
     ]
 
     init(_ name: String, info: EncodedObject, consumers all: [ConsumerPlan], replicas: UInt64?) {

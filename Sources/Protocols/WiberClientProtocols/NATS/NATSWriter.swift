@@ -1,5 +1,5 @@
 public import WiberBase
-import WiberJSON
+public import WiberJSON
 
 /// Writes a node's output to a NATS client.
 public enum NATSWriter {
@@ -159,6 +159,8 @@ public enum NATSWriter {
 
     /// Writes the acknowledgement of a stored message: `{"stream":"…","seq":1}`.
     ///
+    /// `value` is that of a counter, and `batch` the batch that the message ends.
+    ///
     /// `stamp` adds `hlc` and `lamport`, as strings because JSON numbers lose precision. Strict
     /// clients reject unknown fields, so only a publisher that sent a `Wiber-` header gets them.
     public static func acknowledgement(
@@ -167,6 +169,8 @@ public enum NATSWriter {
         isDuplicate: Bool,
         domain: String = "",
         stamp: LogicalTime? = nil,
+        value: String = "",
+        batch: (id: ByteString, count: UInt64)? = nil,
         into bytes: inout [UInt8]
     ) {
         var json = JSONWriter()
@@ -175,6 +179,11 @@ public enum NATSWriter {
             if !domain.isEmpty { json.field("domain", domain) }
             json.field("seq", sequence.rawValue)
             if isDuplicate { json.field("duplicate", true) }
+            if !value.isEmpty { json.field("val", value) }
+            if let batch {
+                json.field("batch", batch.id)
+                json.field("count", batch.count)
+            }
             if let stamp {
                 json.field("hlc", String(stamp.hlc.rawValue))
                 json.field("lamport", String(stamp.lamport))
@@ -193,18 +202,47 @@ public enum NATSWriter {
         _ text: String,
         into bytes: inout [UInt8]
     ) {
-        guard let (status, number) = jetStreamCode(code) else { return }
-        var json = JSONWriter()
-        json.object { json in
+        if let error = Refusal(code, text) { bytes += error.acknowledgement(stream) }
+    }
+
+    /// The reason why a publish was not stored, in JetStream's terms.
+    public struct Refusal: Sendable {
+        private let status: UInt64
+        private let number: UInt64
+        private let text: String
+
+        /// Translates an error, and returns `nil` if the message may have been stored.
+        public init?(_ code: ErrorCode, _ text: String) {
+            guard let known = jetStreamCode(code) else { return nil }
+            (status, number) = known
+            self.text = jetStreamText(code, text)
+        }
+
+        /// Creates the refusal of a feature, with its usual text unless `text` gives one.
+        public init(_ error: FeatureError, _ text: String? = nil) {
+            (status, number) = (error.status, UInt64(error.rawValue))
+            self.text = text ?? error.text("")
+        }
+
+        /// Writes the field `error`.
+        public func write(into json: inout JSONWriter) {
             json.object("error") { json in
                 json.field("code", status)
                 json.field("err_code", number)
-                json.field("description", jetStreamText(code, text))
+                json.field("description", text)
             }
-            json.field("stream", stream)
-            json.field("seq", UInt64(0))
         }
-        bytes += json.bytes
+
+        /// Returns the JSON of the reply to the publish.
+        public func acknowledgement(_ stream: ByteString) -> [UInt8] {
+            var json = JSONWriter()
+            json.object { json in
+                write(into: &json)
+                json.field("stream", stream)
+                json.field("seq", UInt64(0))
+            }
+            return json.bytes
+        }
     }
 
     /// Returns nats-server's description of an error, or `text` if nats-server has no such error.
@@ -217,7 +255,7 @@ public enum NATSWriter {
         case .messageSize: "message size exceeds maximum allowed"
         case .rollup: text.hasPrefix("rollup value invalid") ? text : "rollup not permitted"
         // These texts start with nats-server's description.
-        case .quota, .batch, .counter, .schedule, .copy: String(text.prefix { $0 != ":" })
+        case .quota, .copy: String(text.prefix { $0 != ":" })
         case _: text
         }
     }
@@ -244,12 +282,9 @@ public enum NATSWriter {
         case .sealed: (400, 10_109)
         case .messageSize: (400, 10_054)
         case .wrongTopic: (400, 10_060)
-        case .batch: (400, 10_174)
-        case .counter: (400, 10_168)
-        case .schedule: (400, 10_188)
         case .copy: (400, 10_227)
         case .badTime, .unknownCommand, .badNumber, .badName, .badWindow, .lineTimeout,
-            .unsupported, .notSubscribed:
+            .unsupported, .notSubscribed, .rejected:
             (400, 10_003)
         }
     }

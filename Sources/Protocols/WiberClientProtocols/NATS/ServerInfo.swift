@@ -5,7 +5,7 @@ import WiberJSON
 /// The INFO line that a node sends first on every client connection, in either protocol.
 public struct ServerInfo: Sendable {
     /// The nats-server version that Wiber reports, from which clients decide which features to use.
-    public static let protocolVersion = "2.12.0"
+    public static let protocolVersion = "2.14.0"
 
     /// The ID of the node's data directory.
     public var serverID = ""

@@ -3,7 +3,7 @@ public import WiberJSON
 /// The JSON envelope of the API's responses.
 public enum APIResponse {
     /// The API level that Wiber reports, from which clients decide which features to use.
-    public static let level: UInt64 = 1
+    public static let level: UInt64 = 4
 
     /// Encodes a response whose fields `body` writes.
     public static func success(_ endpoint: Endpoint?, _ body: (inout JSONWriter) -> Void) -> [UInt8]

@@ -41,10 +41,20 @@ extension StreamConfiguration {
         consumerLimits.ackPendingMax = stream.consumerAckPendingMax
         allowsTimeToLive = topic.allowsTimeToLive
         deleteMarkerTimeToLive = Int64(clamping: stream.deleteMarkerTimeToLive)
+        (isCounter, allowsSchedules) = (stream.isCounter, stream.allowsSchedules)
+        allowsAtomicBatches = stream.allowsAtomicBatches
+        (allowsFastIngest, isAsynchronous) = (stream.allowsFastIngest, stream.isAsynchronous)
         metadata = ServerMetadata.added(
             to: WiberMetadata.added(to: stream.metadata, from: topic),
-            requiredLevel: topic.allowsTimeToLive ? 1 : 0
+            requiredLevel: requiredLevel
         )
+    }
+
+    /// The lowest API level of nats-server that has all of these settings.
+    private var requiredLevel: UInt64 {
+        if allowsFastIngest { return 4 }
+        if isCounter || allowsAtomicBatches || allowsSchedules || isAsynchronous { return 2 }
+        return allowsTimeToLive ? 1 : 0
     }
 
     /// Reads the payload of a request to create or update the stream that its subject names.
@@ -73,6 +83,9 @@ extension StreamConfiguration {
     ///
     /// Without `num_replicas` the topic keeps its replicas. nats-server would drop all but one.
     public func updated(_ topic: TopicConfiguration) throws(APIError) -> TopicConfiguration {
+        guard !topic.stream.isDelayQueue else {
+            throw .invalidStream("a delay queue can only be changed with `wiber topic` commands")
+        }
         let old = Self(topic)
         var stream = try withDefaults(replicas: topic.replicas)
         if firstSequence == 0 { stream.firstSequence = old.firstSequence }
@@ -96,6 +109,9 @@ extension StreamConfiguration {
         if replicas == 0 { stream.replicas = Int64(defaultReplicas) }
         if deleteMarkerTimeToLive > 0, !isPedantic {
             (stream.allowsTimeToLive, stream.allowsRollup, stream.deniesPurge) = (true, true, false)
+        }
+        if allowsSchedules, !allowsRollup, !isPedantic {
+            (stream.allowsRollup, stream.deniesPurge) = (true, false)
         }
         // The mirror of a remote stream is a standby, which needs the IDs once it is promoted.
         let hasWindow = !copying.hasOrigins || copying.mirror?.isRemote == true
@@ -138,6 +154,10 @@ extension StreamConfiguration {
         topic.stream.firstSequence = firstSequence
         topic.stream.allowsDirectGet = allowsDirectGet
         topic.stream.isSealed = isSealed
+        (topic.stream.isCounter, topic.stream.allowsSchedules) = (isCounter, allowsSchedules)
+        topic.stream.allowsAtomicBatches = allowsAtomicBatches
+        topic.stream.allowsFastIngest = allowsFastIngest
+        topic.stream.isAsynchronous = isAsynchronous
         topic.stream.deniesDelete = deniesDelete
         topic.stream.deniesPurge = deniesPurge
         topic.stream.consumerInactiveThreshold = consumerLimits.inactiveThreshold

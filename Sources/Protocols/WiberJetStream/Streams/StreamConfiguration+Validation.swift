@@ -28,7 +28,8 @@ extension StreamConfiguration {
     func validate(old: Self?) throws(APIError) {
         guard replicas >= 0 else { throw .negativeReplicas }
         let rules =
-            sizeRules + markerRules + (hasDurations(of: old) ? [] : durationRules) + [
+            sizeRules + markerRules + featureRules + (hasDurations(of: old) ? [] : durationRules)
+            + [
                 (replicas > 5 && replicas != old?.replicas, "maximum replicas is 5"),
                 (deniesPurge && allowsRollup, "roll-ups require the purge permission"),
                 (
@@ -50,10 +51,53 @@ extension StreamConfiguration {
         if let broken = rules.first(where: \.isBroken) { throw .invalidStream(broken.text) }
         if let text = NodeTag.refusal(of: placement.tags) { throw .invalidStream(text) }
         if subjects != old?.subjects { try validateSubjects() }
+        try validateFeaturesOfCopy()
         try copying.validate(subjects: subjects)
         guard copying.mirror == nil || firstSequence == 0 else {
             throw APIError(400, 10_143, "stream mirrors can not have first sequence configured")
         }
+    }
+
+    /// Refuses the features that need publishes, which a mirror does not take.
+    private func validateFeaturesOfCopy() throws(APIError) {
+        if allowsSchedules, !copying.sources.isEmpty {
+            throw APIError(400, 10_187, "stream source can not also schedule messages")
+        }
+        // A remote's standby keeps `allow_msg_counter`, which its promotion could not turn on.
+        guard let mirror = copying.mirror else { return }
+        let features = [
+            (isCounter && !mirror.isRemote, 10_173, "calculate counters"),
+            (allowsAtomicBatches, 10_198, "use atomic publishing"),
+            (allowsFastIngest, 10_209, "use batch publishing"),
+            (allowsSchedules, 10_186, "schedule messages"),
+        ]
+        for (isOn, code, feature) in features where isOn {
+            throw APIError(400, .init(code), "stream mirrors can not also \(feature)")
+        }
+    }
+
+    private var featureRules: [Rule] {
+        let (counter, mode) = ("counter stream", "async persist mode is")
+        return [
+            (isCounter && discardsNew && !isSealed, "\(counter) cannot use discard new"),
+            (isCounter && allowsTimeToLive, "\(counter) cannot use message TTLs"),
+            (isCounter && allowsSchedules, "\(counter) cannot use message schedules"),
+            (isCounter && retentionPolicy != .limits, "\(counter) can only use limits retention"),
+            (
+                allowsSchedules && discardsNew && !isSealed,
+                "message scheduling cannot use discard new"
+            ),
+            (
+                allowsSchedules && !allowsRollup,
+                "message scheduling cannot be set if roll-ups are disabled"
+            ),
+            (isAsynchronous && isMemory, "\(mode) only supported on file storage"),
+            (isAsynchronous && replicas > 1, "\(mode) not supported on replicated streams"),
+            (
+                isAsynchronous && allowsAtomicBatches,
+                "\(mode) not supported with atomic batch publish"
+            ),
+        ]
     }
 
     private typealias Rule = (isBroken: Bool, text: String)

@@ -48,6 +48,11 @@ public struct StreamConfiguration: Equatable, Sendable {
     var allowsTimeToLive = false
     var deleteMarkerTimeToLive: Int64 = 0
     package internal(set) var copying = TopicConfiguration.Copying()
+    var isCounter = false
+    var allowsAtomicBatches = false
+    var allowsSchedules = false
+    var isAsynchronous = false
+    var allowsFastIngest = false
     var metadata: [ByteString: ByteString] = [:]
     /// Whether the request is refused if the server would choose another value for a setting.
     var isPedantic = false
@@ -127,11 +132,26 @@ public struct StreamConfiguration: Equatable, Sendable {
             .invalidStream("message TTL status can not be disabled")
         ),
         Field("subject_delete_marker_ttl", \.deleteMarkerTimeToLive, .signed),
-        .unsupported("allow_msg_counter", "counters"),
-        .unsupported("allow_atomic", "atomic batches"),
-        .unsupported("allow_msg_schedules", "message schedules"),
-        .unsupported("allow_batched", "fast batch publishing"),
-        .unsupported("persist_mode", "asynchronous persistence", default: #""default""#),
+        Field(
+            "allow_msg_counter",
+            \.isCounter,
+            .flag,
+            update: .fixed(forbidden("change message counter setting"))
+        ),
+        Field("allow_atomic", \.allowsAtomicBatches, .flag),
+        Field(
+            "allow_msg_schedules",
+            \.allowsSchedules,
+            .flag,
+            update: .restricted(.invalidStream("message schedules can not be disabled")) { $1 }
+        ),
+        Field(
+            "persist_mode",
+            \.isAsynchronous,
+            .choice(["default": false, "": false, "async": true]),
+            update: .fixed(forbidden("change persist mode"))
+        ),
+        Field("allow_batched", \.allowsFastIngest, .flag),
         Field("metadata", \.metadata, .textMap),
         Field("pedantic", \.isPedantic, .flag),
     ]

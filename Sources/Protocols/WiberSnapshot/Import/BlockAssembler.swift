@@ -109,6 +109,10 @@ struct BlockAssembler {
         if let text = options.value(of: .eventTime, in: headers) {
             body.eventTime = Timestamp(eventTime: String(decoding: text, as: UTF8.self))
         }
+        if topic.stream.allowsSchedules, options.has(.schedule) {
+            body.adoptSchedule()
+            return body
+        }
         guard topic.allowsTimeToLive else { return body }
         switch options.value(of: .timeToLive, in: headers).flatMap(NATSTimeToLive.init) {
         case .never: body.timeToLive = nil

@@ -344,6 +344,8 @@ package struct NodeRunner: Sendable {
         _ logger: Logger,
         _ clientsMax: Int
     ) throws -> sending ShardCore {
+        var configuration = configuration
+        configuration.utcOffset = TimeZones.offset
         var options = storage
         options.hasReplicas = configuration.hasPeers
         let (store, recovery) = try LogStore.open(disk, options: options, identity: identity)

@@ -263,7 +263,7 @@ package final class ConsumerLog: TopicComponent {
         var positions = appendedPositions(slot)
         var records: [UInt8] = []
         if positions[key] == nil, positions.count == CopyPositions.countMax {
-            let used = Set(groups[slot].configuration.stream.copying.origins.map(\.key))
+            let used = Set(groups[slot].configuration.allOrigins.map(\.key))
             for unused in positions.keys.filter({ !used.contains($0) }).prefix(1) {
                 positions[unused] = nil
                 records += CopyPositions.record(CopyPosition(), for: unused, awaitsChunk: false)

@@ -73,6 +73,17 @@ package final class CopyWriter {
         admit(body, size: size, at: clocks.messageTime(slot), slot)
     }
 
+    /// Adds a delayed message that is due, which has passed the limits when it was published.
+    package func release(_ due: MessageBody, _ slot: GroupSlot) -> Outcome {
+        var body = due
+        switch NATSHeaders.bytes(of: "Nats-TTL", in: body.headers).flatMap(NATSTimeToLive.init) {
+        case .nanoseconds(let length): body.timeToLive = length
+        case .never: body.timeToLive = MessageBody.timeToLiveMax
+        case nil: break
+        }
+        return admit(body, size: 0, at: clocks.messageTime(slot), isExempt: true, slot)
+    }
+
     /// Adds a message to a mirror with its sequence and time, after logging any gap before it.
     package func mirror(_ message: Message, size: Int, _ slot: GroupSlot) -> Outcome {
         guard groups.withTopic(slot, { $0.admittedNextSequence }) <= message.sequence else {
@@ -111,6 +122,7 @@ package final class CopyWriter {
         _ copy: MessageBody,
         size: Int,
         at time: Timestamp,
+        isExempt: Bool = false,
         _ slot: GroupSlot
     ) -> Outcome {
         let group = groups[slot]
@@ -121,19 +133,46 @@ package final class CopyWriter {
         body.internalID = nil  // It names a consumer of the origin.
         let ownLifetime = group.configuration.allowsTimeToLive ? body.timeToLive : nil
         body.timeToLive = ownLifetime ?? group.configuration.timeToLiveDefault
+        // A mirror may be promoted, and then runs the schedules.
+        if group.configuration.isMirror, body.timer == nil { body.adoptSchedule() }
         var conditions = PublishConditions()
+        conditions.isExempt = isExempt
         if group.configuration.allowsRollup { conditions.rollup = body.rollup }
-        let subject = admission.mapper.subject(of: body, slot)
-        return (subject ?? []).withUnsafeBytes { mapped in
-            if subject != nil { body.subject = mapped }
+        let subject = admission.rewriter.mapper.subject(of: body, slot)
+        return Rewrite(subject: subject).apply(to: body) { body in
             guard body.subject?.count ?? 0 <= SubjectTransform.lengthMax else {
-                return .refused(.tooLarge)
+                return isExempt ? append(copy, conditions, at: time, slot) : .refused(.tooLarge)
             }
-            switch admission.append(body, conditions, at: time, slot) {
-            case nil: return .chunkFull
-            case .refused(let reason): return reason.problem.map { .refused($0) } ?? .later
-            case _: return .done
+            guard group.configuration.stream.isCounter, !group.configuration.isMirror else {
+                return append(body, conditions, at: time, slot)
             }
+            return aggregate(body, at: time, slot)
+        }
+    }
+
+    /// Adds the change of a source's counter to this topic's, and skips any other message.
+    private func aggregate(_ body: MessageBody, at time: Timestamp, _ slot: GroupSlot) -> Outcome {
+        guard !admission.awaitsIndex(slot) else { return .later }
+        do {
+            return try admission.rewriter.aggregate(body, slot).apply(to: body) {
+                append($0, PublishConditions(), at: time, slot)
+            }
+        } catch {
+            guard error.error == nil else { return .done }
+            return error.outcome == .overSizeLimit ? .refused(.tooLarge) : .later
+        }
+    }
+
+    private func append(
+        _ body: MessageBody,
+        _ conditions: PublishConditions,
+        at time: Timestamp,
+        _ slot: GroupSlot
+    ) -> Outcome {
+        switch admission.append(body, conditions, at: time, slot) {
+        case nil: .chunkFull
+        case .refused(let reason): reason.problem.map { .refused($0) } ?? .later
+        case _: .done
         }
     }
 }

@@ -25,11 +25,25 @@ extension CommitQueue {
 
     /// Returns the reply to `count` publishes that have the same outcome.
     func reply(_ result: ForwardRun, _ count: UInt32, _ slot: GroupSlot) -> PublishReply {
+        if result.outcome == .stored, !result.detail.isEmpty {
+            return .valued(result.first, result.detail, result.stamp)
+        }
         if let stamp = result.stamp, result.outcome == .stored || result.outcome == .duplicate {
             return .stamped(result.first, isDuplicate: result.outcome == .duplicate, stamp)
         }
+        // A delay queue applies the rules of its target.
+        let target = groups[slot].configuration.delayTarget.flatMap { groups.slotOfName[$0.utf8] }
+        return reply(result, count, about: target ?? slot)
+    }
+
+    private func reply(_ result: ForwardRun, _ count: UInt32, about slot: GroupSlot) -> PublishReply
+    {
         let name = groups[slot].configuration.name
         switch result.outcome {
+        case .rejected:
+            let error =
+                FeatureError(rawValue: UInt16(clamping: result.first.rawValue)) ?? .delayRefused
+            return .rejected(error, error.text(result.detail), count: count)
         case .stored: return .stored(first: result.first, count: count)
         case .duplicate: return .duplicate(first: result.first, count: count)
         case .sealed:
@@ -58,16 +72,8 @@ extension CommitQueue {
                 "The subject index (subject_memory) is full. The message was not stored."
                 + " Publish to an existing subject, or purge some subjects."
             return .failed(.limit, text, count: count)
-        case .subjectsUnknown:
-            let text =
-                "The subject index of topic \(name) is still loading. The message was not"
-                + " stored. Try again in a moment."
-            return .failed(.overloaded, text, count: count)
-        case .lastIDUnknown:
-            let text =
-                "The last message ID of topic \(name) is still loading. The message was not"
-                + " stored. Try again in a moment."
-            return .failed(.overloaded, text, count: count)
+        case .subjectsUnknown, .lastIDUnknown, .messageLoading:
+            return .failed(.overloaded, loadingText(result.outcome, name), count: count)
         case .subjectInvalid: return .failed(.badArguments, Self.badSubjectText, count: count)
         case .timeToLiveRefused:
             return .failed(.timeToLive, timeToLiveRefusedText(name), count: count)
@@ -109,6 +115,18 @@ extension CommitQueue {
             "maximum \(unit) exceeded: the quota of topic \(name) allows \(limit). The"
             + " message was not stored. Purge messages, or raise the quota with `wiber topic"
             + " edit \(name) --quota-\(unit)`."
+    }
+
+    private func loadingText(_ outcome: PublishOutcome, _ topic: ByteString) -> String {
+        let part =
+            switch outcome {
+            case .subjectsUnknown: "The subject index"
+            case .lastIDUnknown: "The last message ID"
+            case _: "An earlier message"
+            }
+        return
+            "\(part) of topic \(topic) is still loading. The message was not stored. Try again in"
+            + " a moment."
     }
 
     private func sizeLimitText(_ slot: GroupSlot) -> String {

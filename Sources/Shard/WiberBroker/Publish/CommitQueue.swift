@@ -170,9 +170,7 @@ package final class CommitQueue: TopicComponent {
         var remaining = outcomes[...]
         for run in runs {
             let (connection, ticket) = (run.connection, run.ticket)
-            if let first = remaining.first, first.count == run.count, first.outcome == .stored,
-                first.stamp == nil
-            {
+            if let first = remaining.first, first.count == run.count, first.isPlainlyStored {
                 remaining.removeFirst()
                 clients.complete(connection, ticket, storedFrom: first.first)
                 continue

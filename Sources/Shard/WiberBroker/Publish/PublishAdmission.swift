@@ -19,28 +19,21 @@ final class PublishAdmission: TopicComponent {
     private let shard: ShardContext
     private let log: LogScheduler
     private let disk: DiskHealth
-    private let diskReads: DiskReads
     private let groups: GroupTable
-    private let topics: TopicWriter
+    let topics: TopicWriter
     private let clocks: TopicClocks
     private let ids: IDStore
     private let throttle: CatchUpThrottle
     private let meta: MetaStore
     private let topicSync: TopicSync
-    private let commits: CommitQueue
+    let commits: CommitQueue
     private let idle: IdleExpiry
     unowned var interest: (any InterestOracle)?
-    let mapper: SubjectMapper
+    private let lastIDs: LastIDLoader
+    let rewriter: PublishRewriter
     let republisher: Republisher
 
-    /// The state of each group, indexed by slot.
-    private var states = TypedArray<GroupSlot, State>()
     private var counters = Counters()
-
-    private final class State {
-        /// Whether the last message is being read from disk, to find its ID.
-        var isReadingLastID = false
-    }
 
     private struct Counters {
         var refusedQuota: UInt64 = 0
@@ -49,7 +42,7 @@ final class PublishAdmission: TopicComponent {
     }
 
     /// The values that the publishes of a run share.
-    private struct Context {
+    struct Context {
         let slot: GroupSlot
         let group: Group
         let rules: PublishRules
@@ -64,7 +57,6 @@ final class PublishAdmission: TopicComponent {
         topics = lower.topics
         log = lower.storage.log
         disk = lower.storage.disk
-        diskReads = lower.storage.diskReads
         groups = lower.replicas.groups
         clocks = lower.replicas.clocks
         ids = lower.replicas.ids
@@ -73,7 +65,8 @@ final class PublishAdmission: TopicComponent {
         topicSync = lower.cluster.topicSync
         self.commits = commits
         self.idle = idle
-        mapper = SubjectMapper(groups)
+        lastIDs = LastIDLoader(lower, commits)
+        rewriter = PublishRewriter(lower)
         republisher = Republisher(lower)
     }
 
@@ -107,8 +100,7 @@ final class PublishAdmission: TopicComponent {
         willAdmit: () -> Void = {}
     ) -> Bool {
         var context = context(slot, now: clocks.messageTime(slot))
-        let hasIndex = !(context.rules.needsIndex || run.needsIndex) || !awaitsIndex(slot)
-        guard hasIndex || !mayWait, findKeys(&run, context, mayWait: mayWait) else { return false }
+        guard prepare(&run, context, mayWait: mayWait) else { return false }
         willAdmit()
         let isClockRefused = shard.clock.refusesPublishes(as: shard.selfID)
         let refusal = context.rules.refusal ?? (isClockRefused ? .clockUntrusted : nil)
@@ -117,13 +109,17 @@ final class PublishAdmission: TopicComponent {
             do throws(PublishRefusal) {
                 if let refusal { throw PublishRefusal(refusal) }
                 let key = keys.isEmpty ? PublishRun.Key() : keys[index]
-                try admit(publishes[index], key, &context, &run.outcomes)
+                if publishes[index].body.isBatch {
+                    try admit(batch: publishes[index].body, &context, &run.outcomes)
+                } else {
+                    try admit(publishes[index], key, &context, &run.outcomes)
+                }
             } catch {
                 counters.refusedPublishes += 1
                 run.outcomes.record(error)
             }
         }
-        if !keys.isEmpty { ids[slot]?.forgetAnswers() }
+        if !keys.isEmpty || run.usesFeatures { ids[slot]?.forgetAnswers() }
         finish(context)
         groups.markDirty(slot)
         return true
@@ -139,10 +135,10 @@ final class PublishAdmission: TopicComponent {
         _ slot: GroupSlot
     ) -> Admission? {
         var (context, key) = (context(slot, now: time), PublishRun.Key())
-        if !conditions.isDeleteMarker {
-            if context.rules.needsIndex || conditions.rollup == .subject, awaitsIndex(slot) {
-                return .refused(.subjectsUnknown)
-            }
+        if context.rules.needsIndex || conditions.rollup == .subject, awaitsIndex(slot) {
+            return .refused(.subjectsUnknown)
+        }
+        if !conditions.isExempt {
             key.digest = context.rules.dedupKey.digest(of: body, shard.digester)
         }
         if let digest = key.digest {
@@ -150,6 +146,7 @@ final class PublishAdmission: TopicComponent {
             key.older = hasSpaceForIDs(slot) ? older?.match(digest) ?? .known(nil) : .unknown
         }
         defer { finish(context) }
+        guard context.group.topic.fits(length: body.encodedLength, wall: time) else { return nil }
         return add(body, conditions, key, &context)
     }
 
@@ -174,7 +171,7 @@ final class PublishAdmission: TopicComponent {
     }
 
     /// Returns whether the subject index is still loading.
-    private func awaitsIndex(_ slot: GroupSlot) -> Bool {
+    func awaitsIndex(_ slot: GroupSlot) -> Bool {
         guard topics[slot].awaitsIndex() else { return false }
         shard.requestSweep(by: shard.now + .milliseconds(5))
         return true
@@ -184,6 +181,23 @@ final class PublishAdmission: TopicComponent {
         if groups.withTopic(slot, { $0.hasSpaceForIDs }) { return true }
         groups.retryLater(slot)
         return false
+    }
+
+    /// Loads what a run depends on, and returns `false` if it should wait for that.
+    func prepare(_ run: inout PublishRun, _ context: Context, mayWait: Bool) -> Bool {
+        let slot = context.slot
+        let hasIndex = !(context.rules.needsIndex || run.needsIndex) || !awaitsIndex(slot)
+        guard hasIndex || !mayWait, findKeys(&run, context, mayWait: mayWait) else { return false }
+        guard mayWait, run.usesFeatures else { return true }
+        var isReady = true
+        for publish in run.publishes {
+            if !publish.body.isBatch {
+                isReady = rewriter.isReady(publish, slot) && isReady
+            } else if var batch = BatchEnvelope.open(publish.body)?.run {
+                isReady = prepare(&batch, context, mayWait: true) && isReady
+            }
+        }
+        return isReady
     }
 
     /// Computes the deduplication keys of a run, and returns `false` if it should wait for the disk.
@@ -212,70 +226,98 @@ final class PublishAdmission: TopicComponent {
 
     // MARK: - One publish
 
-    /// Applies the topic's rules for subjects and TTLs to a publish, and stores it.
+    /// Stores a publish in the form that its topic gives it.
     @inline(__always)
-    private func admit(
+    func admit(
         _ publish: PublishRun.Publish,
         _ key: PublishRun.Key,
         _ context: inout Context,
         _ outcomes: inout PublishOutcomes
     ) throws(PublishRefusal) {
-        guard !publish.isMalformed else { throw PublishRefusal(.tooLarge) }
-        guard !context.rules.isTooLarge(publish.body) else { throw PublishRefusal(.overSizeLimit) }
-        let subject =
-            context.rules.transforms ? mapper.subject(of: publish.body, context.slot) : nil
-        var headers: [UInt8]?
-        if context.rules.raisesTimesToLive, publish.options.has(.timeToLive) {
-            headers = publish.body.headers.flatMap {
-                DeleteMarker.raisingTimeToLive(in: $0, context.group.configuration)
-            }
+        try checkSize(of: publish, context)
+        guard context.rules.rewrites || publish.options.usesFeature else {
+            return try store(publish.body, publish.options, nil, key, &context, &outcomes)
         }
-        guard subject != nil || headers != nil else {
-            return try store(publish.body, publish.options, key, &context, &outcomes)
-        }
-        let subjectCount = subject?.count ?? 0
-        guard subjectCount <= SubjectTransform.lengthMax else { throw PublishRefusal(.tooLarge) }
-        try ((subject ?? []) + (headers ?? [])).withUnsafeBufferPointer {
-            parts throws(PublishRefusal) in
-            let parts = UnsafeRawBufferPointer(parts)
-            var body = publish.body
-            if subject != nil { body.subject = .init(rebasing: parts[..<subjectCount]) }
-            if headers != nil { body.headers = .init(rebasing: parts[subjectCount...]) }
-            let options = headers == nil ? publish.options : PublishOptions(body.headers)
-            try store(body, options, key, &context, &outcomes)
+        let rewrite = try rewriter.rewrite(publish, now: context.now, context.slot)
+        try rewrite.apply(to: publish.body) { body throws(PublishRefusal) in
+            let options = rewrite.headers == nil ? publish.options : PublishOptions(body.headers)
+            try store(body, options, rewrite, key, &context, &outcomes)
         }
     }
 
-    /// Applies the headers of a publish, and adds it to the open chunk if its conditions hold.
-    private func store(
-        _ publish: MessageBody,
+    @inline(__always)
+    func checkSize(of publish: PublishRun.Publish, _ context: Context) throws(PublishRefusal) {
+        guard !publish.isMalformed else { throw PublishRefusal(.tooLarge) }
+        guard !context.rules.isTooLarge(publish.body) else { throw PublishRefusal(.overSizeLimit) }
+    }
+
+    /// Sets the fields of a message that come from its headers, and returns its conditions.
+    @inline(__always)
+    func resolve(
+        _ body: inout MessageBody,
         _ options: PublishOptions,
-        _ key: PublishRun.Key,
-        _ context: inout Context,
-        _ outcomes: inout PublishOutcomes
-    ) throws(PublishRefusal) {
-        let (slot, headers) = (context.slot, publish.headers)
+        _ rewrite: Rewrite?,
+        _ context: inout Context
+    ) throws(PublishRefusal) -> PublishConditions {
+        let headers = body.headers
         if options.has(.expectedTopic),
             options.value(of: .expectedTopic, in: headers)?.elementsEqual(context.group.nameBytes)
                 != true
         {
             throw PublishRefusal(.wrongTopic)
         }
-        let conditions =
-            options.isPlain
-            ? PublishConditions() : try context.rules.conditions(options, in: headers)
+        var conditions = PublishConditions()
+        // The rollup and the TTL of a delayed message apply in its target.
+        if !context.rules.isDelayQueue {
+            if !options.isPlain { conditions = try context.rules.conditions(options, in: headers) }
+            body.timeToLive = try context.rules.timeToLive(options, in: headers)
+        }
+        if let timer = rewrite?.timer { body.timer = timer }
+        conditions.replaced = rewrite?.replaced
+        if rewrite?.isStale == true { conditions.lastSequence = .max }
+        if options.hasWiberHeader {
+            body.eventTime = try applyTimeHeaders(options, headers, &context)
+        }
+        if conditions.lastID != nil, !context.group.topic.knowsLastID { lastIDs.load(context.slot) }
+        return conditions
+    }
+
+    /// Applies the headers of a publish, and adds it to the open chunk if its conditions hold.
+    private func store(
+        _ publish: MessageBody,
+        _ options: PublishOptions,
+        _ rewrite: Rewrite?,
+        _ key: PublishRun.Key,
+        _ context: inout Context,
+        _ outcomes: inout PublishOutcomes
+    ) throws(PublishRefusal) {
         var body = publish
-        body.timeToLive = try context.rules.timeToLive(options, in: headers)
-        let wantsStamp = options.hasWiberHeader
-        if wantsStamp { body.eventTime = try applyTimeHeaders(options, headers, &context) }
-        if conditions.lastID != nil, !context.group.topic.knowsLastID { findLastID(slot) }
+        let conditions = try resolve(&body, options, rewrite, &context)
         var admission = add(body, conditions, key, &context)
         if admission == nil {
-            commits.finishChunk(slot)
+            commits.finishChunk(context.slot)
             admission = add(body, conditions, key, &context)
         }
+        let wantsStamp = options.hasWiberHeader
+        guard case .accepted(let sequence, _) = admission else {
+            if case .conflict = admission, rewrite?.isStale == true {
+                return outcomes.recordConflict(PublishRefusal(.notWaiting), last: .zero)
+            }
+            return try record(admission, wantsStamp: wantsStamp, context, &outcomes)
+        }
+        if let old = rewrite?.superseded, old > .zero { rewriter.recent.forget(old, context.slot) }
+        outcomes.recordStored(sequence, wantsStamp: wantsStamp, value: rewrite?.value ?? "")
+    }
+
+    /// Records or throws the outcome of a publish that was not stored.
+    func record(
+        _ admission: Admission?,
+        wantsStamp: Bool,
+        _ context: Context,
+        _ outcomes: inout PublishOutcomes
+    ) throws(PublishRefusal) {
         switch admission {
-        case .accepted(let sequence, _): outcomes.recordStored(sequence, wantsStamp: wantsStamp)
+        case .accepted: break
         case .duplicate(let first, let index):
             counters.duplicates += 1
             outcomes.recordDuplicate(of: first, at: index, wantsStamp: wantsStamp)
@@ -294,8 +336,10 @@ final class PublishAdmission: TopicComponent {
     }
 
     /// Passes a message to the topic's state, or returns `nil` if the open chunk is too full.
+    ///
+    /// For an exempt message, the caller has made sure that it fits.
     @inline(__always)
-    private func add(
+    func add(
         _ body: MessageBody,
         _ conditions: PublishConditions,
         _ key: PublishRun.Key,
@@ -306,7 +350,9 @@ final class PublishAdmission: TopicComponent {
         let previous =
             context.rules.republishes ? republisher.previousSequence(of: body, slot) : nil
         let admission = topics.update(slot) { topic -> Admission? in
-            guard topic.fits(length: body.encodedLength, wall: now) else { return nil }
+            guard conditions.isExempt || topic.fits(length: body.encodedLength, wall: now) else {
+                return nil
+            }
             let digest = key.digest
             return topic.admit(
                 body,
@@ -318,6 +364,9 @@ final class PublishAdmission: TopicComponent {
         }
         guard case .accepted(let sequence, let time) = admission else { return admission }
         context.newest = time
+        if context.rules.rewrites || body.timer != nil {
+            rewriter.didStore(body, sequence, at: time, slot)
+        }
         if context.rules.keepsOnlyWanted,
             interest?.isWanted(sequence, subject: body.subject, slot) == false
         {
@@ -345,64 +394,18 @@ final class PublishAdmission: TopicComponent {
         return parsed.eventTime
     }
 
-    // MARK: - The last message ID
-
-    /// Loads the ID of the last message for `Nats-Expected-Last-Msg-Id`, unless it is known or
-    /// loading.
-    private func findLastID(_ slot: GroupSlot) {
-        commits.finishChunk(slot)
-        guard !groups[slot].topic.knowsLastID, !states[slot].isReadingLastID else { return }
-        let id = groups[slot].id
-        let last = groups[slot].topic.tail.nextSequence.previous
-        switch log.groups.index(id, of: last) {
-        case .memory(let index):
-            noteLastID(log.groups.chunk(id, at: index).map { [$0] } ?? [], slot)
-        case .segment(let plan): readLastID(plan, slot)
-        case .belowStart where groups[slot].topic.isLive(last):
-            switch groups.locate(of: last, slot) {
-            case .chunk(let chunk): noteLastID([chunk], slot)
-            case .plan(let plan): readLastID(plan, slot)
-            case .gap, .end: break  // Its relocation is not applied yet.
-            }
-        case .belowStart, .beyondEnd: topics[slot].findLastID(in: nil)
-        }
-    }
-
-    private func readLastID(_ plan: ReadPlan, _ slot: GroupSlot) {
-        let id = groups[slot].id
-        states[slot].isReadingLastID = true
-        diskReads.read(plan) { [unowned self] chunks in finishLastIDRead(id, chunks ?? []) }
-    }
-
-    /// Handles the end of the disk read.
-    ///
-    /// `chunks` is empty if the read failed.
-    private func finishLastIDRead(_ group: GroupID, _ chunks: [Chunk]) {
-        guard let slot = groups.slotOfGroup[group] else { return }
-        states[slot].isReadingLastID = false
-        noteLastID(chunks, slot)
-    }
-
-    private func noteLastID(_ chunks: [Chunk], _ slot: GroupSlot) {
-        let next = groups[slot].topic.tail.nextSequence
-        guard let chunk = chunks.first(where: { $0.header.nextSequence == next }) else { return }
-        // A restored topic may end with a gap, which is a chunk without messages.
-        topics[slot].findLastID(in: chunk.header.count > 0 ? chunk : nil)
-    }
-
     // MARK: - Lifecycle and metrics
 
     func stopLeading(_ slot: GroupSlot) { republisher.stopLeading(slot) }
 
     /// Clears the state of a slot that now holds another group, or none.
     func reset(_ slot: GroupSlot) {
-        states.store(State(), at: slot)
-        mapper.reset(slot)
+        rewriter.mapper.reset(slot)
         republisher.stopLeading(slot)
     }
 
     /// Abandons the search for the last ID of a retired replica.
-    func didRetire(_ slot: GroupSlot) { states[slot].isReadingLastID = false }
+    func didRetire(_ slot: GroupSlot) { lastIDs.didRetire(slot) }
 
     var metrics: [Metric] {
         [

@@ -15,14 +15,15 @@ struct PublishOutcomes {
 
     /// The first sequence, if all publishes were stored and need no more than their sequences.
     var storedFrom: Sequence? {
-        guard runs.count == 1, runs[0].outcome == .stored, runs[0].stamp == nil else { return nil }
+        guard runs.count == 1, runs[0].isPlainlyStored else { return nil }
         return runs[0].first
     }
 
-    mutating func recordStored(_ sequence: Sequence, wantsStamp: Bool) {
+    /// Records a stored publish; `value` is that of its counter or batch, if any.
+    mutating func recordStored(_ sequence: Sequence, wantsStamp: Bool, value: String = "") {
         fence = CommitWaiter.open
         let last = runs.count - 1
-        if !wantsStamp, last >= 0, runs[last].outcome == .stored, runs[last].stamp == nil,
+        if !wantsStamp, value.isEmpty, last >= 0, runs[last].isPlainlyStored,
             runs[last].first.rawValue &+ UInt64(runs[last].count) == sequence.rawValue
         {
             runs[last].count += 1
@@ -30,6 +31,7 @@ struct PublishOutcomes {
         }
         let stamp = wantsStamp ? LogicalTime.zero : nil
         runs.append(ForwardRun(first: sequence, count: 1, outcome: .stored, stamp: stamp))
+        if !value.isEmpty { runs[last + 1].detail = value }
     }
 
     mutating func recordDuplicate(of sequence: Sequence, at index: LogIndex, wantsStamp: Bool) {
@@ -48,8 +50,15 @@ struct PublishOutcomes {
 
     mutating func record(_ refusal: PublishRefusal, first: Sequence = .zero) {
         var run = ForwardRun(first: first, count: 1, outcome: refusal.outcome)
+        if let error = refusal.error { run.first = Sequence(UInt64(error.rawValue)) }
         if runs.count < Self.detailsMax { run.detail = refusal.detail }
         runs.append(run)
+    }
+
+    /// Records the outcomes of `other`.
+    mutating func append(_ other: PublishOutcomes) {
+        runs += other.runs
+        fence = other.fence.map { max($0, fence ?? .zero) } ?? fence
     }
 
     mutating func removeAll() {
@@ -58,13 +67,24 @@ struct PublishOutcomes {
     }
 }
 
+extension ForwardRun {
+    /// Whether the publishes are stored, and their replies need no more than their sequences.
+    var isPlainlyStored: Bool { outcome == .stored && stamp == nil && detail.isEmpty }
+}
+
 /// The reason why a publish is not stored.
 struct PublishRefusal: Error {
     let outcome: PublishOutcome
     /// The value that the error quotes.
     private(set) var detail = ""
+    /// The rule that the publish breaks, if the outcome is `rejected`.
+    private(set) var error: FeatureError?
 
     init(_ outcome: PublishOutcome) { self.outcome = outcome }
+
+    init(_ error: FeatureError, _ detail: String = "") {
+        (outcome, self.error, self.detail) = (.rejected, error, detail)
+    }
 
     /// Creates a refusal that quotes the start of a value, without its control characters.
     init(_ outcome: PublishOutcome, quoting value: some Collection<UInt8>) {

@@ -10,10 +10,11 @@ struct PublishRules {
     let dedupKey: TopicConfiguration.DedupKey
     /// Whether every publish depends on the subject index.
     let needsIndex: Bool
-    let transforms: Bool
+    /// Whether any publish may be stored in another form.
+    let rewrites: Bool
+    let isDelayQueue: Bool
     let republishes: Bool
     let keepsOnlyWanted: Bool
-    let raisesTimesToLive: Bool
     private let sizeMax: UInt64
     private let allowsRollup: Bool
     private let allowsTimeToLive: Bool
@@ -24,13 +25,17 @@ struct PublishRules {
             topic.isMirror
             ? .mirror : topic.isRestoring ? .restoring : topic.stream.isSealed ? .sealed : nil
         dedupKey = topic.dedupKey
-        transforms = topic.stream.copying.transform != nil
+        isDelayQueue = topic.stream.isDelayQueue
+        rewrites =
+            topic.stream.copying.transform != nil || topic.stream.deleteMarkerTimeToLive > 0
+            || topic.stream.isCounter || isDelayQueue
         republishes = topic.stream.copying.republish != nil
         // A publish fits a full topic if it replaces a message, and only the index knows that.
         let replaces = topic.stream.discardsNewPerSubject || !topic.quota.isUnlimited
-        needsIndex = replaces && topic.retention.maxPerSubject != nil || republishes
+        needsIndex =
+            replaces && topic.retention.maxPerSubject != nil || republishes
+            || topic.stream.isCounter
         keepsOnlyWanted = topic.stream.retentionPolicy == .interest
-        raisesTimesToLive = topic.stream.deleteMarkerTimeToLive > 0
         sizeMax = UInt64(topic.stream.messageSizeMax)
         allowsRollup = topic.allowsRollup
         allowsTimeToLive = topic.allowsTimeToLive
@@ -105,7 +110,8 @@ extension PublishOptions {
 
     /// Whether a header makes the publish depend on the earlier messages of a subject.
     func needsIndex(_ headers: UnsafeRawBufferPointer?) -> Bool {
-        has(.lastSubjectSequence) || rollup(in: headers) == .subject
+        has(.lastSubjectSequence) || has(.schedule) || has(.scheduler)
+            || rollup(in: headers) == .subject
     }
 }
 

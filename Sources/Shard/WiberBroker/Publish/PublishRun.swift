@@ -31,6 +31,8 @@ package struct PublishRun {
     private(set) var hasIDs = false
     /// Whether any publish depends on the earlier messages of a subject.
     private(set) var needsIndex = false
+    /// Whether any publish is a batch, or has the header of a feature.
+    private(set) var usesFeatures = false
 
     var count: Int { publishes.count }
 
@@ -40,6 +42,7 @@ package struct PublishRun {
         publishes.append(Publish(body: body, options: options))
         byteCount += body.encodedLength
         hasIDs = hasIDs || body.hasID
+        if body.isBatch || options.usesFeature { usesFeatures = true }
         if !options.isPlain, options.needsIndex(body.headers) { needsIndex = true }
     }
 
@@ -56,6 +59,6 @@ package struct PublishRun {
         publishes.removeAll(keepingCapacity: true)
         keys.removeAll(keepingCapacity: true)
         outcomes.removeAll()
-        (byteCount, hasIDs, needsIndex) = (0, false, false)
+        (byteCount, hasIDs, needsIndex, usesFeatures) = (0, false, false, false)
     }
 }

@@ -13,6 +13,8 @@ private struct PendingTopic {
     let since: Instant
     /// The time of the last request to the meta leader, or zero before the first.
     var lastRequest: Instant
+    /// The settings, unless they are those of an implicit topic.
+    let configuration: TopicConfiguration?
 }
 
 /// Holds publishes until their topic has been created.
@@ -47,14 +49,16 @@ package final class TopicAutoCreation {
 
     /// Requests a topic, and holds a publish until the topic exists.
     ///
-    /// Fails the reply `ticket` at once if automatic creation is off or a limit is reached.
+    /// Fails the reply `ticket` at once if a limit is reached, or if automatic creation is off and
+    /// the caller has no `configuration` for the topic.
     package func waitForTopic(
         _ name: [UInt8],
         _ connection: ConnectionID,
         _ body: MessageBody,
-        at ticket: UInt64
+        at ticket: UInt64,
+        configuration: TopicConfiguration? = nil
     ) {
-        guard shard.configuration.autoCreateTopics else {
+        guard shard.configuration.autoCreateTopics || configuration != nil else {
             let topic = ByteString(bytes: name)
             let text =
                 "Topic '\(topic)' does not exist, and auto_create_topics is off. "
@@ -74,7 +78,11 @@ package final class TopicAutoCreation {
         }
         // Mutate the entry in place, to avoid copying all waiting publishes.
         if pendingTopics[name] == nil {
-            pendingTopics[name] = PendingTopic(since: shard.now, lastRequest: .zero)
+            pendingTopics[name] = PendingTopic(
+                since: shard.now,
+                lastRequest: .zero,
+                configuration: configuration
+            )
         }
         var bytes: [UInt8] = []
         body.encode(into: &bytes)
@@ -153,7 +161,9 @@ package final class TopicAutoCreation {
         implicit.subjects = [text]
         implicit.replicaGoal = .clusterDefault
         // A publish may arrive before the meta leader has created the configured topics.
-        let topic = shard.configuration.topics.first { $0.name == text } ?? implicit
+        let topic =
+            shard.configuration.topics.first { $0.name == text } ?? pending.configuration
+            ?? implicit
         if controller.requestTopic(topic) { pendingTopics[name]?.lastRequest = shard.now }
     }
 

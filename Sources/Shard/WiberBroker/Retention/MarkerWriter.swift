@@ -120,7 +120,7 @@ final class MarkerWriter {
             (body.subject, body.headers) = (subject, headers)
             body.timeToLive = DeleteMarker.timeToLive(setting)
             var conditions = PublishConditions()
-            conditions.isDeleteMarker = true
+            conditions.isExempt = true
             let now = clocks.messageTime(slot)
             if !groups.withTopic(slot, { $0.fits(length: body.encodedLength, wall: now) }) {
                 commits.finishChunk(slot)

@@ -80,6 +80,16 @@ package final class Purger: TopicComponent {
     /// Returns whether a purge of the topic is in progress.
     func hasPurges(_ slot: GroupSlot) -> Bool { !states[slot].purges.isEmpty }
 
+    /// Returns whether a command in progress deletes this one message.
+    func isDeleting(_ sequence: Sequence, _ slot: GroupSlot) -> Bool {
+        states[slot].purges.contains { task in
+            switch task.work {
+            case .message(sequence, _), .erasure(sequence, _): true
+            case _: false
+            }
+        }
+    }
+
     /// Returns why a command cannot be performed, or `nil` if it can.
     private func refusal(of command: TopicCommand, _ slot: GroupSlot) -> String? {
         guard !groups[slot].configuration.isRestoring else {
@@ -106,6 +116,11 @@ package final class Purger: TopicComponent {
                 "Message \(sequence) is not in topic \(groups[slot].configuration.name). It"
                 + " may already have been removed."
         case .erase(let sequence):
+            // Success would tell the client that a message is cancelled, although it has fired.
+            if groups[slot].configuration.stream.isDelayQueue, !groups[slot].topic.isLive(sequence)
+            {
+                return "Message \(sequence) is no longer waiting."
+            }
             guard sequence == .zero || sequence >= groups[slot].topic.tail.nextSequence else {
                 return isHeld ? retentionHoldText(slot) : nil
             }

@@ -20,6 +20,7 @@ final class Copier: Job {
     private let client: OriginClient
     private let slot: GroupSlot
     private let rules: OriginRules
+    private let isDelayQueue: Bool
     let isMirror: Bool
     let origin: TopicConfiguration.Origin
 
@@ -63,7 +64,8 @@ final class Copier: Job {
         groups = context.lower.replicas.groups
         writer = context.lower.broker.copies
         isMirror = groups[slot].configuration.isMirror
-        rules = OriginRules(origin, isSource: !isMirror)
+        isDelayQueue = origin == groups[slot].configuration.delayOrigin
+        rules = OriginRules(origin, isSource: !isMirror && !isDelayQueue)
         status = OriginStatus(key: origin.key)
         position =
             context.lower.broker.consumerLog.appendedPositions(slot)[origin.key] ?? CopyPosition()
@@ -353,7 +355,8 @@ final class Copier: Job {
         }
         let size = message.body.payload.count + (message.body.headers?.count ?? 0)
         return rules.withCopy(of: message, origin: position.origin) { copy in
-            isMirror
+            guard !isDelayQueue else { return writer.release(copy.body, slot) }
+            return isMirror
                 ? writer.mirror(copy, size: size, slot) : writer.append(copy.body, size: size, slot)
         }
     }

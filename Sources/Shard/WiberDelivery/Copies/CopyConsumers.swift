@@ -36,6 +36,13 @@ final class CopyConsumers {
         }
         guard let copy = groups.slotOfGroup[request.copy].map({ groups[$0].configuration.name })
         else { return .unavailable }
+        // Any other copy would take delayed messages away from their topic.
+        if stream.isDelayQueue,
+            groups.slotOfGroup[request.copy].flatMap({ groups[$0].configuration.delayOrigin?.key })
+                != request.key || groups[topic.slot].configuration.delayTarget != copy
+        {
+            return .consumerRefused
+        }
         var settings = ConsumerConfiguration()
         settings.name = Self.name(copy: copy, key: request.key)
         if let consumer = topic[settings.name] {
@@ -89,7 +96,7 @@ final class CopyConsumers {
                 let copy = settings.metadata[Self.copyKey]
             else { return false }
             let origins = groups.slotOfName[Array(copy.utf8)].map {
-                groups[$0].configuration.stream.copying.localOrigins
+                groups[$0].configuration.allOrigins.filter { !$0.isRemote }
             }
             return origins?.contains { Self.name(copy: copy, key: $0.key) == settings.name } != true
         }

@@ -38,7 +38,7 @@ package final class CopyService: TopicComponent {
 
     /// Starts copying into a topic, if this node has become ready to.
     package func endTurn(of slot: GroupSlot) {
-        guard groups[slot].configuration.stream.copying.hasOrigins, copiers[slot] == nil else {
+        guard groups[slot].configuration.copiesMessages, copiers[slot] == nil else {
             return
         }
         didUpdate(slot)
@@ -56,7 +56,7 @@ package final class CopyService: TopicComponent {
         var old = Dictionary((copiers[slot] ?? []).map { ($0.status.key, $0) }) { first, _ in first
         }
         var keys: Set<UInt64> = []
-        let origins = groups[slot].configuration.stream.copying.origins
+        let origins = groups[slot].configuration.allOrigins
         let isMirror = groups[slot].configuration.isMirror
         let new = origins.filter { keys.insert($0.key).inserted }.map { origin in
             let isSame = old[origin.key].map { $0.origin == origin && $0.isMirror == isMirror }

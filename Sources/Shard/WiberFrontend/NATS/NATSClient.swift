@@ -28,6 +28,8 @@ final class NATSClient {
     var subscriptionBytes = 0
 
     var acknowledgements = PendingAcknowledgements()
+    /// The client's batches, while it has any.
+    var batches: ClientBatches?
 
     /// When the socket's buffer became full; `nil` while the socket is writable.
     var unwritableSince: Instant?
@@ -82,7 +84,7 @@ final class NATSClient {
     /// Measures the memory that the client uses.
     func charge(_ memory: ClientMemory, at now: Instant) {
         var usage = ClientUsage()
-        usage.input = inbox.inputMemoryBytes
+        usage.input = inbox.inputMemoryBytes + (batches?.byteCount ?? 0)
         usage.output = output.ownBytes
         usage.shared = output.sharedBytes
         usage.subscriptions = isClosing ? 0 : subscriptionBytes + (session.permit?.byteCount ?? 0)

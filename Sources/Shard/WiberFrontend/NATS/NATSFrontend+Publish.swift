@@ -176,11 +176,12 @@ extension NATSFrontend {
         _ client: NATSClient
     ) -> Bool {
         if let headers = publish.headers,
-            options.isTraceOnly || NATSHeaders.hasStatus(headers)
+            options.isTraceOnly || NATSHeaders.hasStatus(headers) || Self.needsOwnRun(options)
                 || Self.refusal(options, in: headers) != nil
         {
             return false
         }
+        guard !FastIngestSubject.matches(publish.reply) else { return false }
         return !client.options.isPedantic || Subject.isLiteral(publish.subject)
     }
 

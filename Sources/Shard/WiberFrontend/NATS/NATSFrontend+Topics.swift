@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 import WiberBroker
 import WiberClientProtocols
@@ -23,38 +24,117 @@ extension NATSFrontend {
         }
         guard let slot = groups.slotOfGroup[id] else { return }
         let group = groups[slot]
-        let withReplies = !group.configuration.stream.sendsNoAcks
-        client.acknowledgements.append(id, run.messages, withReplies: withReplies)
-        if let refusal = first.headers.flatMap({ Self.refusal(run.options[0], in: $0) }) {
-            clients.refuse(client.connection, refusal.code, refusal.text)
+        let (options, withReplies) = (run.options[0], !group.configuration.stream.sendsNoAcks)
+        let ownSubject = group.configuration.stream.storesSubjects ? nil : group.ownSubject
+        let refusal = first.headers.flatMap {
+            Self.refusal(options, in: $0) ?? Self.refusal(ofSchedule: options, in: $0, client)
+        }
+        if refusal == nil, let reply = first.reply, FastIngestSubject.matches(reply) {
+            batches.addFast(Self.body(first, options, ownSubject), reply: reply, slot, from: client)
+        } else if refusal == nil, options.has(.batch) {
+            let body = Self.body(first, options, ownSubject)
+            batches.addAtomic(body, reply: first.reply, slot, from: client)
         } else {
-            let ownSubject = group.configuration.stream.storesSubjects ? nil : group.ownSubject
-            publisher.publish(to: slot, from: client.connection) { publishes in
-                for (message, options) in zip(run.messages, run.options) {
-                    var body = MessageBody(payload: message.payload)
-                    if ownSubject?.elementsEqual(message.subject) != true {
-                        body.subject = message.subject
+            client.acknowledgements.append(id, run.messages, withReplies: withReplies)
+            if let refusal {
+                clients.refuse(client.connection, refusal.code, refusal.text)
+            } else if options.has(.delay) {
+                delay(Self.body(first, options, nil), options, group.configuration, client)
+            } else {
+                publisher.publish(to: slot, from: client.connection) { publishes in
+                    for (message, options) in zip(run.messages, run.options) {
+                        publishes.append(Self.body(message, options, ownSubject), options)
                     }
-                    body.headers = message.headers
-                    if options.has(.id) { body.id = options.value(of: .id, in: message.headers) }
-                    publishes.append(body, options)
                 }
             }
         }
         if hasMuchPending(client) { hold(client) }
     }
 
+    /// Returns the body of a publish, which leaves out the subject if it is `ownSubject`.
+    @inline(__always)
+    private static func body(
+        _ message: NATSPublish,
+        _ options: PublishOptions,
+        _ ownSubject: [UInt8]?
+    ) -> MessageBody {
+        var body = MessageBody(payload: message.payload)
+        if ownSubject?.elementsEqual(message.subject) != true { body.subject = message.subject }
+        body.headers = message.headers
+        if options.has(.id) { body.id = options.value(of: .id, in: message.headers) }
+        return body
+    }
+
+    /// Passes a publish to the delay queue of its topic, which the first one creates (decision 67).
+    private func delay(
+        _ body: MessageBody,
+        _ options: PublishOptions,
+        _ topic: TopicConfiguration,
+        _ client: NATSClient
+    ) {
+        client.acknowledgements.markDelayed()
+        let name = DelayQueue.name(for: topic.name)
+        let queue = groups.slotOfName[name.utf8]
+        if let queue, groups[queue].configuration.stream.isDelayQueue {
+            return publisher.publish(to: queue, from: client.connection) {
+                $0.append(body, options)
+            }
+        }
+        guard queue == nil, TopicConfiguration.isValidName(name.utf8) else {
+            let reason = queue == nil ? "its name would be too long" : "another topic has its name"
+            let text = "Cannot create the delay queue \(name), because \(reason)."
+            return clients.refuse(client.connection, .rejected, text)
+        }
+        let ticket = clients.reservePublishReply(
+            to: client.connection,
+            byteCount: body.encodedLength
+        )
+        let settings = DelayQueue.configuration(for: topic)
+        autoCreation.waitForTopic(
+            name.utf8,
+            client.connection,
+            body,
+            at: ticket,
+            configuration: settings
+        )
+    }
+
+    /// Whether the headers take a publish elsewhere, or need checks of their own.
+    @inline(__always)
+    static func needsOwnRun(_ options: PublishOptions) -> Bool {
+        !options.isPlain
+            && (options.has(.batch) || options.has(.delay) || options.has(.schedule)
+                || options.has(.scheduler))
+    }
+
+    /// Refuses a schedule that would write, read or cancel where its publisher may not.
+    private static func refusal(
+        ofSchedule options: PublishOptions,
+        in headers: UnsafeRawBufferPointer,
+        _ client: NATSClient
+    ) -> (code: ErrorCode, text: String)? {
+        guard options.usesFeature, let permissions = client.session.permit?.permissions else {
+            return nil
+        }
+        let written = ["Nats-Schedule-Target", "Nats-Scheduler"] as [StaticString]
+        for name in written {
+            guard let subject = NATSHeaders.value(of: name, in: headers),
+                !permissions.mayPublish(to: subject)
+            else { continue }
+            return (.forbidden, "This user may not publish to the subject in \(name).")
+        }
+        guard let source = NATSHeaders.value(of: "Nats-Schedule-Source", in: headers),
+            !permissions.maySubscribe(to: source, queue: nil)
+                || permissions.denies(source, queue: nil)
+        else { return nil }
+        return (.forbidden, "This user may not subscribe to the subject in Nats-Schedule-Source.")
+    }
+
     /// Returns the error for a header block that no topic stores, or `nil` if there is none.
-    ///
-    /// If an unsupported header were stored like any other, the client would assume that it had
-    /// taken effect.
     static func refusal(
         _ options: PublishOptions,
         in headers: UnsafeRawBufferPointer
     ) -> (code: ErrorCode, text: String)? {
-        func unsupported(_ feature: String, _ header: PublishOptions.Header) -> String {
-            "\(feature) is disabled: Wiber does not support the \(header.name) header."
-        }
         if headers.count > NATSHeaders.lengthMax {
             return (.tooLong, "header size exceeds maximum allowed of 64k")
         }
@@ -64,16 +144,8 @@ extension NATSFrontend {
             let text = "Nats-Msg-Id is too long: use at most \(LineLimits.idLengthMax) bytes."
             return (.tooLong, text)
         }
-        if options.isPlain { return nil }
-        if options.has(.batch) { return (.batch, unsupported("atomic publish", .batch)) }
-        if options.has(.source) {
-            return (
-                .copy, "message stream source header is not allowed: remove Nats-Stream-Source."
-            )
-        }
-        if options.has(.counter) { return (.counter, unsupported("message counters", .counter)) }
-        guard options.has(.schedule) else { return nil }
-        return (.schedule, unsupported("message schedules", .schedule))
+        guard options.has(.source) else { return nil }
+        return (.copy, "message stream source header is not allowed: remove Nats-Stream-Source.")
     }
 
     /// Refuses a request for a topic that this node knows of but cannot confirm.
@@ -110,11 +182,13 @@ extension NATSFrontend {
             for reply in replies where reply.count > 0 {
                 let numbers = next..<(next + UInt64(reply.count))
                 acknowledge(numbers, with: reply, client, &sender)
+                client.batches?.note(reply, to: numbers)
                 client.acknowledgements.remove(numbers)
                 next = numbers.upperBound
             }
         }
         sender.endRun()
+        batches.finish(client)
         if sender.hitCongestedLink { router.stall(client) }
         if !hasMuchPending(client) { release(client) }
         router.hub.touch(client)
@@ -132,7 +206,9 @@ extension NATSFrontend {
         guard case .stored(let first, _) = reply else {
             return pending.visitReplies(numbers) { number, inbox in
                 // An unknown outcome gets no reply.
-                let json = json(of: reply, at: number - numbers.lowerBound, group)
+                var stream = name(of: group)
+                if pending.isDelayed(number) { stream = DelayQueue.name(for: stream) }
+                let json = json(of: reply, at: number - numbers.lowerBound, stream)
                 if !json.isEmpty { json.withUnsafeBytes { sender.reply($0, to: inbox) } }
             }
         }
@@ -162,15 +238,21 @@ extension NATSFrontend {
         groups.slotOfGroup[group].map { groups[$0].configuration.name } ?? ""
     }
 
-    private func json(of reply: PublishReply, at offset: UInt64, _ group: GroupID) -> [UInt8] {
+    private func json(of reply: PublishReply, at offset: UInt64, _ stream: ByteString) -> [UInt8] {
         var json: [UInt8] = []
-        func write(_ sequence: UInt64, isDuplicate: Bool, stamp: LogicalTime? = nil) {
+        func write(
+            _ sequence: UInt64,
+            isDuplicate: Bool,
+            stamp: LogicalTime? = nil,
+            value: String = ""
+        ) {
             NATSWriter.acknowledgement(
-                name(of: group),
+                stream,
                 Sequence(sequence),
                 isDuplicate: isDuplicate,
                 domain: shard.configuration.jetStream.domain,
                 stamp: stamp,
+                value: value,
                 into: &json
             )
         }
@@ -179,15 +261,19 @@ extension NATSFrontend {
         case .duplicate(let first, _): write(first.rawValue &+ offset, isDuplicate: true)
         case .stamped(let sequence, let isDuplicate, let stamp):
             write(sequence.rawValue, isDuplicate: isDuplicate, stamp: stamp)
-        case .failed(let code, let text, _):
-            NATSWriter.refusal(name(of: group), code, text, into: &json)
+        case .valued(let sequence, let value, let stamp):
+            write(sequence.rawValue, isDuplicate: false, stamp: stamp, value: value)
+        case .rejected(let error, let text, _):
+            json = NATSWriter.Refusal(error, text).acknowledgement(stream)
+        case .failed(let code, let text, _): NATSWriter.refusal(stream, code, text, into: &json)
         }
         return json
     }
 
     func hasMuchPending(_ client: NATSClient) -> Bool {
         let replyBytes = client.acknowledgements.byteCount
-        return replyBytes >= shard.limits.clients.publishBytesPerConnection
+        let fastBytes = client.acknowledgements.isEmpty ? 0 : client.batches?.fastBytes ?? 0
+        return max(replyBytes, fastBytes) >= shard.limits.clients.publishBytesPerConnection
             || client.acknowledgements.count >= shard.limits.clients.requestsPerConnection
             || replyBytes >= ClientMemory.allowance && sessions.clientMemory.throttlesPublishes
             || sessions.isCongested(client.session)

@@ -16,6 +16,8 @@ final class NATSFrontend {
     let groups: GroupTable
     let topicSync: TopicSync
     let publisher: Publisher
+    let autoCreation: TopicAutoCreation
+    let batches: BatchIntake
     let sessions: SessionTable
     let router: NATSRouter
     let mapper: PublishMapper
@@ -49,6 +51,8 @@ final class NATSFrontend {
         groups = lower.replicas.groups
         topicSync = lower.cluster.topicSync
         publisher = lower.broker.publisher
+        autoCreation = lower.broker.autoCreation
+        batches = BatchIntake(lower, router)
         jetStream = shard.configuration.jetStream.isEnabled ? lower.jetStream.router : nil
         self.sessions = sessions
         self.router = router
@@ -335,6 +339,7 @@ final class NATSFrontend {
     func sweep() {
         for connection in router.hub.clients.keys.sorted(by: { $0.rawValue < $1.rawValue }) {
             guard let client = router.hub.clients[connection], !client.isClosing else { continue }
+            batches.sweep(client)
             if let since = client.unwritableSince,
                 shard.now.since(since) > shard.limits.clients.slowReader
             {

@@ -9,6 +9,7 @@ struct PendingAcknowledgements {
         let group: GroupID
         /// The place of the reply subject, counted from the connection's first; empty for none.
         let reply: Range<Int>
+        var isDelayed = false
         var isAnswered = false
     }
 
@@ -34,6 +35,18 @@ struct PendingAcknowledgements {
             entries.append(Entry(group: group, reply: start..<(base + subjects.count)))
         }
     }
+
+    /// Marks the newest publish as one that goes to the delay queue of its topic.
+    mutating func markDelayed() { entries[entries.count - 1].isDelayed = true }
+
+    /// Adds the envelope of a batch, which answers its client itself, and returns its number.
+    mutating func appendEnvelope(_ group: GroupID) -> UInt64 {
+        let end = base + subjects.count
+        entries.append(Entry(group: group, reply: end..<end))
+        return firstNumber + UInt64(entries.count - 1)
+    }
+
+    func isDelayed(_ number: UInt64) -> Bool { entries[Int(number - firstNumber)].isDelayed }
 
     func group(of number: UInt64) -> GroupID { entries[Int(number - firstNumber)].group }
 

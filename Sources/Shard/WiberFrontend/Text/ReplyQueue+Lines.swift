@@ -20,6 +20,9 @@ extension PublishReply {
                 LineWriter.ok(Sequence(first.rawValue &+ offset), isDuplicate: true, into: &out)
             case .stamped(let sequence, let isDuplicate, _):
                 LineWriter.ok(sequence, isDuplicate: isDuplicate, into: &out)
+            case .valued(let sequence, _, _):
+                LineWriter.ok(sequence, isDuplicate: false, into: &out)
+            case .rejected(_, let text, _): LineWriter.error(.rejected, text, into: &out)
             case .failed(let code, let text, _): LineWriter.error(code, text, into: &out)
             }
         }

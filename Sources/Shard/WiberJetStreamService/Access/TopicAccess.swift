@@ -71,6 +71,10 @@ package struct TopicAccess {
 
     private func hidden(among denied: [[UInt8]], in topic: ByteString) -> [[UInt8]] {
         guard !denied.isEmpty else { return [] }
+        // The subjects in a delay queue have prefixes, so no filter can exclude a denied one.
+        if let target = configuration(of: topic)?.delayTarget {
+            return hidden(among: denied, in: target).isEmpty ? [] : [Array(">".utf8)]
+        }
         let stored = storedSubjects(of: topic, withNames: true)
         return denied.filter { rule in stored.contains { Subject.overlaps(rule, $0) } }
     }

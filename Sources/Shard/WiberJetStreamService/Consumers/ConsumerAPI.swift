@@ -129,6 +129,9 @@ final class ConsumerAPI {
             return describe(existing, topic, slot, request)
         }
         guard wanted.action != .update else { throw .consumerDoesNotExist }
+        guard !groups[slot].configuration.stream.isDelayQueue else {
+            throw APIError(400, 10_003, "a delay queue has no consumers: consume from its topic")
+        }
         let most = groups[slot].configuration.stream.consumersMax
         guard most == 0 || topic.count < most else { throw .consumerLimit }
         try checkWorkQueue(configuration, topic, slot)

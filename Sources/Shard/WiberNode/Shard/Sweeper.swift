@@ -89,6 +89,7 @@ final class Sweeper {
         broker.publisher.retryActive()
         broker.indexer.sweep()
         broker.messages.sweep()
+        broker.timers.sweep()
         jetStream.sweep()
         if shard.takeDueTopicSweep(interval: .milliseconds(100)) { sweepBackground() }
         cluster.leadership.handOver()

@@ -62,6 +62,12 @@ public struct NodeConfiguration: Sendable {
     public var webSocket: WebSocketSettings?
     /// Whether the node has an archive, in which expired messages stay readable.
     public var hasArchive = false
+    /// Returns the seconds by which an IANA time zone is ahead of UTC at a Unix time in seconds.
+    ///
+    /// It returns `nil` for an unknown zone. The default knows only UTC.
+    public var utcOffset: @Sendable (_ zone: String, _ time: Int) -> Int? = { zone, _ in
+        zone == "UTC" ? 0 : nil
+    }
     /// The node's tags for replica placement, in the syntax of `NodeTag`.
     public var tags: [String] = []
     /// The feature levels at which the node works, which the configuration may cap.

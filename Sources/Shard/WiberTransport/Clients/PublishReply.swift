@@ -8,19 +8,28 @@ package enum PublishReply: Equatable {
     case duplicate(first: Sequence, count: UInt32)
     /// One message that is stored, with the logical clocks that its publisher asked for.
     case stamped(Sequence, isDuplicate: Bool, LogicalTime)
+    /// One increment with its counter's new value, or one batch with its `BatchReceipt`.
+    case valued(Sequence, String, LogicalTime?)
+    /// The messages were not stored, because they break a rule of a feature; with the error's text.
+    case rejected(FeatureError, String, count: UInt32)
     /// The messages were not stored or, with the code `unknown`, may have been.
     case failed(ErrorCode, String, count: UInt32)
 
     /// The number of publishes that the reply covers.
     package var count: UInt32 {
         switch self {
-        case .stored(_, let count), .duplicate(_, let count), .failed(_, _, let count): count
-        case .stamped: 1
+        case .stored(_, let count), .duplicate(_, let count), .failed(_, _, let count),
+            .rejected(_, _, let count):
+            count
+        case .stamped, .valued: 1
         }
     }
 
     /// How many of the publishes are stored, now or as duplicates.
     var acknowledgedCount: UInt32 {
-        if case .failed = self { 0 } else { count }
+        switch self {
+        case .failed, .rejected: 0
+        case .stored, .duplicate, .stamped, .valued: count
+        }
     }
 }

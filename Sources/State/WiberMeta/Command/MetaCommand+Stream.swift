@@ -14,7 +14,9 @@ extension MetaCommand {
         [
             (1, \.isMemory), (2, \.discardsNew), (3, \.discardsNewPerSubject), (4, \.sendsNoAcks),
             (5, \.isSealed), (6, \.deniesDelete), (7, \.deniesPurge), (8, \.storesSubjects),
-            (9, \.allowsDirectGet),
+            (9, \.allowsDirectGet), (10, \.allowsAtomicBatches), (11, \.allowsFastIngest),
+            (12, \.isCounter), (13, \.allowsSchedules), (14, \.isAsynchronous),
+            (15, \.isDelayQueue), (16, \.hasDelayQueue),
         ]
     }
 

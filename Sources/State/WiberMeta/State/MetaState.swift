@@ -195,6 +195,12 @@ public struct MetaState: Equatable, Sendable {
         at index: LogIndex
     ) -> [MetaChange] {
         guard isValidReplicaSet(replicas) else { return [] }
+        // A restore may bring a delay queue before its target.
+        if let target = configuration.delayTarget, groupOfName[target] == nil,
+            !configuration.isRestoring
+        {
+            return []
+        }
         var changes: [MetaChange] = []
         if configuration.isRestoring, let other = groupOfName[configuration.name],
             topics[other]?.isLost == true
@@ -210,12 +216,31 @@ public struct MetaState: Equatable, Sendable {
         at index: LogIndex
     ) -> [MetaChange] {
         let group = GroupID(index.rawValue)
+        var configuration = configuration
+        configuration.stream.hasDelayQueue = delayQueue(of: configuration.name) != nil
         let record = TopicRecord(
             group: group,
             configuration: configuration,
             replicas: replicas.sorted()
         )
-        return insert(record) ? [.topicCreated(group)] : []
+        guard insert(record) else { return [] }
+        return [.topicCreated(group)] + noteDelayQueue(configuration, exists: true)
+    }
+
+    private func delayQueue(of name: ByteString) -> GroupID? {
+        groupOfName[DelayQueue.name(for: name)].flatMap {
+            topics[$0]?.configuration.stream.isDelayQueue == true ? $0 : nil
+        }
+    }
+
+    /// Tells the target of a delay queue that the queue was created or deleted.
+    private mutating func noteDelayQueue(_ queue: TopicConfiguration, exists: Bool) -> [MetaChange]
+    {
+        guard let group = queue.delayTarget.flatMap({ groupOfName[$0] }),
+            let before = topics[group]?.configuration
+        else { return [] }
+        topics[group]?.configuration.stream.hasDelayQueue = exists
+        return [.topicUpdated(group, before: before)]
     }
 
     /// Adds a topic, and returns `false` if its group or its name is invalid or taken.
@@ -238,7 +263,10 @@ public struct MetaState: Equatable, Sendable {
         reindex(group)
         for subject in topic.configuration.subjects { subjects.remove(subject, group) }
         addLoad(-1, to: topic.replicas)
-        return [.topicDeleted(topic)]
+        // The restore that replaces a lost topic still needs its delayed messages.
+        let queue = topic.isLost ? nil : delayQueue(of: topic.configuration.name)
+        return [.topicDeleted(topic)] + (queue.map { delete($0) } ?? [])
+            + noteDelayQueue(topic.configuration, exists: false)
     }
 
     private mutating func update(
@@ -251,7 +279,8 @@ public struct MetaState: Equatable, Sendable {
             before.name == configuration.name, before.dedupKey == configuration.dedupKey,
             before.replicas == configuration.replicas,
             before.restoredFrom == configuration.restoredFrom,
-            before.isRestoring == configuration.isRestoring
+            before.isRestoring == configuration.isRestoring,
+            before.stream.hasDelayQueue == configuration.stream.hasDelayQueue
         else { return [] }
         for subject in before.subjects { subjects.remove(subject, group) }
         for subject in configuration.subjects { subjects.insert(subject, group) }

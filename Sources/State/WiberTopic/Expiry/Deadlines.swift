@@ -32,6 +32,10 @@ struct Deadlines {
 
     /// The sequence of the next message to append.
     private(set) var next: Sequence
+    /// The messages whose TTL field has a timer instead.
+    var timers = Timers()
+    /// Whether ``timers`` lacks some that the log still has, because the leader has taken them.
+    var hasPoppedTimers = false
     private var waiting = Heap<Entry>()
     /// Entries that are due by the topic's latest time, but not by their own aging time, because
     /// they were stored before a clock step.
@@ -48,7 +52,7 @@ struct Deadlines {
     /// The number of tracked messages.
     var count: Int { waiting.count + postponed.count + held.count + decided.count }
     /// The approximate memory in use, in bytes.
-    var byteCount: Int { count * Self.entrySize }
+    var byteCount: Int { count * Self.entrySize + timers.count * Timers.entrySize }
 
     // MARK: Following the log
 
@@ -62,6 +66,9 @@ struct Deadlines {
         invariant(sequence == next, "\(sequence) in place of \(next)")
         next = sequence.next
         guard let timeToLive else { return }
+        if let due = MessageBody.timer(in: timeToLive) {
+            return timers.insert(MessageTimer(sequence, at: due))
+        }
         let (end, didOverflow) = time.rawValue.addingReportingOverflow(timeToLive)
         waiting.insert(
             Entry(
@@ -89,6 +96,7 @@ struct Deadlines {
     mutating func truncate(from end: Sequence) {
         next = min(next, end)
         abandonDeletions()
+        timers.truncate(from: end)
         held.removeAll { $0.sequence >= end }
         keep { $0.sequence < end }
     }
@@ -132,6 +140,7 @@ struct Deadlines {
 
     /// Forgets deleted messages at the start of each queue, and everywhere once the count doubles.
     mutating func prune(_ isGone: (Sequence) -> Bool) {
+        timers.prune(isGone)
         while let entry = decided.first, isGone(entry.sequence) { decided.popFirst() }
         while let entry = waiting.first, isGone(entry.sequence) { waiting.popFirst() }
         guard count - decided.count > max(Self.scanMin, 2 * countAtScan) else { return }

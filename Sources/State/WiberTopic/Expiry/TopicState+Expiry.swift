@@ -11,7 +11,8 @@ extension TopicState {
     /// Whether the topic needs to track message TTLs.
     public var wantsDeadlines: Bool {
         !configuration.isRestoring
-            && (configuration.allowsTimeToLive || configuration.timeToLiveDefault != nil)
+            && (configuration.allowsTimeToLive || configuration.timeToLiveDefault != nil
+                || configuration.firesTimers)
     }
     /// Whether the TTLs of all messages are tracked, including those in the open chunk.
     public var areDeadlinesComplete: Bool { deadlines?.next == openChunk.next }
@@ -76,12 +77,14 @@ extension TopicState {
         guard deadlines != nil else { return }
         let (gone, first) = (removals.committed, committed.firstSequence)
         deadlines?.prune { $0 < first || gone.contains($0) }
+        if deadlines?.timers.isExhausted == true, areDeadlinesComplete { dropDeadlines() }
         noteDeadlineMemory()
     }
 
     /// Forgets the open chunk's TTLs, and abandons the uncommitted expiries.
     mutating func discardDeadlines() {
         markers = MarkerChecks()
+        if deadlines?.hasPoppedTimers == true { dropDeadlines() }
         guard let next = deadlines?.next else { return }
         if next > tail.nextSequence {
             deadlines?.truncate(from: tail.nextSequence)
@@ -92,12 +95,17 @@ extension TopicState {
     }
 
     mutating func noteDeadlineMemory() {
+        // A delay queue can read its timers again later, and leaves half of the budget to TTLs.
+        if configuration.stream.isDelayQueue, deadlineBudget.used > deadlineBudget.limit / 2 {
+            deadlines?.timers.shed()
+        }
         let bytes = deadlines?.byteCount ?? 0
         deadlineBudget.change(from: deadlineBytes, to: bytes)
         deadlineBytes = bytes
     }
 
     mutating func dropDeadlines() {
+        if deadlines != nil { timerEpoch = (timerEpoch.number + 1, openChunk.time) }
         deadlines = nil
         noteDeadlineMemory()
     }

@@ -37,6 +37,8 @@ struct Removals {
     private var counted = Counted()
     private var inLog = RingBuffer<(index: LogIndex, removals: [Removal])>()
 
+    /// The number of queued removals that come first.
+    var urgentCount: Int { rollupQueue.count }
     var queueCount: Int { rollupQueue.count + queue.count }
     var byteCount: Int { committed.byteCount + finished.byteCount + queued.byteCount }
 

@@ -148,6 +148,7 @@ extension TopicState {
     /// Prepares this node to lead, by rechecking what earlier leaders deleted or left unfinished.
     public mutating func beginLeading() {
         unfinishedRollups.finished = .zero
+        timerEpoch = (timerEpoch.number + 1, tail.lastTime)
         subjects.index?.goneFromWithin()
         sweepSubjectsAgain()
     }
@@ -197,7 +198,7 @@ extension TopicState {
 
     /// Whether the message's subject is already indexed or fits the ``SubjectBudget``.
     func hasSpace(for body: MessageBody) -> Bool {
-        configuration.retention.maxPerSubject == nil || !isIndexComplete
+        !configuration.needsSubjectIndex || !isIndexComplete
             || subjects.hasSpace(for: body)
     }
 

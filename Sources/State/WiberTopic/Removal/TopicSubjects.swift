@@ -22,7 +22,7 @@ struct TopicSubjects {
     /// Whether the index was dropped for lack of memory since the settings last changed.
     private(set) var wasOverBudget = false
     private var request = Request.none
-    /// Whether a per-subject limit needs the index, which then stays even over budget.
+    /// Whether a per-subject limit or counters need the index, which then stays even over budget.
     private var isRequired = false
     /// Whether the settings let clients send requests that need the index.
     private var isExpected = false
@@ -52,7 +52,7 @@ struct TopicSubjects {
 
     /// Applies new settings, and gives an index that was too large another chance.
     mutating func configure(_ configuration: TopicConfiguration) {
-        isRequired = configuration.retention.maxPerSubject != nil
+        isRequired = configuration.needsSubjectIndex
         isExpected =
             configuration.allowsRollup || configuration.stream.allowsDirectGet
             || configuration.stream.deleteMarkerTimeToLive > 0
@@ -213,4 +213,9 @@ struct TopicSubjects {
         swept = (swept > 0 ? min(swept, count) : count) - 1
         return swept
     }
+}
+
+extension TopicConfiguration {
+    /// Whether the topic cannot work without its subject index.
+    var needsSubjectIndex: Bool { retention.maxPerSubject != nil || stream.isCounter }
 }

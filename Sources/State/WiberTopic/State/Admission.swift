@@ -59,6 +59,17 @@ public struct PublishConditions: Equatable, Sendable {
         case all
     }
 
+    /// A stored message that another one replaces.
+    public struct Replaced: Equatable, Sendable {
+        let sequence: Sequence
+        let length: UInt32
+
+        /// Names a message whose encoded body has `length` bytes.
+        public init(_ sequence: Sequence, length: Int) {
+            (self.sequence, self.length) = (sequence, UInt32(clamping: length))
+        }
+    }
+
     /// The expected last sequence of the topic, where 0 means that it never had a message.
     public var lastSequence: UInt64?
     /// The expected sequence of the subject's newest message, where 0 means that it has none.
@@ -71,10 +82,13 @@ public struct PublishConditions: Equatable, Sendable {
     public var lastID: [UInt8]?
     /// The earlier messages to delete, if any.
     public var rollup: Rollup?
-    /// Whether the message is a delete marker, which no quota or memory budget refuses.
+    /// The message that is deleted in the same log entry, if any.
+    public var replaced: Replaced?
+    /// Whether no duplicate, quota or memory budget refuses the message.
     ///
-    /// A marker takes the place of an expired message, so the number of messages does not grow.
-    public var isDeleteMarker = false
+    /// It takes the place of another message, or was checked earlier. If it cannot have its rollup,
+    /// it is stored without one.
+    public var isExempt = false
 
     /// Creates the conditions of an unconditional publish.
     public init() {}

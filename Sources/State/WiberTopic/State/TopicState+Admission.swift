@@ -31,24 +31,29 @@ extension TopicState {
     ) -> Admission {
         var time = openChunk.nextTime(at: wall)
         if Mutant.timeNotAfterLast.isOn, openChunk.isEmpty { time = wall }
-        // A mirror may not skip a message. It only records IDs, for the time after a promotion.
-        if let digest, let original = dedup.record(of: digest) ?? earlier,
-            original.time >= windowStart(time), !configuration.isMirror
-        {
+        var rollup = conditions.rollup
+        if !conditions.isExempt, let original = original(of: digest, earlier, at: time) {
             return .duplicate(of: original.sequence, at: original.index)
         }
         if let refusal = Self.refusal(of: body) { return .refused(refusal) }
-        if let other = check(conditions, body) { return other }
-        let isLimited = !conditions.isDeleteMarker
+        if let other = check(conditions, body) {
+            guard conditions.isExempt else { return other }
+            rollup = nil
+        }
+        let isLimited = !conditions.isExempt
         if isLimited, let refusal = refusalForMemory(body) { return .refused(refusal) }
         let sequence = openChunk.next
         beginIndexIfEmpty()
         let isIndexed = subjects.index?.next == sequence
         let isTimed = deadlines?.next == sequence
-        if isLimited, let refusal = overQuota(body, conditions.rollup, isIndexed: isIndexed) {
+        if isLimited, let refusal = overQuota(body, rollup, isIndexed: isIndexed) {
             return .refused(refusal)
         }
-        let length = openChunk.append(body, time: time, rollsUpAll: conditions.rollup == .all)
+        if let old = conditions.replaced, isLive(old.sequence) {
+            removals.addRolledUp(MessageIndex.Row(sequence: old.sequence, length: old.length))
+            subjects.index?.goneFromWithin()
+        }
+        let length = openChunk.append(body, time: time, rollsUpAll: rollup == .all)
         if let digest {
             dedup.insert(IDRecord(digest: digest, sequence: sequence, time: time, index: Self.open))
         }
@@ -60,8 +65,21 @@ extension TopicState {
             deadlines?.append(sequence, time, body.timeToLive, UInt32(clamping: length))
             noteDeadlineMemory()
         }
-        if isIndexed { addOpen(body, sequence, UInt32(clamping: length), conditions.rollup) }
+        if isIndexed { addOpen(body, sequence, UInt32(clamping: length), rollup) }
         return .accepted(sequence, time)
+    }
+
+    /// Whether the removal of a replaced message is certain to fit the open chunk.
+    public var mayReplace: Bool { removals.urgentCount < ChunkHeader.removalsMax / 2 }
+
+    /// Returns the record of the message that a publish at `time` duplicates, if any.
+    @inline(__always)
+    func original(of digest: Digest128?, _ earlier: IDRecord?, at time: Timestamp) -> IDRecord? {
+        // A mirror may not skip a message. It only records IDs, for the time after a promotion.
+        guard let digest, let original = dedup.record(of: digest) ?? earlier,
+            original.time >= windowStart(time), !configuration.isMirror
+        else { return nil }
+        return original
     }
 
     private mutating func addOpen(
@@ -81,8 +99,8 @@ extension TopicState {
     }
 
     /// Checks the conditions of a publish, and returns the outcome if one of them fails.
-    private mutating func check(_ conditions: PublishConditions, _ body: MessageBody) -> Admission?
-    {
+    mutating func check(_ conditions: PublishConditions, _ body: MessageBody) -> Admission? {
+        if conditions.replaced != nil, !mayReplace { return .refused(.subjectsUnknown) }
         if conditions.needsIndex || configuration.stream.discardsNewPerSubject {
             if awaitsIndex() { return .refused(.subjectsUnknown) }
             guard isIndexComplete else { return .refused(.subjectMemoryFull) }
@@ -115,13 +133,14 @@ extension TopicState {
     }
 
     /// The refusal for a message that a memory budget has no space for.
-    private func refusalForMemory(_ body: MessageBody) -> AdmissionRefusal? {
+    func refusalForMemory(_ body: MessageBody) -> AdmissionRefusal? {
         guard hasSpace(for: body) else { return .subjectMemoryFull }
-        return body.timeToLive == nil || deadlineBudget.hasSpace ? nil : .deadlineMemoryFull
+        let needsSpace = body.timeToLive != nil && !configuration.stream.isDelayQueue
+        return !needsSpace || deadlineBudget.hasSpace ? nil : .deadlineMemoryFull
     }
 
     /// The refusal for a body that the chunk format cannot hold.
-    private static func refusal(of body: MessageBody) -> AdmissionRefusal? {
+    static func refusal(of body: MessageBody) -> AdmissionRefusal? {
         let limit = Int(UInt16.max)
         if body.subject?.count ?? 0 > limit || body.id?.count ?? 0 > limit { return .fieldTooLong }
         return body.encodedLength > bodyLengthMax ? .tooLarge : nil

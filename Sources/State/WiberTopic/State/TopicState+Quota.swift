@@ -29,12 +29,48 @@ extension TopicState {
         usage.bytes &+= length
         // The exact count below is expensive, and only needed near the quota.
         guard excess(usage) != nil else { return nil }
+        return excess(usage, replacing: isIndexed ? replacedMessages(by: body, rollup) : [])
+    }
+
+    /// The refusal for an atomic batch that exceeds a quota, or `nil` if all of it fits.
+    mutating func overQuota(_ batch: [BatchMessage], isIndexed: Bool) -> AdmissionRefusal? {
+        let isPerSubject = configuration.stream.discardsNewPerSubject
+        guard isPerSubject || !configuration.quota.isUnlimited else { return nil }
+        let startsAgain = batch.first?.conditions.rollup == .all
+        var usage = startsAgain ? Usage(messages: 0, bytes: 0) : openUsage
+        var counts: [[UInt8]?: UInt64] = [:]
+        var replaced: [Sequence: MessageIndex.Row] = [:]
+        for message in batch {
+            usage.messages &+= 1
+            usage.bytes &+= UInt64(message.body.encodedLength)
+            guard isIndexed else { continue }
+            let (subject, rollup) = (
+                message.body.subject.map { Array($0) }, message.conditions.rollup
+            )
+            let count = counts[subject, default: 0] + 1
+            counts[subject] = count
+            let rows = startsAgain ? [] : replacedMessages(by: message.body, rollup, adding: count)
+            if isPerSubject, rollup == nil,
+                !rows.isEmpty || count > configuration.retention.maxPerSubject ?? .max
+            {
+                return .quotaOfSubject
+            }
+            for row in rows { replaced[row.sequence] = row }
+        }
+        return startsAgain ? excess(usage) : excess(usage, replacing: Array(replaced.values))
+    }
+
+    /// Like ``excess(_:)``, without `rows` and the other messages that are about to be deleted.
+    private mutating func excess(
+        _ total: Usage,
+        replacing rows: [MessageIndex.Row]
+    ) -> AdmissionRefusal? {
+        var usage = total
         let queued = removals.queuedTotals(from: openFirst)
         usage.messages -= min(usage.messages, queued.messages)
         usage.bytes -= min(usage.bytes, queued.bytes)
         let floor = floor
-        let replaced =
-            isIndexed ? replacedMessages(by: body, rollup).filter { $0.sequence < floor } : []
+        let replaced = rows.filter { $0.sequence < floor }
         usage.remove(replaced)
         removeHead(&usage, except: Set(replaced.map(\.sequence)))
         return excess(usage)
@@ -55,6 +91,11 @@ extension TopicState {
         }
     }
 
+    /// The number of messages and their counted size, once the open chunk is stored.
+    public var admittedUsage: (messages: UInt64, bytes: UInt64) {
+        (openUsage.messages, openUsage.size(in: configuration))
+    }
+
     /// The usage once the open chunk is stored, without subtracting queued deletions.
     private var openUsage: Usage {
         guard let (first, bytesBefore) = openChunk.rollup else {
@@ -73,10 +114,11 @@ extension TopicState {
         usage.excess(in: configuration, limitsWait: limitsWait)
     }
 
-    /// The earlier messages of the same subject that a publish deletes.
+    /// The earlier messages of the same subject that `count` publishes delete.
     private mutating func replacedMessages(
         by body: MessageBody,
-        _ rollup: PublishConditions.Rollup?
+        _ rollup: PublishConditions.Rollup?,
+        adding count: UInt64 = 1
     ) -> [MessageIndex.Row] {
         guard let number = number(of: body) else { return [] }
         let end = openChunk.next
@@ -89,7 +131,7 @@ extension TopicState {
         return decide { index, isGone in
             index.excess(
                 number,
-                limit: limit - min(limit, 1),
+                limit: limit - min(limit, count),
                 most: Self.excessMax,
                 isGone: isGone
             )

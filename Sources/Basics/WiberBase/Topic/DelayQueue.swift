@@ -1,0 +1,55 @@
+/// The names and settings of the topics in which delayed messages wait (decision 67).
+///
+/// A message waits on the subject `waiting.<subject>`. When it is due, the queue's leader replaces
+/// it with one on `due.<subject>`, which the target topic copies like the message of a source.
+public enum DelayQueue {
+    /// The start of a queue's name, which the name of its target follows.
+    public static let namePrefix = "DELAYED_"
+    /// The start of the subject of a message that is not due yet.
+    public static let waitingPrefix = "waiting."
+    /// The start of the subject of a message that the target has yet to copy.
+    public static let duePrefix = "due."
+
+    /// Returns the name of a topic's queue, which may be too long to be valid.
+    public static func name(for target: ByteString) -> ByteString { "\(namePrefix)\(target)" }
+
+    /// Returns the settings of a new queue for a topic.
+    public static func configuration(for target: TopicConfiguration) -> TopicConfiguration {
+        var queue = TopicConfiguration(name: name(for: target.name), replicas: target.replicas)
+        queue.description = "Delayed messages of topic \(target.name)."
+        queue.subjects = []
+        (queue.placement, queue.compression) = (target.placement, target.compression)
+        queue.replicaGoal = target.replicaGoal
+        queue.dedupWindow = target.dedupWindow
+        queue.stream.overhead = target.stream.overhead
+        queue.stream.retentionPolicy = .workQueue
+        queue.stream.inheritedSubjects = [">"]
+        (queue.stream.storesSubjects, queue.stream.isDelayQueue) = (true, true)
+        return queue
+    }
+}
+
+extension TopicConfiguration {
+    /// The name of the topic whose delayed messages this one holds, if it is a delay queue.
+    public var delayTarget: ByteString? {
+        guard stream.isDelayQueue, name.starts(with: DelayQueue.namePrefix) else { return nil }
+        return ByteString(bytes: name.utf8.dropFirst(DelayQueue.namePrefix.utf8.count))
+    }
+
+    /// The origin from which the topic copies its delayed messages, if it has a queue.
+    public var delayOrigin: Origin? {
+        guard stream.hasDelayQueue else { return nil }
+        var origin = Origin(name: DelayQueue.name(for: name))
+        origin.transforms = [Transform(source: "\(DelayQueue.duePrefix)>", destination: ">")]
+        return origin
+    }
+
+    /// The mirror's origin or the sources, and the delay queue.
+    public var allOrigins: [Origin] { stream.copying.origins + (delayOrigin.map { [$0] } ?? []) }
+
+    /// Whether ``allOrigins`` is not empty.
+    public var copiesMessages: Bool { stream.copying.hasOrigins || stream.hasDelayQueue }
+
+    /// Whether the leader acts on the timers of messages.
+    public var firesTimers: Bool { stream.allowsSchedules || stream.isDelayQueue }
+}

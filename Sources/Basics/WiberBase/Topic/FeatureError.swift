@@ -1,0 +1,122 @@
+/// The reason why a publish with a delay, a schedule, an increment or a batch was not stored.
+///
+/// The raw value is JetStream's `err_code`.
+public enum FeatureError: UInt16, Error, Sendable, CaseIterable {
+    /// `Wiber-Delay` is invalid, or the topic cannot have the message later.
+    case delayRefused = 10_003
+    /// `Wiber-Replaces` names a message that is due, cancelled or on another subject.
+    case notWaiting = 10_071
+    /// A rollup would delete an earlier message of its atomic batch.
+    case rollupInBatch = 10_111
+    /// A condition depends on an earlier message of its atomic batch.
+    case conditionInBatch = 10_164
+    /// The topic has no counters.
+    case countersDisabled = 10_168
+    /// A publish to a counter has no `Nats-Incr`.
+    case incrementMissing = 10_169
+    /// An increment has a payload.
+    case counterHasPayload = 10_170
+    /// An increment is not an integer, or has a condition or a rollup.
+    case incrementInvalid = 10_171
+    /// The subject's last message is not the value of a counter.
+    case counterBroken = 10_172
+    /// The topic does not allow atomic batches.
+    case atomicDisabled = 10_174
+    /// A message of an atomic batch has no `Nats-Batch-Sequence`.
+    case atomicSequenceMissing = 10_175
+    /// An atomic batch has a gap, or has expired.
+    case atomicIncomplete = 10_176
+    /// An atomic batch uses a header that it cannot have.
+    case atomicHeaderUnsupported = 10_177
+    /// The ID of an atomic batch is too long.
+    case atomicIDInvalid = 10_179
+    /// A message of a batch requires a higher API level.
+    case levelRequired = 10_185
+    /// The topic does not allow schedules.
+    case schedulesDisabled = 10_188
+    /// `Nats-Schedule` cannot be read.
+    case schedulePatternInvalid = 10_189
+    /// `Nats-Schedule-Target` is not another subject of the topic.
+    case scheduleTargetInvalid = 10_190
+    /// `Nats-Schedule-TTL` cannot be read.
+    case scheduleTimeToLiveInvalid = 10_191
+    /// A schedule has a rollup other than `sub`.
+    case scheduleRollupInvalid = 10_192
+    /// An atomic batch has too many messages or bytes.
+    case atomicTooLarge = 10_199
+    /// `Nats-Batch-Commit` is neither `1` nor `eob`.
+    case atomicCommitInvalid = 10_200
+    /// An atomic batch repeats a message ID.
+    case atomicDuplicate = 10_201
+    /// `Nats-Schedule-Source` is not another subject of the topic.
+    case scheduleSourceInvalid = 10_203
+    /// The topic does not allow fast ingest.
+    case fastIngestDisabled = 10_205
+    /// The reply subject of a fast ingest is malformed.
+    case fastPatternInvalid = 10_206
+    /// The ID of a fast ingest is too long.
+    case fastIDInvalid = 10_207
+    /// The fast ingest has not started, or has ended.
+    case fastIDUnknown = 10_208
+    /// The connection has too many open atomic batches.
+    case atomicTooMany = 10_210
+    /// The connection has too many open fast ingests.
+    case fastTooMany = 10_211
+    /// `Nats-Scheduler` does not name a schedule that the publish may cancel.
+    case schedulerInvalid = 10_212
+    /// `Nats-Schedule-Time-Zone` is not an IANA name.
+    case timeZoneInvalid = 10_223
+
+    /// JetStream's `code`, which is an HTTP status.
+    public var status: UInt64 {
+        switch self {
+        case .atomicTooMany, .fastTooMany: 429
+        case .levelRequired: 412
+        case .rollupInBatch: 500
+        case _: 400
+        }
+    }
+
+    /// Returns the description, with any detail after it; nats-server has the same where it can.
+    public func text(_ detail: String) -> String {
+        guard !detail.isEmpty else { return summary }
+        return summary + (self == .rollupInBatch ? " " : ": ") + detail
+    }
+
+    private var summary: String {
+        switch self {
+        case .delayRefused: "cannot delay the message"
+        case .notWaiting: "the delayed message is no longer waiting"
+        case .rollupInBatch: "batch rollup"
+        case .conditionInBatch: "wrong last sequence"
+        case .countersDisabled: "message counters is disabled"
+        case .incrementMissing: "message counter increment is missing"
+        case .counterHasPayload: "message counter has payload"
+        case .incrementInvalid: "message counter increment is invalid"
+        case .counterBroken: "message counter is broken"
+        case .atomicDisabled: "atomic publish is disabled"
+        case .atomicSequenceMissing: "atomic publish sequence is missing"
+        case .atomicIncomplete: "atomic publish batch is incomplete"
+        case .atomicHeaderUnsupported: "atomic publish unsupported header used"
+        case .atomicIDInvalid: "atomic publish batch ID is invalid"
+        case .levelRequired: "JetStream minimum api level required"
+        case .schedulesDisabled: "message schedules is disabled"
+        case .schedulePatternInvalid: "message schedules pattern is invalid"
+        case .scheduleTargetInvalid: "message schedules target is invalid"
+        case .scheduleTimeToLiveInvalid: "message schedules invalid per-message TTL"
+        case .scheduleRollupInvalid: "message schedules invalid rollup"
+        case .atomicTooLarge: "atomic publish batch is too large"
+        case .atomicCommitInvalid: "atomic publish batch commit is invalid"
+        case .atomicDuplicate: "atomic publish batch contains duplicate message id"
+        case .scheduleSourceInvalid: "message schedules source is invalid"
+        case .fastIngestDisabled: "batch publish is disabled"
+        case .fastPatternInvalid: "batch publish pattern is invalid"
+        case .fastIDInvalid: "batch publish ID is invalid"
+        case .fastIDUnknown: "batch publish ID unknown"
+        case .atomicTooMany: "atomic publish too many inflight"
+        case .fastTooMany: "batch publish too many inflight"
+        case .schedulerInvalid: "message schedules invalid scheduler"
+        case .timeZoneInvalid: "message schedules time zone is invalid"
+        }
+    }
+}

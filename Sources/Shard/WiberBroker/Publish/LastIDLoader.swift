@@ -1,0 +1,71 @@
+import WiberBase
+import WiberLog
+import WiberReplica
+import WiberStorage
+import WiberTopic
+
+/// Finds the ID of a topic's last message, which a new leader does not know.
+final class LastIDLoader {
+    private let log: LogScheduler
+    private let diskReads: DiskReads
+    private let groups: GroupTable
+    private let topics: TopicWriter
+    private let commits: CommitQueue
+
+    /// The groups whose last message is being read from disk.
+    private var reading: Set<GroupID> = []
+
+    init(_ lower: BrokerDependencies, _ commits: CommitQueue) {
+        log = lower.storage.log
+        diskReads = lower.storage.diskReads
+        groups = lower.replicas.groups
+        topics = lower.topics
+        self.commits = commits
+    }
+
+    /// Loads the ID of the last message for `Nats-Expected-Last-Msg-Id`, unless it is known or
+    /// loading.
+    func load(_ slot: GroupSlot) {
+        commits.finishChunk(slot)
+        guard !groups[slot].topic.knowsLastID, !reading.contains(groups[slot].id) else { return }
+        let id = groups[slot].id
+        let last = groups[slot].topic.tail.nextSequence.previous
+        switch log.groups.index(id, of: last) {
+        case .memory(let index):
+            noteLastID(log.groups.chunk(id, at: index).map { [$0] } ?? [], slot)
+        case .segment(let plan): readLastID(plan, slot)
+        case .belowStart where groups[slot].topic.isLive(last):
+            switch groups.locate(of: last, slot) {
+            case .chunk(let chunk): noteLastID([chunk], slot)
+            case .plan(let plan): readLastID(plan, slot)
+            case .gap, .end: break  // Its relocation is not applied yet.
+            }
+        case .belowStart, .beyondEnd: topics[slot].findLastID(in: nil)
+        }
+    }
+
+    private func readLastID(_ plan: ReadPlan, _ slot: GroupSlot) {
+        let id = groups[slot].id
+        reading.insert(id)
+        diskReads.read(plan) { [unowned self] chunks in finishLastIDRead(id, chunks ?? []) }
+    }
+
+    /// Handles the end of the disk read.
+    ///
+    /// `chunks` is empty if the read failed.
+    private func finishLastIDRead(_ group: GroupID, _ chunks: [Chunk]) {
+        reading.remove(group)
+        guard let slot = groups.slotOfGroup[group] else { return }
+        noteLastID(chunks, slot)
+    }
+
+    private func noteLastID(_ chunks: [Chunk], _ slot: GroupSlot) {
+        let next = groups[slot].topic.tail.nextSequence
+        guard let chunk = chunks.first(where: { $0.header.nextSequence == next }) else { return }
+        // A restored topic may end with a gap, which is a chunk without messages.
+        topics[slot].findLastID(in: chunk.header.count > 0 ? chunk : nil)
+    }
+
+    /// Abandons the search for a retired replica.
+    func didRetire(_ slot: GroupSlot) { reading.remove(groups[slot].id) }
+}

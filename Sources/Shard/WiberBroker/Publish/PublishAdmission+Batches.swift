@@ -1,0 +1,169 @@
+import WiberBase
+import WiberPeerProtocol
+import WiberReplica
+import WiberTopic
+
+/// Admits the messages of a ``BatchEnvelope``, which gets one outcome (decision 68).
+extension PublishAdmission {
+    /// A message of an atomic batch after its headers have been applied.
+    private struct Resolved {
+        let place: Range<Int>
+        let conditions: PublishConditions
+        let key: PublishRun.Key
+    }
+
+    func admit(
+        batch envelope: MessageBody,
+        _ context: inout Context,
+        _ outcomes: inout PublishOutcomes
+    ) throws(PublishRefusal) {
+        guard let opened = BatchEnvelope.open(envelope) else { throw PublishRefusal(.tooLarge) }
+        var run = opened.run
+        _ = prepare(&run, context, mayWait: false)
+        if run.keys.isEmpty { run.keys = Array(repeating: PublishRun.Key(), count: run.count) }
+        guard opened.isAtomic else { return admitInOrder(run, &context, &outcomes) }
+        try admitAtomically(run, &context, &outcomes)
+    }
+
+    /// Stores messages up to the first one that fails, whose error counts only if it is the first.
+    private func admitInOrder(
+        _ run: PublishRun,
+        _ context: inout Context,
+        _ outcomes: inout PublishOutcomes
+    ) {
+        var (count, last, single) = (0, Sequence.zero, PublishOutcomes())
+        for (publish, key) in zip(run.publishes, run.keys) {
+            single.removeAll()
+            do {
+                try admit(publish, key, &context, &single)
+            } catch {
+                single.record(error)
+            }
+            guard let result = single.runs.first, [.stored, .duplicate].contains(result.outcome)
+            else { break }
+            if result.outcome == .stored { last = result.first }
+            count += 1
+        }
+        guard count > 0 else { return outcomes.append(single) }
+        outcomes.recordStored(
+            last,
+            wantsStamp: false,
+            value: BatchReceipt(count: count, value: "").text
+        )
+    }
+
+    /// Checks all messages first, and then adds them to one chunk, where nothing can refuse them.
+    private func admitAtomically(
+        _ run: PublishRun,
+        _ context: inout Context,
+        _ outcomes: inout PublishOutcomes
+    ) throws(PublishRefusal) {
+        var (bytes, value) = ([UInt8](), "")
+        let resolved = try resolveAll(run, into: &bytes, lastValue: &value, &context)
+        let (slot, now) = (context.slot, context.now)
+        try bytes.withUnsafeBufferPointer { buffer throws(PublishRefusal) in
+            var batch: [BatchMessage] = []
+            for message in resolved {
+                let encoded = UnsafeRawBufferPointer(
+                    rebasing: UnsafeRawBufferPointer(buffer)[message.place]
+                )
+                guard let body = try? MessageBody.decode(encoded) else {
+                    throw PublishRefusal(.tooLarge)
+                }
+                guard case .known(let earlier) = message.key.older else {
+                    throw PublishRefusal(.idsUnavailable)
+                }
+                batch.append(
+                    BatchMessage(
+                        body,
+                        message.conditions,
+                        digest: message.key.digest,
+                        earlier: earlier
+                    )
+                )
+            }
+            if !topics.update(slot, { $0.fits(batch, wall: now) }) { commits.finishChunk(slot) }
+            switch topics.update(slot, { $0.obstacle(to: batch, wall: now) }) {
+            case nil: break
+            case .duplicate:
+                return outcomes.recordConflict(PublishRefusal(.atomicDuplicate), last: .zero)
+            case let other?: return try record(other, wantsStamp: false, context, &outcomes)
+            }
+            var last = Sequence.zero
+            for (message, key) in zip(batch, resolved.map(\.key)) {
+                var conditions = PublishConditions()
+                conditions.isExempt = true
+                conditions.rollup = message.conditions.rollup
+                conditions.replaced = message.conditions.replaced
+                if Mutant.batchInTwoChunks.isOn, last > .zero { commits.finishChunk(slot) }
+                if case .accepted(let sequence, _) = add(message.body, conditions, key, &context) {
+                    last = sequence
+                }
+            }
+            outcomes.recordStored(
+                last,
+                wantsStamp: run.publishes.contains { $0.options.hasWiberHeader },
+                value: BatchReceipt(count: batch.count, value: value).text
+            )
+        }
+    }
+
+    /// Encodes the messages as they will be stored.
+    private func resolveAll(
+        _ run: PublishRun,
+        into bytes: inout [UInt8],
+        lastValue: inout String,
+        _ context: inout Context
+    ) throws(PublishRefusal) -> [Resolved] {
+        var resolved: [Resolved] = []
+        defer { rewriter.batch = [:] }
+        for (publish, key) in zip(run.publishes, run.keys) {
+            try checkSize(of: publish, context)
+            let rewrite = try rewriter.rewrite(publish, now: context.now, context.slot)
+            lastValue = rewrite.value
+            try rewrite.apply(to: publish.body) { rewritten throws(PublishRefusal) in
+                var body = rewritten
+                let start = bytes.count
+                let conditions = try resolve(&body, PublishOptions(body.headers), rewrite, &context)
+                let subject = rewriter.subject(of: body, context.slot)
+                try checkOrder(conditions, subject)
+                body.encode(into: &bytes)
+                resolved.append(
+                    Resolved(place: start..<bytes.count, conditions: conditions, key: key)
+                )
+                // Only a counter needs more than the fact that the subject has a message.
+                if rewrite.value.isEmpty {
+                    body = MessageBody(payload: .init(start: nil, count: 0))
+                }
+                rewriter.batch[subject] = OwnedBody(body)
+            }
+            guard bytes.count <= 2 * BatchEnvelope.lengthMax else {
+                throw PublishRefusal(.atomicTooLarge, "\(BatchEnvelope.lengthMax) bytes")
+            }
+        }
+        return resolved
+    }
+
+    /// Refuses the conditions and rollups that would involve an earlier message of the batch.
+    private func checkOrder(
+        _ conditions: PublishConditions,
+        _ subject: [UInt8]
+    ) throws(PublishRefusal) {
+        let earlier = rewriter.batch
+        guard conditions.lastID == nil else {
+            throw PublishRefusal(.atomicHeaderUnsupported, "Nats-Expected-Last-Msg-Id")
+        }
+        if conditions.lastSequence != nil && !earlier.isEmpty
+            || conditions.lastSubjectSequence != nil
+                && earlier[conditions.subject ?? subject] != nil
+        {
+            throw PublishRefusal(.conditionInBatch)
+        }
+        if conditions.rollup == .all, !earlier.isEmpty {
+            throw PublishRefusal(.rollupInBatch, "all invalid")
+        }
+        if conditions.rollup == .subject, earlier[subject] != nil {
+            throw PublishRefusal(.rollupInBatch, "sub invalid")
+        }
+    }
+}

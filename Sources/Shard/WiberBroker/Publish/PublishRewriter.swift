@@ -1,0 +1,240 @@
+import WiberBase
+import WiberCluster
+import WiberPeerProtocol
+import WiberReplica
+import WiberShardContext
+import WiberSubject
+import WiberTopic
+
+/// Turns a publish into the message that its topic stores, without changing the topic.
+///
+/// It applies subject transforms, counters, schedules and delays. Some of those depend on an earlier
+/// message, which may have to be read from disk first.
+final class PublishRewriter {
+    private let shard: ShardContext
+    private let groups: GroupTable
+    private let reports: TopicReports
+    let mapper: SubjectMapper
+    let recent: RecentMessages
+
+    /// The last message of each subject in the atomic batch that is being checked.
+    var batch: [[UInt8]: OwnedBody] = [:]
+
+    init(_ lower: BrokerDependencies) {
+        shard = lower.shard
+        groups = lower.replicas.groups
+        reports = lower.cluster.reports
+        mapper = SubjectMapper(groups)
+        recent = RecentMessages(lower)
+    }
+
+    /// Starts to load the earlier message that a publish needs, and returns whether it is there.
+    ///
+    /// - Precondition: The subject index is complete, if the topic or the publish needs it.
+    func isReady(_ publish: PublishRun.Publish, _ slot: GroupSlot) -> Bool {
+        let (body, group) = (publish.body, groups[slot])
+        var needed = Sequence.zero
+        if group.configuration.stream.isCounter {
+            needed = newest(of: mapper.subject(of: body, slot) ?? subject(of: body, slot), slot)
+        } else if group.configuration.stream.isDelayQueue {
+            needed = DelayRules.replaced(by: body) ?? .zero
+        } else if publish.options.has(.scheduler), group.configuration.stream.allowsSchedules {
+            needed = newest(
+                of: NATSHeaders.bytes(of: "Nats-Scheduler", in: body.headers) ?? [],
+                slot
+            )
+        }
+        return (try? message(needed, slot)) != nil || !isLive(needed, slot)
+    }
+
+    /// Returns the changes to a publish that arrives at the time `now`.
+    func rewrite(
+        _ publish: PublishRun.Publish,
+        now: Timestamp,
+        _ slot: GroupSlot
+    ) throws(PublishRefusal) -> Rewrite {
+        let (body, options, group) = (publish.body, publish.options, groups[slot])
+        guard !group.configuration.stream.isDelayQueue else {
+            return try delay(publish, now: now, slot)
+        }
+        let mapped = mapper.subject(of: body, slot)
+        guard mapped?.count ?? 0 <= SubjectTransform.lengthMax else {
+            throw PublishRefusal(.tooLarge)
+        }
+        var rewrite = Rewrite()
+        if group.configuration.stream.isCounter {
+            guard options.has(.counter) else { throw PublishRefusal(.incrementMissing) }
+            var old = try counter(mapped ?? subject(of: body, slot), slot)
+            rewrite = try old.counter.add(body, options)
+            rewrite.superseded = old.sequence
+        } else if options.usesFeature, body.internalID == nil, body.hops == 0 {
+            // The headers of a dead letter or of a republished message have had their effect.
+            rewrite = try schedule(publish, mapped ?? subject(of: body, slot), now: now, slot)
+        }
+        rewrite.subject = mapped
+        if rewrite.timer == nil, options.has(.timeToLive), let headers = body.headers {
+            rewrite.headers =
+                DeleteMarker.raisingTimeToLive(in: headers, group.configuration) ?? rewrite.headers
+        }
+        return rewrite
+    }
+
+    /// Returns the changes to the message of a source, in a topic with counters.
+    func aggregate(_ copy: MessageBody, _ slot: GroupSlot) throws(PublishRefusal) -> Rewrite {
+        var counter = try counter(subject(of: copy, slot), slot).counter
+        return try counter.add(copy: copy)
+    }
+
+    /// Keeps a new message that later publishes may need before it is committed.
+    func didStore(_ body: MessageBody, _ sequence: Sequence, at time: Timestamp, _ slot: GroupSlot)
+    {
+        guard groups[slot].configuration.stream.isCounter || body.timer != nil,
+            !groups[slot].configuration.stream.isDelayQueue
+        else { return }
+        recent.remember(body, sequence, at: time, slot)
+    }
+
+    // MARK: Earlier messages
+
+    /// The subject of a message, which its body lacks if it is the topic's own.
+    func subject(of body: MessageBody, _ slot: GroupSlot) -> [UInt8] {
+        body.subject.map { Array($0) } ?? groups[slot].ownSubject
+    }
+
+    /// The sequence of a subject's newest message, or zero if it has none.
+    func newest(of subject: [UInt8], _ slot: GroupSlot) -> Sequence {
+        subject.withUnsafeBytes { subject in
+            var body = MessageBody(payload: subject)
+            body.subject = subject
+            return groups.withTopic(slot) { $0.newestSequence(of: body) }
+        }
+    }
+
+    private func isLive(_ sequence: Sequence, _ slot: GroupSlot) -> Bool {
+        groups.withTopic(slot) { $0.isLive(sequence) }
+    }
+
+    /// Returns a message, or `nil` if it does not exist.
+    private func message(
+        _ sequence: Sequence,
+        _ slot: GroupSlot
+    ) throws(PublishRefusal) -> OwnedBody? {
+        guard isLive(sequence, slot) else { return nil }
+        guard let found = recent.message(sequence, slot) else {
+            throw PublishRefusal(.messageLoading)
+        }
+        return found.body
+    }
+
+    private func requireIndex(_ slot: GroupSlot) throws(PublishRefusal) {
+        guard !groups.withTopic(slot, { $0.isIndexComplete }) else { return }
+        throw PublishRefusal(groups[slot].topic.wantsIndex ? .subjectsUnknown : .subjectsFull)
+    }
+
+    // MARK: Features
+
+    /// Returns a counter, and the sequence of the stored message that has its value.
+    private func counter(
+        _ subject: [UInt8],
+        _ slot: GroupSlot
+    ) throws(PublishRefusal) -> (counter: Counter, sequence: Sequence) {
+        if let earlier = batch[subject] { return (try Counter(earlier), .zero) }
+        try requireIndex(slot)
+        var last = newest(of: subject, slot)
+        if Mutant.counterFromCommitted.isOn {
+            last = groups[slot].topic.newest(of: subject) ?? .zero
+        }
+        return (try Counter(try message(last, slot)), last)
+    }
+
+    /// Handles the headers of the features in a topic that has no counters and is no delay queue.
+    private func schedule(
+        _ publish: PublishRun.Publish,
+        _ subject: [UInt8],
+        now: Timestamp,
+        _ slot: GroupSlot
+    ) throws(PublishRefusal) -> Rewrite {
+        let (body, options, topic) = (publish.body, publish.options, groups[slot].configuration)
+        if options.has(.delay) { throw DelayRules.refusal("it is part of a batch") }
+        if options.has(.counter) {
+            _ = try Counter.increment(in: body)
+            throw PublishRefusal(.countersDisabled)
+        }
+        var rewrite = Rewrite()
+        if options.has(.schedule) {
+            guard topic.stream.allowsSchedules else { throw PublishRefusal(.schedulesDisabled) }
+            let schedule = try Schedule(body.headers, zones: shard.configuration.utcOffset)
+            shard.work.charge(steps: schedule.repeats ? 256 : 16)
+            guard let first = schedule.run(after: now, start: now) else {
+                throw PublishRefusal(.schedulePatternInvalid)
+            }
+            try schedule.check(subject: subject, in: topic)
+            rewrite.timer = min(first, Schedule.end(of: body, start: now, in: topic))
+            if !options.has(.rollup) {
+                let field = ("Nats-Rollup", Array("sub".utf8))
+                rewrite.headers = NATSHeaders.rewritten(
+                    body.headers,
+                    dropping: { $0.starts(with: "Nats-Rollup:".utf8) },
+                    adding: [field]
+                )
+            } else if options.rollup(in: body.headers) != .subject {
+                throw PublishRefusal(.scheduleRollupInvalid)
+            }
+            guard rewrite.headers?.count ?? 0 <= NATSHeaders.lengthMax else {
+                throw PublishRefusal(.tooLarge)
+            }
+        }
+        if options.has(.scheduler) || options.has(.scheduleNext) {
+            rewrite.replaced = try cancelledSchedule(body, subject, slot)
+        }
+        return rewrite
+    }
+
+    /// Returns the schedule that `Nats-Scheduler` cancels, or `nil` if its subject has none.
+    private func cancelledSchedule(
+        _ body: MessageBody,
+        _ subject: [UInt8],
+        _ slot: GroupSlot
+    ) throws(PublishRefusal) -> PublishConditions.Replaced? {
+        guard NATSHeaders.text(of: "Nats-Schedule-Next", in: body.headers) == "purge",
+            let scheduler = NATSHeaders.bytes(of: "Nats-Scheduler", in: body.headers),
+            scheduler != subject, Schedule.isLiteral(scheduler), batch[scheduler] == nil
+        else { throw PublishRefusal(.schedulerInvalid) }
+        guard groups[slot].configuration.stream.allowsSchedules else {
+            throw PublishRefusal(.schedulesDisabled)
+        }
+        try requireIndex(slot)
+        let sequence = newest(of: scheduler, slot)
+        guard let old = try message(sequence, slot) else { return nil }
+        guard old.withBody({ $0.timer != nil }) else { throw PublishRefusal(.schedulerInvalid) }
+        return PublishConditions.Replaced(sequence, length: old.length)
+    }
+
+    private func delay(
+        _ publish: PublishRun.Publish,
+        now: Timestamp,
+        _ slot: GroupSlot
+    ) throws(PublishRefusal) -> Rewrite {
+        let body = publish.body
+        guard publish.options.has(.delay), body.internalID == nil, let subject = body.subject,
+            let target = groups[slot].configuration.delayTarget.flatMap({
+                groups.slotOfName[$0.utf8]
+            })
+        else { throw DelayRules.refusal("publish it to a subject of its topic, with Wiber-Delay") }
+        var usage = groups.withTopic(slot) { $0.admittedUsage }
+        if !groups[target].configuration.quota.isUnlimited, let report = reports.current(target) {
+            usage = (usage.messages &+ report.messages, usage.bytes &+ report.bytes)
+        }
+        var rewrite = try DelayRules(target: groups[target].configuration, usage: usage)
+            .rewrite(body, publish.options, subject: Array(subject), now: now)
+        guard let sequence = DelayRules.replaced(by: body) else { return rewrite }
+        // The same subject shows that the publisher has the permission for the old message.
+        let old = try message(sequence, slot)
+        if let old, old.withBody({ self.subject(of: $0, slot) }) == rewrite.subject {
+            rewrite.replaced = PublishConditions.Replaced(sequence, length: old.length)
+        } else {
+            rewrite.isStale = true
+        }
+        return rewrite
+    }
+}

@@ -1,0 +1,103 @@
+/// A cron expression with six fields: second, minute, hour, day, month and weekday (NATS ADR-51).
+struct Cron: Equatable {
+    /// The permitted values of each field, as bits.
+    private var fields: [UInt64] = []
+    /// Whether both the day and the weekday are restricted, so that either suffices.
+    private let needsOneDay: Bool
+
+    private static let ranges = [0...59, 0...59, 0...23, 1...31, 1...12, 0...6]
+    private static let months = words("jan feb mar apr may jun jul aug sep oct nov dec")
+    private static let weekdays = words("sun mon tue wed thu fri sat")
+    private static let (hour, day) = (3_600, 86_400)
+    /// The time after which the search gives up; a leap day can be eight years away.
+    private static let searchedSeconds = 9 * 366 * day
+
+    /// Parses lists, ranges, steps and three-letter names.
+    init?(_ text: some Collection<UInt8>) {
+        let parts = text.split(separator: 32).map { Array($0) }
+        guard parts.count == Self.ranges.count else { return nil }
+        needsOneDay = [parts[3], parts[5]].allSatisfy { field in
+            !field.split(separator: UInt8(ascii: ",")).contains {
+                Self.words("* ? */1 ?/1").contains(Array($0))
+            }
+        }
+        for (index, part) in parts.enumerated() {
+            var bits: UInt64 = 0
+            for item in part.split(separator: UInt8(ascii: ",")) {
+                guard let values = Self.values(of: item, field: index) else { return nil }
+                for value in values { bits |= 1 << UInt64(value) }
+            }
+            guard bits != 0 else { return nil }
+            fields.append(bits)
+        }
+    }
+
+    private static func words(_ text: String) -> [[UInt8]] {
+        text.utf8.split(separator: 32).map { Array($0) }
+    }
+
+    private static func values(of item: ArraySlice<UInt8>, field: Int) -> StrideThrough<Int>? {
+        func split(_ text: ArraySlice<UInt8>, at mark: Unicode.Scalar) -> [ArraySlice<UInt8>] {
+            text.split(separator: UInt8(ascii: mark), omittingEmptySubsequences: false)
+        }
+        let range = ranges[field]
+        func number(_ text: ArraySlice<UInt8>) -> Int? {
+            let names = field == 4 ? months : field == 5 ? weekdays : []
+            return names.firstIndex(of: text.map { $0 | 0x20 }).map { $0 + range.lowerBound }
+                ?? Int(String(decoding: text, as: UTF8.self))
+        }
+        let parts = split(item, at: "/")
+        let ends = split(parts[0], at: "-")
+        let isAll = words("* ?").contains(Array(parts[0]))
+        guard parts.count <= 2, ends.count <= 2,
+            let step = parts.count == 2 ? Int(String(decoding: parts[1], as: UTF8.self)) : 1,
+            let first = isAll ? range.lowerBound : number(ends[0])
+        else { return nil }
+        let isOpen = isAll || parts.count == 2
+        guard let last = ends.count == 2 ? number(ends[1]) : isOpen ? range.upperBound : first,
+            step > 0, range.contains(first), range.contains(last), first <= last
+        else { return nil }
+        return stride(from: first, through: last, by: min(step, 64))
+    }
+
+    /// Returns the first matching Unix time after `time`, in seconds, or `nil` if there is none.
+    ///
+    /// `offset` returns the seconds by which local time is ahead of UTC. A local time that daylight
+    /// saving skips does not match, and one that it repeats matches twice.
+    func next(after time: Int, offset: (Int) -> Int) -> Int? {
+        var candidate = time + 1
+        while candidate - time < Self.searchedSeconds {
+            let local = max(0, candidate + offset(candidate))
+            let (days, second) = local.quotientAndRemainder(dividingBy: Self.day)
+            let (month, dayOfMonth) = Self.date(of: days)
+            let (isDay, isWeekday) = (has(3, dayOfMonth), has(5, (days + 4) % 7))
+            let toNextHour = Self.hour - second % Self.hour
+            if !has(4, month) || !(needsOneDay ? isDay || isWeekday : isDay && isWeekday) {
+                let skippedDays = has(4, month) ? 0 : max(0, 28 - dayOfMonth)
+                // The jump ends early, because a change of the offset can move midnight.
+                let toMidnight = (skippedDays + 1) * Self.day - second
+                candidate += max(toNextHour, toMidnight - 2 * Self.hour)
+            } else if !has(2, second / Self.hour) {
+                candidate += toNextHour
+            } else if !has(1, second / 60 % 60) {
+                candidate += 60 - second % 60
+            } else if !has(0, second % 60) {
+                candidate += 1
+            } else {
+                return candidate
+            }
+        }
+        return nil
+    }
+
+    private func has(_ field: Int, _ value: Int) -> Bool { fields[field] >> UInt64(value) & 1 != 0 }
+
+    /// Returns the Gregorian date of a day since 1970, counting years from March on.
+    private static func date(of days: Int) -> (month: Int, day: Int) {
+        let ofEra = (days + 719_468) % 146_097
+        let year = (ofEra - ofEra / 1_460 + ofEra / 36_524 - ofEra / 146_096) / 365
+        let ofYear = ofEra - (365 * year + year / 4 - year / 100)
+        let month = (5 * ofYear + 2) / 153
+        return ((month + 2) % 12 + 1, ofYear - (153 * month + 2) / 5 + 1)
+    }
+}

@@ -1,0 +1,96 @@
+import WiberBase
+import WiberPeerProtocol
+import WiberSubject
+
+/// Checks a delayed publish against the topic that will get it (decision 67).
+///
+/// No limit refuses the message when it is due, so all of them apply now.
+struct DelayRules {
+    /// A hundred years, in nanoseconds.
+    private static let delayMax: UInt64 = 100 * 31_557_600 * 1_000_000_000
+    private static let refusedHeaders: [PublishOptions.Header] = [
+        .lastSequence, .lastSubjectSequence, .lastSubject, .lastID, .batch, .counter, .schedule,
+        .scheduler,
+    ]
+    private static let droppedLines = [
+        "Wiber-Delay:", "Wiber-Delay-Id:", "Wiber-Due:", "Wiber-Replaces:", "Nats-Expected-",
+    ]
+
+    let target: TopicConfiguration
+    /// The messages of the target and of its queue together.
+    let usage: (messages: UInt64, bytes: UInt64)
+
+    /// Returns the ID that `Wiber-Replaces` names, which is zero if it is not a number.
+    static func replaced(by body: MessageBody) -> Sequence? {
+        NATSHeaders.text(of: "Wiber-Replaces", in: body.headers).map { Sequence(UInt64($0) ?? 0) }
+    }
+
+    /// Returns the message that waits in the queue.
+    func rewrite(
+        _ body: MessageBody,
+        _ options: PublishOptions,
+        subject: [UInt8],
+        now: Timestamp
+    ) throws(PublishRefusal) -> Rewrite {
+        try check(body, options)
+        let due = try Self.due(body, now: now)
+        var rewrite = Rewrite(subject: Array(DelayQueue.waitingPrefix.utf8) + subject, timer: due)
+        rewrite.headers = NATSHeaders.rewritten(
+            body.headers,
+            dropping: { $0.starts(withAny: Self.droppedLines) },
+            adding: [("Wiber-Due", Array(due.rfc3339.utf8))]
+        )
+        // The header with the ID is added later.
+        guard rewrite.headers?.count ?? 0 <= NATSHeaders.lengthMax - 64,
+            rewrite.subject?.count ?? 0 <= SubjectTransform.lengthMax
+        else { throw PublishRefusal(.tooLarge) }
+        guard subject.withUnsafeBytes(Subject.isValid) else {
+            throw Self.refusal("its subject is invalid")
+        }
+        return rewrite
+    }
+
+    private func check(_ body: MessageBody, _ options: PublishOptions) throws(PublishRefusal) {
+        let rules = PublishRules(target)
+        if let refusal = rules.refusal { throw PublishRefusal(refusal) }
+        guard !rules.isTooLarge(body) else { throw PublishRefusal(.overSizeLimit) }
+        if let name = options.value(of: .expectedTopic, in: body.headers),
+            !name.elementsEqual(target.name.utf8)
+        {
+            throw PublishRefusal(.wrongTopic)
+        }
+        if let header = Self.refusedHeaders.first(where: options.has) {
+            throw Self.refusal("remove its header \(header.name)")
+        }
+        _ = try rules.conditions(options, in: body.headers)
+        _ = try rules.timeToLive(options, in: body.headers)
+        guard !target.stream.isCounter else { throw Self.refusal("the topic has counters") }
+        guard target.deleteAfterIdle == nil else {
+            throw Self.refusal("the topic has delete_after_idle, so it could be gone by then")
+        }
+        guard Self.replaced(by: body) == nil else { return }
+        if usage.messages >= target.quota.messages ?? .max {
+            throw PublishRefusal(.quotaOfMessages)
+        }
+        let size = target.stream.size(messages: 1, bodies: UInt64(body.encodedLength))
+        if usage.bytes &+ size > target.quota.bytes ?? .max { throw PublishRefusal(.quotaOfBytes) }
+    }
+
+    private static func due(_ body: MessageBody, now: Timestamp) throws(PublishRefusal) -> Timestamp
+    {
+        let text = NATSHeaders.text(of: "Wiber-Delay", in: body.headers) ?? ""
+        let time = Timestamp(clampingRFC3339: text)
+        let delay =
+            time.map { $0.rawValue - min($0, now).rawValue }
+            ?? (text.utf8.count <= 64 ? DurationText.parse(text.utf8)?.nanoseconds : nil)
+        guard let delay, delay <= delayMax else {
+            throw refusal(
+                "Wiber-Delay must be a duration such as 90s or 1h30m, or an RFC 3339 time, at most"
+                    + " 100 years ahead"
+            )
+        }
+        return time ?? Timestamp(now.rawValue &+ delay)
+    }
+
+    static func refusal(_ text: String) -> PublishRefusal { PublishRefusal(.delayRefused, text) }
+}

@@ -1,0 +1,291 @@
+package import WiberBase
+import WiberReplica
+import WiberShardContext
+import WiberTime
+import WiberTopic
+
+/// Fires the timers of delayed messages and of schedules, as the topic's leader (decision 67).
+///
+/// The new message and the removal of the old one are in the same log entry, so that no leader
+/// fires a message again.
+package final class TimerWriter: TopicComponent {
+    private let shard: ShardContext
+    private let groups: GroupTable
+    private let topics: TopicWriter
+    private let clocks: TopicClocks
+    private let commits: CommitQueue
+    private let admission: PublishAdmission
+    private let purger: Purger
+
+    /// The number of due timers whose messages are loaded together.
+    private static let readAhead = 256
+    /// The size of the loaded messages at which reading ahead stops, in bytes.
+    private static let readAheadBytes = 4 << 20
+    /// The number of timers that one topic fires in a turn.
+    private static let turnMax = 1_024
+    /// A timer within this time gets a sweep of its own; the others wait for the regular ones.
+    private static let nearSpan = Instant.Span.milliseconds(250)
+
+    /// The timers that are due and not fired yet, by slot.
+    private var due: [GroupSlot: (epoch: UInt64, timers: ArraySlice<MessageTimer>)] = [:]
+    /// The times at which topics have their next timer, if that is near.
+    private var wakeTimes: [GroupSlot: Instant] = [:]
+    private var firedCount: UInt64 = 0
+
+    private var rewriter: PublishRewriter { admission.rewriter }
+
+    /// The cluster time, which alone decides whether a timer is due.
+    private var now: Timestamp {
+        let lead: UInt64 = Mutant.timerFiresEarly.isOn ? 1_000_000_000 : 0
+        return Timestamp(shard.clock.estimate.rawValue &+ lead)
+    }
+
+    init(
+        _ lower: BrokerDependencies,
+        _ commits: CommitQueue,
+        _ admission: PublishAdmission,
+        _ purger: Purger
+    ) {
+        shard = lower.shard
+        groups = lower.replicas.groups
+        topics = lower.topics
+        clocks = lower.replicas.clocks
+        self.commits = commits
+        self.admission = admission
+        self.purger = purger
+    }
+
+    // MARK: Waking
+
+    package func sweep(_ slot: GroupSlot) {
+        guard groups[slot].configuration.firesTimers, groups[slot].isLeader else { return }
+        if due[slot] != nil { groups.markDirty(slot) } else { scheduleWake(slot) }
+    }
+
+    /// Lets the topics whose next timer is due run at the end of the turn.
+    package func sweep() {
+        for (slot, time) in wakeTimes.sorted(by: { $0.key < $1.key }) {
+            guard time <= shard.now else {
+                shard.requestSweep(by: time)
+                continue
+            }
+            wakeTimes[slot] = nil
+            groups.markDirty(slot)
+        }
+    }
+
+    private func scheduleWake(_ slot: GroupSlot) {
+        guard let next = groups.withTopic(slot, { $0.nextTimer?.time }) else { return }
+        let left = Instant.Span(nanoseconds: next.rawValue - min(next, now).rawValue)
+        guard left < Self.nearSpan else { return }
+        // The minimum keeps a dense series of timers from causing a sweep for each.
+        let time = shard.now + max(left, .milliseconds(2))
+        wakeTimes[slot] = min(time, wakeTimes[slot] ?? time)
+        shard.requestSweep(by: time)
+    }
+
+    // MARK: Firing
+
+    /// Fires the timers that are due, until one has to wait.
+    func advance(_ slot: GroupSlot) {
+        guard groups[slot].configuration.firesTimers, groups[slot].isLeader, mayFire(slot) else {
+            return
+        }
+        let epoch = groups[slot].topic.timerEpoch.number
+        var timers =
+            due.removeValue(forKey: slot).flatMap { $0.epoch == epoch ? $0.timers : nil } ?? []
+        defer { if !timers.isEmpty { due[slot] = (epoch, timers) } }
+        for _ in 0..<Self.turnMax {
+            if timers.isEmpty { timers = takeDue(slot)[...] }
+            guard let timer = timers.first else { return scheduleWake(slot) }
+            guard examine(timer, slot) else { return loadAhead(timers, slot) }
+            timers.removeFirst()
+            // A finished chunk can be applied at once, and can make the topic read its timers again.
+            guard groups[slot].topic.timerEpoch.number == epoch, mayFire(slot) else { break }
+            if shard.work.isExhausted { break }
+        }
+        groups.markDirty(slot)
+    }
+
+    private func mayFire(_ slot: GroupSlot) -> Bool {
+        admission.mayAdmit(slot, isUrgent: true) && !groups[slot].configuration.isRestoring
+            && !groups[slot].configuration.stream.isSealed && !groups[slot].topic.limitsWait
+            && !shard.clock.refusesPublishes(as: shard.selfID)
+    }
+
+    private func takeDue(_ slot: GroupSlot) -> [MessageTimer] {
+        var timers: [MessageTimer] = []
+        let now = now
+        while timers.count < Self.readAhead, let timer = topics[slot].popTimer(at: now) {
+            timers.append(timer)
+        }
+        return timers
+    }
+
+    private func loadAhead(_ timers: ArraySlice<MessageTimer>, _ slot: GroupSlot) {
+        var bytes = 0
+        for timer in timers
+        where bytes < Self.readAheadBytes && groups.withTopic(slot, { $0.isLive(timer.sequence) }) {
+            bytes += rewriter.recent.message(timer.sequence, slot)?.body.length ?? 0
+        }
+    }
+
+    /// Acts on a timer, or returns `false` if it must wait.
+    private func examine(_ timer: MessageTimer, _ slot: GroupSlot) -> Bool {
+        shard.work.charge(steps: 16)
+        guard groups.withTopic(slot, { $0.isLive(timer.sequence) }) else { return true }
+        // A deletion that has been accepted cancels the message.
+        guard !purger.isDeleting(timer.sequence, slot), groups[slot].topic.mayReplace else {
+            groups.retryLater(slot)
+            return false
+        }
+        guard let found = rewriter.recent.message(timer.sequence, slot) else { return false }
+        shard.work.charge(bytes: 2 * found.body.length)
+        return found.body.withBody { body in
+            var replaced = Optional(
+                PublishConditions.Replaced(timer.sequence, length: found.body.length)
+            )
+            if Mutant.firedMessageKept.isOn { replaced = nil }
+            let isDone =
+                groups[slot].configuration.stream.isDelayQueue
+                ? release(body, timer.sequence, replacing: replaced, slot)
+                : run(body, storedAt: found.time, timer, replacing: replaced, slot)
+            if isDone, !groups[slot].topic.isLive(timer.sequence) {
+                rewriter.recent.forget(timer.sequence, slot)
+            }
+            return isDone
+        }
+    }
+
+    /// Replaces a delayed message with the one that its topic copies.
+    private func release(
+        _ waiting: MessageBody,
+        _ id: Sequence,
+        replacing replaced: PublishConditions.Replaced?,
+        _ slot: GroupSlot
+    ) -> Bool {
+        let subject = rewriter.subject(of: waiting, slot).dropFirst(
+            DelayQueue.waitingPrefix.utf8.count
+        )
+        let field = ("Wiber-Delay-Id", Array("\(id)".utf8))
+        let rewrite = Rewrite(
+            subject: Array(DelayQueue.duePrefix.utf8) + subject,
+            headers: NATSHeaders.rewritten(
+                waiting.headers,
+                dropping: { _ in false },
+                adding: [field]
+            )
+        )
+        var (body, conditions) = (waiting, PublishConditions())
+        (body.id, body.timeToLive, conditions.replaced) = (nil, nil, replaced)
+        return rewrite.apply(to: body) { store($0, conditions, slot) }
+    }
+
+    /// Stores the run of a schedule if one is due, and then sets its next timer or deletes it.
+    private func run(
+        _ body: MessageBody,
+        storedAt start: Timestamp,
+        _ timer: MessageTimer,
+        replacing replaced: PublishConditions.Replaced?,
+        _ slot: GroupSlot
+    ) -> Bool {
+        let (topic, now) = (groups[slot].configuration, now)
+        let end = Schedule.end(of: body, start: start, in: topic)
+        func wait(for run: Timestamp?) {
+            let next = min(run ?? Timestamp(.max), end)
+            guard next > now, next < Timestamp(.max) else {
+                return topics[slot].remove(
+                    timer.sequence,
+                    length: UInt32(clamping: body.encodedLength)
+                )
+            }
+            topics[slot].rearm(MessageTimer(timer.sequence, at: next))
+        }
+        let schedule = try? Schedule(body.headers, zones: shard.configuration.utcOffset)
+        let before = Timestamp(timer.time.rawValue - min(timer.time.rawValue, 1))
+        let run = schedule?.run(
+            after: max(before, groups[slot].topic.timerEpoch.start),
+            start: start
+        )
+        guard let schedule, let run, run <= min(now, end) else {
+            wait(for: run)
+            return true
+        }
+        let next = schedule.repeats ? schedule.run(after: now, start: start) : nil
+        guard store(schedule, body, next: next, replacing: next == nil ? replaced : nil, slot)
+        else {
+            return false
+        }
+        if next != nil { wait(for: next) }
+        return true
+    }
+
+    private func store(
+        _ schedule: Schedule,
+        _ own: MessageBody,
+        next: Timestamp?,
+        replacing replaced: PublishConditions.Replaced?,
+        _ slot: GroupSlot
+    ) -> Bool {
+        var template = OwnedBody(own)
+        if let source = schedule.source {
+            guard !admission.awaitsIndex(slot) else { return false }
+            if case let last = rewriter.newest(of: source, slot), last > .zero {
+                guard let found = rewriter.recent.message(last, slot) else { return false }
+                template = found.body
+            }
+        }
+        var conditions = PublishConditions()
+        (conditions.replaced, conditions.rollup) = (replaced, schedule.rollsUp ? .subject : nil)
+        return template.withBody { template in
+            var body = MessageBody(payload: template.payload)
+            body.timeToLive =
+                switch schedule.timeToLive.flatMap(NATSTimeToLive.init) {
+                case .never: nil
+                case .nanoseconds(let length): length
+                case nil: groups[slot].configuration.timeToLiveDefault
+                }
+            let subject = rewriter.subject(of: own, slot)
+            let headers = schedule.headers(from: template, subject: subject, next: next)
+            return Rewrite(subject: schedule.target, headers: headers).apply(to: body) {
+                store($0, conditions, slot)
+            }
+        }
+    }
+
+    /// Adds a message to the open chunk, or returns `false` if the subject index is still loading.
+    private func store(_ body: MessageBody, _ wanted: PublishConditions, _ slot: GroupSlot) -> Bool
+    {
+        var conditions = wanted
+        conditions.isExempt = true
+        let time = clocks.messageTime(slot)
+        if !groups.withTopic(slot, { $0.fits(length: body.encodedLength, wall: time) }) {
+            commits.finishChunk(slot)
+        }
+        if case .refused(.subjectsUnknown) = admission.append(body, conditions, at: time, slot) {
+            return false
+        }
+        firedCount += 1
+        return true
+    }
+
+    // MARK: Lifecycle and metrics
+
+    package func stopLeading(_ slot: GroupSlot) { reset(slot) }
+
+    /// Forgets the timers of a topic that this node no longer leads.
+    package func reset(_ slot: GroupSlot) {
+        guard !due.isEmpty || !wakeTimes.isEmpty else { return }
+        (due[slot], wakeTimes[slot]) = (nil, nil)
+    }
+
+    var metrics: [Metric] {
+        [
+            .counter(
+                "wiber_timers_fired_total",
+                "Delayed messages and runs of schedules that this node has released as leader.",
+                firedCount
+            )
+        ]
+    }
+}

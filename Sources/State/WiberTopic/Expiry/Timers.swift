@@ -1,0 +1,92 @@
+public import WiberBase
+
+/// The time at which the leader examines a delayed message or a schedule.
+public struct MessageTimer: Comparable, Sendable {
+    /// The cluster time.
+    public let time: Timestamp
+    /// The message.
+    public let sequence: Sequence
+
+    /// Creates a timer.
+    public init(_ sequence: Sequence, at time: Timestamp) {
+        (self.sequence, self.time) = (sequence, time)
+    }
+
+    /// Orders timers by time, and those of one time by sequence.
+    public static func < (left: Self, right: Self) -> Bool {
+        left.time == right.time ? left.sequence < right.sequence : left.time < right.time
+    }
+}
+
+/// The earliest timers of a topic.
+///
+/// When memory is short, a delay queue forgets the later half. It reads its log again once the rest
+/// is gone, so only the disk limits the number of delayed messages.
+struct Timers {
+    /// The worst-case memory per timer in bytes, just after the array has doubled.
+    static let entrySize = 32
+    /// The number of timers that a topic keeps in any case.
+    private static let keptMin = 1_024
+    private static let samples = 63
+
+    private var heap = Heap<MessageTimer>()
+    /// The timers from this one on are not tracked.
+    private var horizon: MessageTimer?
+    /// The number of timers after the last full scan for deleted messages.
+    private var countAtScan = 0
+
+    var count: Int { heap.count }
+    var first: MessageTimer? { heap.first }
+    /// Whether the next timer is one that was forgotten.
+    var isExhausted: Bool { heap.isEmpty && horizon != nil }
+
+    mutating func insert(_ timer: MessageTimer) {
+        if horizon.map({ timer < $0 }) ?? true { heap.insert(timer) }
+    }
+
+    mutating func popFirst() -> MessageTimer? { heap.popFirst() }
+
+    /// Forgets about half of the timers, unless there are only a few.
+    mutating func shed() {
+        guard heap.count > 2 * Self.keptMin else { return }
+        let step = heap.count / Self.samples
+        let middle = (0..<Self.samples).map { heap.unordered[$0 * step] }.sorted()[Self.samples / 2]
+        horizon = middle
+        heap.removeAll { $0 >= middle }
+    }
+
+    /// Forgets deleted messages at the start, and everywhere once the count has doubled.
+    mutating func prune(_ isGone: (Sequence) -> Bool) {
+        while let first = heap.first, isGone(first.sequence) { heap.popFirst() }
+        countAtScan = min(countAtScan, heap.count)
+        guard heap.count > max(Self.keptMin, 2 * countAtScan) else { return }
+        heap.removeAll { isGone($0.sequence) }
+        countAtScan = heap.count
+    }
+
+    mutating func truncate(from end: Sequence) { heap.removeAll { $0.sequence >= end } }
+}
+
+/// The timers, which are tracked and rebuilt together with the TTLs (decision 67).
+extension TopicState {
+    /// The earliest timer, if the topic acts on timers.
+    public var nextTimer: MessageTimer? {
+        configuration.firesTimers ? deadlines?.timers.first : nil
+    }
+
+    /// Removes and returns the earliest timer if it is due at `time`, on the leader.
+    ///
+    /// The timer comes back only if this node stops leading.
+    public mutating func popTimer(at time: Timestamp) -> MessageTimer? {
+        guard let next = nextTimer, next.time <= time, !limitsWait else { return nil }
+        deadlines?.hasPoppedTimers = true
+        defer { noteDeadlineMemory() }
+        return deadlines?.timers.popFirst()
+    }
+
+    /// Sets the timer of a message again, whose last one the leader has popped.
+    public mutating func rearm(_ timer: MessageTimer) {
+        deadlines?.timers.insert(timer)
+        noteDeadlineMemory()
+    }
+}

@@ -113,7 +113,16 @@ public struct Bucket: Sendable, CustomStringConvertible {
         settings.maxMessagesPerSubject = kind == .keyValue ? 1 : nil
         makeWritable(&settings)
         try configuration.apply(to: &settings, of: kind, replacing: Configuration(name: name))
-        _ = try await explained { try await jetStream.createTopic(settings) }
+        try await explained {
+            do {
+                try await jetStream.createTopic(settings)
+            } catch let error as WiberError where error.code == .alreadyExists {
+                // A transaction turns this on, which does not make it another bucket.
+                guard try await topic.info().configuration.allowsAtomicBatches else { throw error }
+                settings.allowsAtomicBatches = true
+                try await jetStream.createTopic(settings)
+            }
+        }
     }
 }
 

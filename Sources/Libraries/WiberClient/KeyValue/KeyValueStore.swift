@@ -15,6 +15,7 @@
 /// check ``WiberError/mayBeStored`` after a failure.
 public struct KeyValueStore: Sendable {
     private static let keyLengthMax = 1_024
+    static let deleteMarker: Headers = ["KV-Operation": "DEL"]
 
     /// The bucket that stores the keys, which has the status and the configuration.
     public let bucket: Bucket
@@ -40,13 +41,9 @@ public struct KeyValueStore: Sendable {
         timeToLive: Duration? = nil
     ) async throws -> UInt64 {
         try await bucket.retryingConflicts {
-            let last = try await latest(key)
-            if let last, last.operation == .put {
-                let text = "Key \(key) already exists, with revision \(last.revision)."
-                throw WiberError(.alreadyExists, text)
-            }
+            let last = try await revision(ofAbsent: key)
             return try await bucket.store(value, on: try subject(key)) { options in
-                options.expectedLastSubjectSequence = last?.revision ?? 0
+                options.expectedLastSubjectSequence = last
                 options.timeToLive = timeToLive
             }
         }
@@ -65,7 +62,7 @@ public struct KeyValueStore: Sendable {
     /// - Throws: ``WiberError/Code/conflict`` if `revision` is given, and the key has another one.
     @discardableResult
     public func delete(_ key: String, revision: UInt64? = nil) async throws -> UInt64 {
-        try await write(key, "", headers: ["KV-Operation": "DEL"], revision: revision)
+        try await write(key, "", headers: Self.deleteMarker, revision: revision)
     }
 
     /// Deletes a key and its history, and returns the revision of the marker that replaces them.
@@ -109,11 +106,23 @@ public struct KeyValueStore: Sendable {
             }
         } catch let error as WiberError where error.code == .conflict {
             guard let revision else { throw error }
-            throw error.reworded(
-                "The latest revision of key \(key) is not \(revision), so nothing was changed."
-                    + " Read the key again, then retry with its revision."
-            )
+            throw error.reworded(Self.conflict(key, revision: revision))
         }
+    }
+
+    static func conflict(_ key: String, revision: UInt64) -> String {
+        "The latest revision of key \(key) is not \(revision), so nothing was changed."
+            + " Read the key again, then retry with its revision."
+    }
+
+    /// Returns the revision of a deleted key's marker, or 0, and throws if the key has a value.
+    func revision(ofAbsent key: String) async throws -> UInt64 {
+        guard let last = try await latest(key) else { return 0 }
+        guard last.operation != .put else {
+            let text = "Key \(key) already exists, with revision \(last.revision)."
+            throw WiberError(.alreadyExists, text)
+        }
+        return last.revision
     }
 
     /// Returns the subject of a key, or the subject filter of a pattern.

@@ -60,18 +60,29 @@ extension JetStream {
         let effect: Effect = publication.isRepeatable ? .repeatableWrite : .singleWrite
         return try await retrying(effect, until: deadline) { deadline in
             do {
-                return try await client.connection.exchange(
-                    publication.message,
-                    until: deadline,
-                    patience: patience,
-                    accept: publication.receipt
-                )
-            } catch let error as WiberError where error.code == .noResponders {
-                throw await uncaptured(publication.message.subject, until: deadline)
+                return try await attempt(publication, until: deadline, patience: patience)
             } catch let error as WiberError where error.code == .timeout {
                 patience = patience.map { $0 * 2 }
                 throw error
             }
+        }
+    }
+
+    /// Sends a message once, and waits for its acknowledgement.
+    func attempt(
+        _ publication: Publication,
+        until deadline: ContinuousClock.Instant,
+        patience: Duration?
+    ) async throws -> PublishReceipt {
+        do {
+            return try await client.connection.exchange(
+                publication.message,
+                until: deadline,
+                patience: patience,
+                accept: publication.receipt
+            )
+        } catch let error as WiberError where error.code == .noResponders {
+            throw await uncaptured(publication.message.subject, until: deadline)
         }
     }
 

@@ -18,6 +18,11 @@ public struct PublishOptions: Sendable {
     ///
     /// This relies on the topic's deduplication. With `false`, the client generates no ID.
     public var retries: Bool
+    /// When the topic gets the message, which needs Wiber.
+    ///
+    /// The message joins the topic's ``DelayedMessages``, and the receipt's sequence is its ID.
+    /// The only condition that it can have is ``expectedTopic``.
+    public var delay: Delay?
     /// When the event happened, for consumers with ``Consumer/Configuration/eventTimeWindow``.
     public var eventTime: UnixTime?
     /// The age at which the message is deleted, of at least one second.
@@ -39,6 +44,7 @@ public struct PublishOptions: Sendable {
     public init(
         id: String? = nil,
         retries: Bool = true,
+        delay: Delay? = nil,
         eventTime: UnixTime? = nil,
         timeToLive: Duration? = nil,
         rollup: Rollup? = nil,
@@ -49,6 +55,7 @@ public struct PublishOptions: Sendable {
     ) {
         self.id = id
         self.retries = retries
+        self.delay = delay
         self.eventTime = eventTime
         self.timeToLive = timeToLive
         self.rollup = rollup
@@ -72,7 +79,7 @@ public struct PublishOptions: Sendable {
             ("Nats-Expected-Last-Sequence", expectedLastSequence?.description),
             ("Nats-Expected-Last-Subject-Sequence", expectedLastSubjectSequence?.description),
             ("Nats-Expected-Last-Msg-Id", expectedLastID),
-            ("Wiber-Event-Time", eventTime?.description),
+            ("Wiber-Event-Time", eventTime?.description), (Delay.header, delay?.text),
         ]
         for case (let name, let value?) in values { headers[name] = value }
         return headers

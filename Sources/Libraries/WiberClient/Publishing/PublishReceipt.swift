@@ -2,12 +2,14 @@
 ///
 /// On Wiber, it means that a majority of the replicas has synced the message to disk.
 public struct PublishReceipt: Sendable, Hashable {
-    /// The topic that has stored the message.
+    /// The topic that has stored the message; for a delayed message, its delay queue.
     public let topic: String
-    /// The message's position in the topic, starting at 1.
+    /// The message's position in the topic, starting at 1; for a delayed message, its ID.
     public let sequence: UInt64
     /// Whether the topic already had the message, which a retry by the client can also cause.
     public let isDuplicate: Bool
+    /// The new value, if the message has changed a counter.
+    let counterValue: String?
 }
 
 /// A message on its way to a topic.
@@ -18,6 +20,7 @@ struct Publication {
         let stream: String?
         let seq: UInt64?
         let duplicate: Bool?
+        let val: String?
         let hlc: String?
         let lamport: String?
         let error: Refusal?
@@ -35,6 +38,14 @@ struct Publication {
         from client: WiberClient
     ) throws {
         try Subjects.validate(subject)
+        // Another server would ignore the header, and deliver the message at once.
+        guard options.delay == nil || client.server.isWiber else {
+            throw WiberError(
+                .unsupported,
+                "A delay needs Wiber, but the server at \(client.server.address) is another NATS"
+                    + " server."
+            )
+        }
         message = try client.outgoing(subject, payload, try options.applied(to: headers))
         isRepeatable = options.retries
         self.client = client
@@ -58,6 +69,11 @@ struct Publication {
             let lamport = ack.lamport.flatMap { UInt64($0) } ?? 0
             client.causalClock.merge(CausalPosition(time: time, lamport: lamport))
         }
-        return PublishReceipt(topic: topic, sequence: sequence, isDuplicate: ack.duplicate ?? false)
+        return PublishReceipt(
+            topic: topic,
+            sequence: sequence,
+            isDuplicate: ack.duplicate ?? false,
+            counterValue: ack.val
+        )
     }
 }

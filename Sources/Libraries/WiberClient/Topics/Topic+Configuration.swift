@@ -150,6 +150,32 @@ extension Topic {
             set { fields["allow_msg_ttl"] = JSON(newValue) }
         }
 
+        /// Whether clients may publish an ``AtomicBatch``.
+        public var allowsAtomicBatches: Bool {
+            get { fields["allow_atomic"].flag ?? false }
+            set { fields["allow_atomic"] = JSON(newValue) }
+        }
+
+        /// Whether clients may use NATS's fast ingest, which this library does not use.
+        public var allowsFastIngest: Bool {
+            get { fields["allow_batched"].flag ?? false }
+            set { fields["allow_batched"] = JSON(newValue) }
+        }
+
+        /// Whether a message may have a `Nats-Schedule` header, which cannot be undone.
+        public var allowsSchedules: Bool {
+            get { fields["allow_msg_schedules"].flag ?? false }
+            set { fields["allow_msg_schedules"] = JSON(newValue) }
+        }
+
+        /// Whether each subject is a counter, which is fixed when the topic is created.
+        ///
+        /// Such a topic accepts only ``JetStream/increment(_:by:id:)``.
+        public var isCounter: Bool {
+            get { fields["allow_msg_counter"].flag ?? false }
+            set { fields["allow_msg_counter"] = JSON(newValue) }
+        }
+
         /// Whether clients may read single messages with JetStream's direct get.
         public var allowsDirectGet: Bool {
             get { fields["allow_direct"].flag ?? false }

@@ -97,7 +97,7 @@ public struct Topic: Sendable {
         try await jetStream.delete("STREAM.MSG.DELETE.\(name)", query, missing: .messageNotFound)
     }
 
-    private func message(_ query: JSON) async throws -> TopicMessage? {
+    func message(_ query: JSON) async throws -> TopicMessage? {
         let json: JSON
         do {
             json = try await jetStream.call("STREAM.MSG.GET.\(name)", query, .read)["message"]

@@ -24,7 +24,10 @@ struct Wiber: AsyncParsableCommand {
         groupedSubcommands: [
             CommandGroup(
                 name: "Messaging",
-                subcommands: [Pub.self, Sub.self, Req.self, Reply.self, History.self, Shell.self]
+                subcommands: [
+                    Pub.self, Sub.self, Req.self, Reply.self, History.self, DelayedCommand.self,
+                    Shell.self,
+                ]
             ),
             CommandGroup(
                 name: "Topic",

@@ -20,7 +20,8 @@ struct KeyValueCommand: ParsableCommand {
             """,
         subcommands: [
             List.self, Info.self, Add.self, Edit.self, Get.self, History.self, Watch.self, Put.self,
-            Create.self, Update.self, Revert.self, Delete.self, Purge.self, Compact.self,
+            Create.self, Update.self, Transaction.self, Revert.self, Delete.self, Purge.self,
+            Compact.self,
         ]
     )
 

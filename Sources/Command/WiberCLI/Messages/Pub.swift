@@ -22,6 +22,7 @@ struct Pub: AsyncParsableCommand {
               wiber pub orders.new --file order.json -H Region:EU
               wiber pub orders.new "order {{Count}}" --templates --count 10
               wiber pub readings "21.5" --event-time 2026-11-23T08:00:00Z
+              wiber pub reminders "call Ada" --delay 2h
               tail -f access.log | wiber pub access
               wiber pub lights on --core
             """,
@@ -47,6 +48,14 @@ struct Pub: AsyncParsableCommand {
         transform: { try EventTimeArgument($0) }
     )
     var eventTime: EventTimeArgument?
+    @Option(
+        help: ArgumentHelp(
+            "Deliver the message later: after a duration such as 90s, or at an RFC 3339 time.",
+            valueName: "duration-or-time"
+        ),
+        transform: DelayedCommand.delay
+    )
+    var delay: Delay?
     @Option(help: ArgumentHelp("Send the message this many times.", valueName: "n")) var count = 1
     @Flag(help: "Send like a core NATS client: create no topic and wait for no acknowledgement.")
     var core = false
@@ -67,6 +76,11 @@ struct Pub: AsyncParsableCommand {
             ((1...65_536).contains(window), "--window must be from 1 to 65536."),
             ((1...1_000_000_000).contains(count), "--count must be from 1 to 1000000000."),
             (reply == nil || core, "--reply requires --core."),
+            (delay == nil || !core, "--delay needs a topic, so it cannot be used with --core."),
+            (
+                delay == nil || message.headers[Delay.header] == nil,
+                "Use either --delay or the \(Delay.header) header, not both."
+            ),
             (payload == nil || file == nil, "Use either a payload or --file, not both."),
             (!readsLines || count == 1, "--count requires a payload or --file."),
             (
@@ -114,9 +128,9 @@ struct Pub: AsyncParsableCommand {
 
     /// The text protocol has no headers, and its payload is one non-empty line of text.
     private func fitsTextProtocol(_ body: [UInt8]?) -> Bool {
-        guard topic.fitsTextProtocol, count == 1, message.header.isEmpty, !message.templates else {
-            return false
-        }
+        guard topic.fitsTextProtocol, count == 1, message.header.isEmpty, !message.templates,
+            delay == nil
+        else { return false }
         // No command takes both an ID and an event time.
         guard id == nil || eventTime == nil else { return false }
         guard let body else { return true }
@@ -194,7 +208,11 @@ struct Pub: AsyncParsableCommand {
                     headers: headers,
                     in: report.topic
                 )
-                report.stored(stored.sequence, isDuplicate: stored.isDuplicate)
+                if headers[Delay.header] == nil {
+                    report.stored(stored.sequence, isDuplicate: stored.isDuplicate)
+                } else {
+                    report.delayed(id: stored.sequence, isDuplicate: stored.isDuplicate)
+                }
             } catch let error as WiberError where error.mayBeStored {
                 throw ClientError.undecided(topic: topic.text, cause: error.message)
             }
@@ -222,6 +240,11 @@ struct Pub: AsyncParsableCommand {
     }
 
     private func publishLive(_ body: [UInt8]?, isStorageExpected: Bool) async throws {
+        guard delay == nil else {
+            throw ClientError.refused(
+                "Nothing was published: --delay needs a Wiber topic that captures '\(topic)'."
+            )
+        }
         // A reconnect would hide the loss of the messages in transit.
         let published = try await client.connected(as: "pub", reconnects: false) { server in
             try await publish(body, on: server)
@@ -242,6 +265,7 @@ struct Pub: AsyncParsableCommand {
         var headers = message.headers
         if let id { headers.add("Nats-Msg-Id", id.text) }
         if let eventTime { headers.add(EventTimeArgument.header, eventTime.text) }
+        if let delay { headers.add(Delay.header, delay.text) }
         return headers
     }
 

@@ -20,6 +20,11 @@ struct PublishReport {
         )
     }
 
+    mutating func delayed(id: UInt64, isDuplicate: Bool) {
+        let outcome = isDuplicate ? "Duplicate: already delayed" : "Delayed"
+        print("\(outcome) for topic \(topic) with ID \(id).", ["id": id, "duplicate": isDuplicate])
+    }
+
     /// Reports the lines of standard input.
     mutating func stored(count: Int, last: UInt64) {
         if count == 0 { isNew = false }

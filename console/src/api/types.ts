@@ -274,3 +274,17 @@ export interface StoredObject {
   sha256?: string;
   link?: { bucket: string; name: string };
 }
+
+export interface DelayedMessage {
+  id: number;
+  subject: string;
+  due: string;
+  size: number;
+}
+
+export interface DelayedPage {
+  messages: DelayedMessage[];
+  total: number;
+  /** The first ID of the next page, if there is one. */
+  next?: number;
+}

@@ -5,6 +5,7 @@ import { formatBytes, formatCount, formatRate, missing } from "../components/for
 import { Facts, PageHeader } from "../components/Layout";
 import { Badge, Empty, Loaded } from "../components/Status";
 import { ConsumerTable } from "../consumers/ConsumerTable";
+import { DelayedMessages } from "../messages/DelayedMessages";
 import { MessageBrowser } from "../messages/MessageBrowser";
 import { PublishButton } from "../messages/PublishButton";
 import { Tail } from "../messages/Tail";
@@ -17,6 +18,7 @@ import { TopicSettings } from "./TopicSettings";
 const tabs = [
   { id: "messages", title: "Messages", View: MessageBrowser },
   { id: "tail", title: "Live tail", View: Tail },
+  { id: "delayed", title: "Delayed", View: DelayedMessages },
   { id: "consumers", title: "Consumers", View: ConsumerTable },
   { id: "replicas", title: "Replicas", View: Replicas },
   { id: "settings", title: "Settings", View: TopicSettings },
@@ -24,7 +26,7 @@ const tabs = [
 
 export function TopicPage({ name, tab }: { name: string; tab?: string }) {
   const { canChange, info } = useSession();
-  const isRefused = ({ id }: { id: string }) => info.monitoring_only && (id === "messages" || id === "tail");
+  const isRefused = ({ id }: { id: string }) => info.monitoring_only && ["messages", "tail", "delayed"].includes(id);
   const current = tabs.find(({ id }) => id === tab) ?? tabs.filter((entry) => !isRefused(entry))[0];
   const polled = usePoll(name, (signal) => get<Topic>(endpoint(["topics", name]), signal), { intervalMs: 500 });
   if (hasStatus(polled.error, 404)) {

@@ -82,6 +82,7 @@ package struct NodeRoutes: Sendable {
         MessageRoutes(host: host).add(to: router)
         TopicDataRoutes(host: host).add(to: router)
         BucketRoutes(host: host).add(to: router)
+        DelayedRoutes(host: host).add(to: router)
         addStatus(to: router)
         remote.add(to: router)
         addIndex(to: router)

@@ -18,6 +18,7 @@ PAGES = {
     "topics": "Publish rate",
     "topics/orders/messages": "Sequences",
     "topics/orders/tail": "Waiting for messages",
+    "topics/orders/delayed": "No delayed messages",
     "topics/orders/consumers": "Ack pending",
     "topics/orders/replicas": "Match index",
     "topics/orders/settings": "Maximum age",
@@ -249,6 +250,19 @@ class Steps:
         self.visit("consumers")
         for topic in ["jobs", "failed"]:
             wiber(cluster, "topic", "rm", topic, "--yes")
+
+    def test_a_delayed_message_is_rescheduled_and_canceled(self):
+        page, cluster = self.page, self.cluster
+        wiber(cluster, "topic", "add", "reminders")
+        wiber(cluster, "pub", "reminders.ada", "call", "--delay", "1h")
+        self.visit("topics/reminders/delayed")
+        expect(page.locator("tbody")).to_contain_text("reminders.ada")
+        submit(fill_dialog(page, "Reschedule", {"Delay": "2060-06-15T12:00:00Z"}), "Reschedule")
+        expect(page.locator("tbody")).to_contain_text("2060")
+        submit(fill_dialog(page, "Cancel delivery", {}), "Cancel delivery")
+        expect(page.get_by_text("No delayed messages")).to_be_visible()
+        self.visit("consumers")
+        wiber(cluster, "topic", "rm", "reminders", "--yes")
 
     def test_keys_are_filtered_and_paged(self):
         page = self.page

@@ -43,6 +43,15 @@ extension EndToEnd {
             #expect(read == ["10", "20", "10", "20", "30", "40"])
         }
 
+        @Test func `jobs runs a delayed job in order, and retries another until it is dead`() throws
+        {
+            let text = try output(of: "jobs")
+            let done = text.matches(of: /(\w[\w ]*), attempt \d: done/).map { String($0.1) }
+            #expect(done == ["bill Alice", "ship to Alice", "remind Alice"], "\(text)")
+            #expect(text.contains("bill Bob, attempt 3: failed"), "\(text)")
+            #expect(text.contains("$ kill -9"), "\(text)")
+        }
+
         @Test func `dedup stores retries once, by ID and by content`() throws {
             let text = try output(of: "dedup")
             let replies = text.matches(of: /(Stored|Duplicate).* topic (\w+) with sequence (\d)/)

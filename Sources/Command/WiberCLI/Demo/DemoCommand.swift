@@ -7,7 +7,9 @@ struct DemoCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "demo",
         abstract: "Watch a feature at work on a temporary cluster.",
-        subcommands: [FailoverDemo.self, StorageDemo.self, DedupDemo.self, TimeDemo.self]
+        subcommands: [
+            FailoverDemo.self, StorageDemo.self, DedupDemo.self, JobsDemo.self, TimeDemo.self,
+        ]
     )
 
     /// Standard output is closed or full.

@@ -1,0 +1,129 @@
+import ArgumentParser
+import WiberAdminClient
+import WiberClient
+
+/// The command `wiber demo jobs`.
+struct JobsDemo: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "jobs",
+        abstract: "Run a job queue with delay, order by key and dead letters through a failover.",
+        discussion: """
+            Starts three nodes on free ports, and removes them and their data at the end. The \
+            demo exits with status 1 if a job is lost, early or out of order.
+
+            Examples:
+              wiber demo jobs
+            """
+    )
+
+    private static let (bill, ship, remind) = ("bill Alice", "ship to Alice", "remind Alice")
+    private static let failing = "bill Bob"
+
+    func run() async throws {
+        try DemoCommand.say("Starting three nodes, with the topic 'failed' for dead letters.")
+        try await DemoCommand.perform(settings: "topics: [{ name: failed }]") { cluster in
+            let demo = DemoSession(cluster: cluster)
+            try await demo.waitUntilHealthy()
+            try await Self.fill(demo)
+            try await Self.withWorkers(on: cluster.nodes[0]) { try await Self.start($0, demo) }
+            let survivors = try await Self.killLeader(demo)
+            try await Self.withWorkers(on: survivors[0]) { try await Self.finish($0, demo) }
+        }
+    }
+
+    private static func fill(_ demo: DemoSession) async throws {
+        try DemoCommand.say(
+            """
+            1. Create a queue whose key is the customer, and add four jobs. The first is delayed.
+            A job gets three attempts, and then becomes a dead letter.
+            """
+        )
+        try demo.wiber("topic", "add", "jobs", "--retention", "work-queue", "--replicas", "3")
+        try demo.wiber(
+            "consumer",
+            "add",
+            "jobs",
+            "workers",
+            "--key",
+            "subject:2",
+            "--max-deliver",
+            "3",
+            "--dead-letters",
+            "failed",
+            "--ack-wait",
+            "10s"
+        )
+        try demo.wiber("pub", "jobs.alice", remind, "--delay", "1h", expecting: "Delayed")
+        try demo.wiber("pub", "jobs.alice", bill)
+        try demo.wiber("pub", "jobs.alice", ship)
+        try demo.wiber("pub", "jobs.bob", failing)
+        try demo.wiber("delayed", "ls", "jobs")
+        try await demo.waitUntilHealthy()
+    }
+
+    private static func start(_ workers: Consumer, _ demo: DemoSession) async throws {
+        try DemoCommand.step(
+            """
+            2. Two workers take one job each. The delayed job does not hold Alice's other jobs back.
+            Her shipment waits until her bill is done, so the second worker gets Bob's job.
+            """
+        )
+        guard let first = try await workers.next(within: .seconds(10)),
+            let second = try await workers.next(within: .seconds(10)),
+            [first.payload.text, second.payload.text] == [bill, failing]
+        else { throw DemoSession.CheckFailure(expectation: "one job of each customer") }
+        for job in [first, second] { try await work(on: job) }
+    }
+
+    private static func killLeader(_ demo: DemoSession) async throws -> [TemporaryCluster.Node] {
+        let leader = try await demo.leader(of: "jobs", among: demo.cluster.nodes)
+        try DemoCommand.step(
+            "3. Make the reminder due in two seconds, and kill the queue's leader, \(leader.name)."
+        )
+        try demo.wiber("delayed", "reschedule", "jobs", "1", "2s")
+        try demo.kill([leader])
+        let survivors = demo.cluster.nodes.filter { $0.name != leader.name }
+        let successor = try await demo.leader(of: "jobs", among: survivors)
+        try DemoCommand.say("The two remaining nodes elected \(successor.name) as the leader.")
+        return survivors
+    }
+
+    private static func finish(_ workers: Consumer, _ demo: DemoSession) async throws {
+        try DemoCommand.step("4. The workers go on. Bob's job fails at every attempt.")
+        let failed = try workers.topic.jetStream.topic("failed")
+        var done: [TopicMessage] = []
+        try await demo.cluster.wait(for: "all jobs to end") { () async throws -> Bool? in
+            if let job = try await workers.next(within: .milliseconds(500)) {
+                try await work(on: job)
+                if job.payload.text != failing { done.append(job) }
+            }
+            guard done.count >= 2 else { return nil }
+            return try await failed.info().messages == 1 ? true : nil
+        }
+        guard done.map(\.payload.text) == [ship, remind], let due = done[1].due, done[1].time >= due
+        else {
+            throw DemoSession.CheckFailure(expectation: "Alice's jobs in order, and none early")
+        }
+        try demo.wiber("topic", "view", "failed")
+        try DemoCommand.say(
+            "Alice's jobs ran in order, and the reminder ran once it was due. Bob's is a dead letter."
+        )
+    }
+
+    private static func work(on job: TopicMessage) async throws {
+        let fails = job.payload.text == failing
+        if fails { try await job.nak(confirmed: true) } else { try await job.ack(confirmed: true) }
+        let outcome = fails ? "failed" : "done"
+        try DemoCommand.say("  \(job.payload.text), attempt \(job.deliveryCount): \(outcome)")
+    }
+
+    private static func withWorkers(
+        on node: TemporaryCluster.Node,
+        _ body: (Consumer) async throws -> Void
+    ) async throws {
+        let servers = try LineClient(servers: node.server).servers
+        try await WiberClient.withCommandConnection(servers, name: "wiber demo") { client in
+            try await body(try await client.jetStream.topic("jobs").consumer("workers"))
+        }
+    }
+}

@@ -8,29 +8,42 @@ extension EndToEnd {
 
         private static let pages = [
             "store-keys-and-values", "elect-a-leader", "store-objects", "run-a-job-queue",
-            "handle-dead-letters",
+            "handle-dead-letters", "delay-messages", "write-atomically",
         ]
 
-        /// Runs the `sh` and `python` blocks of each page in order, on one cluster.
-        ///
-        /// A block must print the `text` block that follows it. Without one, it must succeed.
         @Test func `the examples work as printed`() throws {
             let cluster = try Cluster.started(nodes: 3)
-            for page in Self.pages {
-                let file = Settings.projectRoot.appending(path: "docs/how-to/\(page).md")
-                let blocks = Self.blocks(of: try String(contentsOf: file, encoding: .utf8))
-                #expect(blocks.contains { $0.language == "python" }, "\(page) has no program")
-                for (block, next) in zip(blocks, blocks.dropFirst() + [("", "")])
-                where ["sh", "python"].contains(block.language) {
-                    let showsOutput = next.language == "text"
-                    let command = try run(block, stopsAtErrors: !showsOutput, on: cluster)
-                    let isRight =
-                        showsOutput
-                        ? Self.withoutTimes(command.output) == Self.withoutTimes(next.text)
-                        : command.isSuccess
-                    #expect(isRight, "\(page):\n\(block.text)\n\(command.output)\(command.errors)")
-                    if !isRight { break }
-                }
+            for page in Self.pages { try follow(page, on: cluster) }
+        }
+
+        @Test(arguments: ["jobs", "DELAYED_jobs"])
+        func `the job queue survives the death of a leader`(topic: String) throws {
+            let cluster = try Cluster.started(nodes: 3)
+            try follow("run-jobs-through-a-failover", on: cluster) {
+                try cluster.leader(of: topic).kill()
+            }
+            #expect(cluster.nodes.count(where: \.isRunning) == 2)
+        }
+
+        /// Runs the `sh` and `python` blocks of a page in order, and `act` for a `console` block.
+        ///
+        /// A block must print the `text` block that follows it. Without one, it must succeed.
+        private func follow(_ page: String, on cluster: Cluster, act: () throws -> Void = {}) throws
+        {
+            let file = Settings.projectRoot.appending(path: "docs/how-to/\(page).md")
+            let blocks = Self.blocks(of: try String(contentsOf: file, encoding: .utf8))
+            #expect(blocks.contains { $0.language == "python" }, "\(page) has no program")
+            for (block, next) in zip(blocks, blocks.dropFirst() + [("", "")]) {
+                if block.language == "console" { try act() }
+                guard ["sh", "python"].contains(block.language) else { continue }
+                let showsOutput = next.language == "text"
+                let command = try run(block, stopsAtErrors: !showsOutput, on: cluster)
+                let isRight =
+                    showsOutput
+                    ? Self.withoutTimes(command.output) == Self.withoutTimes(next.text)
+                    : command.isSuccess
+                #expect(isRight, "\(page):\n\(block.text)\n\(command.output)\(command.errors)")
+                if !isRight { break }
             }
         }
 

@@ -20,6 +20,8 @@ public struct OriginRequest: Sendable, Equatable {
     public var mayWait = false
     /// The patterns of which a message's subject must match one.
     public var filters: [ByteString] = []
+    /// The name of the origin's consumer whose filters and position apply; empty for none.
+    public var consumer: ByteString = ""
 
     /// The longest time for which the leader holds a request.
     public static let waitMax = Instant.Span.seconds(5)
@@ -42,6 +44,7 @@ public struct OriginRequest: Sendable, Equatable {
         bytes.append(mayWait ? 1 : 0)
         bytes.appendInteger(UInt16(clamping: filters.count))
         for filter in filters { bytes.appendString(filter) }
+        bytes.appendString(consumer)
     }
 
     static func decode(_ reader: inout ByteReader) throws(CodecError) -> OriginRequest {
@@ -60,6 +63,7 @@ public struct OriginRequest: Sendable, Equatable {
             throw .invalid(field: "filters", value: UInt64(count))
         }
         for _ in 0..<count { request.filters.append(try reader.byteString(limit: 4_096)) }
+        request.consumer = try reader.byteString(limit: 255)
         return request
     }
 }

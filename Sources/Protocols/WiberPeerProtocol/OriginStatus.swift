@@ -32,6 +32,12 @@ public struct OriginStatus: Sendable, Equatable {
         case behind
         /// The next message of a remote is newer than this cluster's time.
         case future
+        /// The origin has no consumer of the name that the copy's settings give.
+        case consumerMissing
+        /// That consumer has another ack policy than `flow_control`.
+        case consumerPolicy
+        /// That consumer is paused.
+        case consumerPaused
 
         /// An explanation that says what to do.
         public var text: String {
@@ -67,6 +73,12 @@ public struct OriginStatus: Sendable, Equatable {
             case .future:
                 "The next message has a timestamp in the future. Correct the clocks of both"
                     + " clusters."
+            case .consumerMissing:
+                "The origin lacks the consumer that this topic names. Create it with the ack policy"
+                    + " flow_control."
+            case .consumerPolicy:
+                "The consumer that this topic names needs the ack policy flow_control. Recreate it."
+            case .consumerPaused: "The consumer that this topic names is paused. Resume it."
             }
         }
     }

@@ -81,6 +81,7 @@ enum FrameSamples {
         var request = OriginRequest(request: 23, origin: GroupID(7), copy: GroupID(8), key: 9)
         (request.from, request.since, request.committed) = (Sequence(5), Timestamp(6), Sequence(4))
         (request.mayWait, request.filters) = (true, ["a.*", "b"])
+        request.consumer = "c"
         return request
     }
 

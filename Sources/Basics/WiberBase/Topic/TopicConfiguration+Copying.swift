@@ -24,6 +24,20 @@ extension TopicConfiguration {
         public init(_ transform: Transform = Transform()) { self.transform = transform }
     }
 
+    /// A consumer of an origin, which selects the messages of a copy and tracks its progress.
+    public struct OriginConsumer: Equatable, Sendable {
+        /// The consumer's name.
+        public var name: ByteString
+        /// The value of `deliver_subject`, which is only echoed.
+        public var deliverSubject: ByteString
+
+        /// Creates the setting without validating it.
+        public init(name: ByteString = "", deliverSubject: ByteString = "") {
+            self.name = name
+            self.deliverSubject = deliverSubject
+        }
+    }
+
     /// A topic from which a mirror or a source copies messages.
     public struct Origin: Equatable, Sendable {
         /// The topic's name.
@@ -38,6 +52,8 @@ extension TopicConfiguration {
         public var filter: ByteString = ""
         /// The subjects to copy, and their new subjects.
         public var transforms: [Transform] = []
+        /// The consumer that a user has created for the copy, if there is one.
+        public var consumer: OriginConsumer?
 
         /// Creates an origin whose messages are all copied.
         public init(name: ByteString = "") { self.name = name }
@@ -48,15 +64,19 @@ extension TopicConfiguration {
         public var fullName: ByteString { isRemote ? "\(remote)/\(name)" : name }
 
         /// The rules of which a message must match one to be copied; there is at least one.
+        ///
+        /// If a consumer selects the messages, those that no transform matches keep their subjects.
         public var rules: [Transform] {
-            transforms.isEmpty ? [Transform(source: filter)] : transforms
+            guard !transforms.isEmpty else { return [Transform(source: filter)] }
+            return consumer == nil ? transforms : transforms + [Transform()]
         }
 
-        /// Identifies the origin among those of one topic, by its name and its rules.
+        /// Identifies the origin among those of one topic, by its name, rules and consumer.
         ///
         /// The log stores this number, which is a 64-bit FNV-1a hash.
         public var key: UInt64 {
-            let texts = rules.flatMap { [$0.source.isEmpty ? ">" : $0.source, $0.destination] }
+            var texts = rules.flatMap { [$0.source.isEmpty ? ">" : $0.source, $0.destination] }
+            if let consumer { texts.append(consumer.name) }
             let bytes = ([fullName] + texts).map(\.utf8).joined(separator: [UInt8(ascii: "\n")])
             return bytes.reduce(0xcbf2_9ce4_8422_2325) {
                 ($0 ^ UInt64($1)) &* 0x100_0000_01b3
@@ -74,7 +94,7 @@ extension TopicConfiguration {
         public var mirror: Origin?
         /// The topics whose messages are appended to this one.
         public var sources: [Origin] = []
-        /// The value of `mirror_direct`, which is only echoed.
+        /// Whether the mirror answers direct gets while its origin cannot (decision 70).
         public var isMirrorDirect = false
 
         /// The maximum number of sources.

@@ -149,6 +149,12 @@ struct StreamPlan {
     /// Applies the server's own rules to each step.
     private mutating func check() {
         let stream = ByteString(name)
+        let origins = sources + [config?.object("mirror")].compactMap { $0 }
+        if origins.contains(where: { !Self.isExternal($0) && $0.object("consumer") != nil }) {
+            obstacles.append(
+                "It copies through a consumer, which is not moved. Remove that origin."
+            )
+        }
         let topic: TopicConfiguration
         do {
             let first = mirrorSettings(remote: "origin", filters: []).bytes

@@ -49,8 +49,9 @@ struct ConsumerDetails {
     private var acknowledgements: [Row] {
         guard settings.ackPolicy != .none else { return [("Policy", "none")] }
         let backoff = settings.backoff.compactMap(Self.duration).joined(separator: ", ")
+        let policy = settings.ackPolicy == .flowControl ? "flow_control" : "\(settings.ackPolicy)"
         return [
-            ("Policy", settings.ackPolicy == .all ? "all" : "explicit"),
+            ("Policy", policy),
             backoff.isEmpty ? ("Ack wait", Self.duration(settings.ackWait)) : ("Backoff", backoff),
             ("Maximum deliveries", Self.limit(settings.deliveriesMax)),
             ("Maximum ack pending", Self.limit(settings.ackPendingMax)),

@@ -11,6 +11,8 @@ extension Consumer {
             case all
             /// None, so a message is delivered at most once.
             case none
+            /// Those of the mirror or the source that names the consumer. Clients get no messages.
+            case flowControl = "flow_control"
         }
 
         /// The part of a message that is its key.

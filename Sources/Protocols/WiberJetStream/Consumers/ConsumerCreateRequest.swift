@@ -74,6 +74,7 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
             throw refusal
         }
         fields.applyDefaults(limits: topic.stream)
+        if !envelope.isPedantic { fields.applyFlowControl() }
         configuration = try ConsumerRules.check(fields, topic: topic)
         action = envelope.action
         guard envelope.start <= ConsumerRules.sequenceMax else { throw .badRequest }

@@ -8,9 +8,16 @@ extension ConsumerFields {
     /// The inactive threshold of a consumer without a durable name.
     private static let ephemeralThresholdDefault: UInt64 = 5_000_000_000
 
+    /// The only heartbeat that the ack policy `flow_control` allows.
+    static let flowControlHeartbeat: Int64 = 1_000_000_000
+
+    private var needsAckWait: Bool {
+        ackWait == 0 && (plain.ackPolicy == .explicit || plain.ackPolicy == .all)
+    }
+
     /// The first correction that `pedantic` refuses instead of making it.
     func pedanticRefusal(limits: TopicConfiguration.Stream) -> APIError? {
-        let usualWait = ackWait == 0 && plain.ackPolicy != .none ? Self.ackWaitDefault : ackWait
+        let usualWait = needsAckWait ? Self.ackWaitDefault : ackWait
         let rules: [(isBroken: Bool, reason: String)] = [
             (deliveriesMax < -1, "max_deliver must be set to -1"),
             (waitingMax < 0, "max_waiting must not be negative"),
@@ -39,11 +46,17 @@ extension ConsumerFields {
         }
     }
 
+    /// Applies the settings that the ack policy `flow_control` implies.
+    mutating func applyFlowControl() {
+        guard plain.ackPolicy == .flowControl else { return }
+        (plain.push.hasFlowControl, heartbeat) = (true, Self.flowControlHeartbeat)
+    }
+
     /// Applies the stream's consumer limits and the defaults of nats-server.
     mutating func applyDefaults(limits: TopicConfiguration.Stream) {
         let takesAcks = plain.ackPolicy != .none
         if waitingMax <= 0, !plain.isPush { waitingMax = Self.waitingMaxDefault }
-        if ackWait == 0, takesAcks { ackWait = Self.ackWaitDefault }
+        if needsAckWait { ackWait = Self.ackWaitDefault }
         if let first = backoff.first { ackWait = first }
         if ackPendingMax == 0 { ackPendingMax = Int64(clamping: limits.consumerAckPendingMax) }
         if ackPendingMax == 0, takesAcks { ackPendingMax = Self.ackPendingMaxDefault }

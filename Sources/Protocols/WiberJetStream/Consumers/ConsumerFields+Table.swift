@@ -83,21 +83,9 @@ extension ConsumerFields {
         "prioritized": .prioritized,
     ])
 
-    private static let ackPolicy: FieldKind<ConsumerConfiguration.AckPolicy> = {
-        let words = FieldKind<ConsumerConfiguration.AckPolicy>.choice([
-            "none": .none, "all": .all, "explicit": .explicit,
-        ])
-        return FieldKind(
-            read: { json in
-                var ahead = json
-                guard try ahead.text() != "flow_control" else {
-                    throw APIError.unsupported("the ack policy flow_control")
-                }
-                return try words.read(&json)
-            },
-            write: words.write
-        )
-    }()
+    private static let ackPolicy = FieldKind<ConsumerConfiguration.AckPolicy>.choice([
+        "none": .none, "all": .all, "explicit": .explicit, "flow_control": .flowControl,
+    ])
 
     private static func fixed<Value>(_ setting: String) -> Field<ConsumerFields>.Update<Value> {
         .fixed(.consumerRefused("\(setting) can not be updated"))

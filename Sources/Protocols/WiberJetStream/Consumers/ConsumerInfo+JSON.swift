@@ -135,8 +135,7 @@ private struct ConsumerInfoFields {
         settings = ConsumerFields(info.configuration)
         settings.plain.metadata = ServerMetadata.added(
             to: OrderMetadata.metadata(of: info.configuration),
-            requiredLevel: info.configuration.pauseUntil == nil
-                && info.configuration.priority.policy == .none ? 0 : 1
+            requiredLevel: info.configuration.requiredLevel
         )
         if let pin = info.pin {
             groups = [Group(name: pin.group, pinID: "\(pin.id)", pinnedSince: pin.since)]
@@ -179,5 +178,13 @@ private struct ConsumerInfoFields {
         ]
         if let known = conditions.first(where: { $0.word == condition }) { info.condition = known }
         return info
+    }
+}
+
+extension ConsumerConfiguration {
+    /// The lowest API level that has all these settings.
+    fileprivate var requiredLevel: UInt64 {
+        if ackPolicy == .flowControl { return 4 }
+        return pauseUntil == nil && priority.policy == .none ? 0 : 1
     }
 }

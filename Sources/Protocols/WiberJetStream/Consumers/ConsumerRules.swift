@@ -27,6 +27,7 @@ struct ConsumerRules {
         let rules = ConsumerRules(fields: fields, settings: settings, topic: topic)
         try rules.checkNames()
         try rules.checkNumbers()
+        if settings.ackPolicy == .flowControl { try rules.checkFlowControl() }
         if settings.isPush { try rules.checkPush() } else { try rules.checkPull() }
         try rules.checkStreamLimits()
         try ConsumerFilters.check(settings)
@@ -89,6 +90,22 @@ struct ConsumerRules {
             10_107,
             "consumer description is too long, maximum allowed is \(Self.descriptionLengthMax)"
         )
+    }
+
+    private func checkFlowControl() throws(APIError) {
+        let prefix = "flow control ack policy"
+        try require(settings.isPush, 10_218, "\(prefix) requires a push based consumer")
+        try require(settings.push.hasFlowControl, 10_219, "\(prefix) requires flow control")
+        guard fields.heartbeat == ConsumerFields.flowControlHeartbeat else {
+            throw .invalidStream("\(prefix) heartbeat needs to be 1s")
+        }
+        try require(settings.ackPendingMax > 0, 10_220, "\(prefix) requires max ack pending")
+        try require(
+            settings.ackWait == 0 && settings.backoff.isEmpty,
+            10_221,
+            "\(prefix) requires unset ack wait"
+        )
+        try require(settings.deliveriesMax == 0, 10_222, "\(prefix) requires unset max deliver")
     }
 
     private func checkPush() throws(APIError) {

@@ -17,7 +17,7 @@ public enum WorkQueueRules {
         besides others: [[ByteString]],
         work: inout Int
     ) throws(APIError) {
-        guard settings.ackPolicy == .explicit else {
+        guard settings.ackPolicy == .explicit || settings.ackPolicy == .flowControl else {
             throw APIError(400, 10_098, "workqueue stream requires explicit ack")
         }
         guard settings.deliverPolicy == .all else {

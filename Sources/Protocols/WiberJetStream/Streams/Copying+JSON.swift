@@ -41,6 +41,11 @@ enum CopyingFields {
         json.object { external.write("$JS.\(name).API", into: &$0) }
     }
 
+    private static let consumer = FieldTable(
+        TopicConfiguration.OriginConsumer(),
+        [Field("name", \.name, .text), Field("deliver_subject", \.deliverSubject, .text)]
+    )
+
     static let origin = FieldTable(
         TopicConfiguration.Origin(),
         [
@@ -50,7 +55,7 @@ enum CopyingFields {
             Field("filter_subject", \.filter, .text),
             Field("subject_transforms", \.transforms, .list(.object(transform))),
             Field("external", \.remote, remote),
-            .unsupported("consumer", "mirrors and sources that name their own consumer"),
+            Field("consumer", \.consumer, .optional(.object(consumer))),
         ]
     )
 
@@ -63,10 +68,12 @@ enum CopyingFields {
     ) {
         let origins = OriginStatus.list(copying.origins, reported)
         if copying.mirror != nil, let (origin, status) = origins.first {
-            json.object("mirror") { write(origin, status, now: now, into: &$0) }
+            json.object("mirror") { write(origin, status, isMirror: true, now: now, into: &$0) }
         } else if !origins.isEmpty {
             json.array("sources", origins) { json, entry in
-                json.object { write(entry.origin, entry.status, now: now, into: &$0) }
+                json.object {
+                    write(entry.origin, entry.status, isMirror: false, now: now, into: &$0)
+                }
             }
         }
     }
@@ -74,6 +81,7 @@ enum CopyingFields {
     private static func write(
         _ origin: TopicConfiguration.Origin,
         _ status: OriginStatus,
+        isMirror: Bool,
         now: Timestamp,
         into json: inout JSONWriter
     ) {
@@ -85,7 +93,7 @@ enum CopyingFields {
         json.field("lag", status.lag)
         let silence = now.rawValue - min(now, status.lastContact).rawValue
         json.field("active", signed: status.lastContact == .zero ? -1 : Int64(clamping: silence))
-        if let error = status.problem?.error {
+        if let error = status.problem?.error(isMirror: isMirror) {
             json.object("error") { json in
                 json.field("code", error.status)
                 json.field("err_code", error.code)
@@ -101,7 +109,7 @@ enum CopyingFields {
 }
 
 extension OriginStatus.Problem {
-    fileprivate var error: APIError {
+    fileprivate func error(isMirror: Bool) -> APIError {
         switch self {
         case .missing: .streamNotFound
         case .unavailable, .unreachable: APIError(503, 10_008, text)
@@ -111,7 +119,9 @@ extension OriginStatus.Problem {
         case .sealed: APIError(400, 10_109, text)
         case .resources, .future: APIError(503, 10_023, text)
         case .kept: APIError(500, 10_111, text)
-        case .consumerRefused, .unknownRemote, .denied: APIError(500, 10_045, text)
+        case .consumerMissing: APIError(404, 10_014, text)
+        case .consumerPolicy: APIError(400, isMirror ? 10_214 : 10_217, text)
+        case .consumerRefused, .consumerPaused, .unknownRemote, .denied: APIError(500, 10_045, text)
         }
     }
 }

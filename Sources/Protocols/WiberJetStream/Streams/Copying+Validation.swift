@@ -6,7 +6,7 @@ extension TopicConfiguration.Copying {
     /// The error codes of the checks that mirrors and sources share.
     private struct Codes {
         let noun: String
-        let name, filterAndTransforms, source, destination: UInt64
+        let name, filterAndTransforms, source, destination, consumer: UInt64
         let overlap: APIError
 
         static let mirror = Codes(
@@ -15,6 +15,7 @@ extension TopicConfiguration.Copying {
             filterAndTransforms: 10_150,
             source: 10_151,
             destination: 10_154,
+            consumer: 10_213,
             overlap: APIError(400, 10_152, "mirror subject filters can not overlap")
         )
         static let source = Codes(
@@ -23,6 +24,7 @@ extension TopicConfiguration.Copying {
             filterAndTransforms: 10_144,
             source: 10_145,
             destination: 10_146,
+            consumer: 10_215,
             overlap: APIError(400, 10_147, "source filters can not overlap")
         )
     }
@@ -30,7 +32,9 @@ extension TopicConfiguration.Copying {
     /// The approximate size of the settings in the meta log, in bytes.
     var byteCount: Int {
         let rules = origins.flatMap(\.rules) + [transform, republish?.transform].compactMap { $0 }
-        return origins.reduce(0) { $0 + $1.fullName.utf8.count + 32 }
+        let consumers = origins.compactMap(\.consumer).flatMap { [$0.name, $0.deliverSubject] }
+        let names = origins.map(\.fullName) + consumers
+        return names.reduce(0) { $0 + $1.utf8.count + 32 }
             + rules.reduce(0) { $0 + $1.source.utf8.count + $1.destination.utf8.count + 8 }
     }
 
@@ -53,6 +57,12 @@ extension TopicConfiguration.Copying {
         for source in sources { try Self.validate(source, .source) }
         guard Set(sources.map(\.key)).count == sources.count else {
             throw APIError(400, 10_140, "duplicate source configuration detected")
+        }
+        let consumers = sources.compactMap { source in
+            source.consumer.map { [source.name, $0.name] }
+        }
+        guard Set(consumers).count == consumers.count else {
+            throw APIError(400, 10_216, "duplicate stream source consumer detected")
         }
         if let transform { _ = try Self.check(transform, "stream", codes: (10_155, 10_156)) }
         if let rule = republish?.transform { try Self.validate(republish: rule, subjects) }
@@ -84,14 +94,33 @@ extension TopicConfiguration.Copying {
         guard origin.startSequence <= TopicConfiguration.Stream.firstSequenceMax else {
             throw .invalidStream("opt_start_seq is too large")
         }
+        try validateConsumer(of: origin, codes)
         var checked: [SubjectTransform] = []
-        for rule in origin.rules {
+        for rule in origin.transforms.isEmpty ? origin.rules : origin.transforms {
             let transform = try check(rule, codes.noun, codes: (codes.source, codes.destination))
             guard !checked.contains(where: { $0.overlaps(transform.source) }) else {
                 throw codes.overlap
             }
             checked.append(transform)
         }
+    }
+
+    private static func validateConsumer(
+        of origin: TopicConfiguration.Origin,
+        _ codes: Codes
+    ) throws(APIError) {
+        guard let consumer = origin.consumer else { return }
+        let subject = Array(consumer.deliverSubject.utf8)
+        // The consumer has the filter and the start.
+        guard TopicConfiguration.isValidName(consumer.name.utf8),
+            consumer.name.utf8.count <= ConsumerRules.nameLengthMax,
+            subject.count <= ConsumerRules.subjectLengthMax,
+            subject.withUnsafeBytes(Subject.isLiteral),
+            origin.filter.isEmpty, origin.startSequence == 0, origin.startTime == .zero
+        else {
+            throw APIError(400, codes.consumer, "stream \(codes.noun) consumer config is invalid")
+        }
+        guard !origin.isRemote else { throw .unsupported("a consumer for an external origin") }
     }
 
     private static func validate(

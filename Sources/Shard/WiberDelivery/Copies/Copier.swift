@@ -102,6 +102,7 @@ final class Copier: Job {
             committed(from: created) > request.committed,
             let originSlot = groups.slotOfGroup[request.origin],
             groups[originSlot].configuration.stream.retentionPolicy != .limits
+                || origin.consumer != nil
         {
             enter(.pausing(until: .zero))
         }
@@ -215,7 +216,11 @@ final class Copier: Job {
         } else {
             request.since = max(request.since, position.lastTime.next)
         }
-        request.filters = rules.filters
+        if let consumer = origin.consumer {
+            request.consumer = consumer.name
+        } else {
+            request.filters = rules.filters
+        }
         return request
     }
 

@@ -9,7 +9,8 @@ import WiberShardContext
 /// Keeps a logged consumer for each copy of a work queue or an interest topic, as its leader.
 ///
 /// The consumer delivers nothing. It makes the topic keep messages until the copy has committed
-/// them, and is deleted together with the copy.
+/// them, and is deleted together with the copy. A copy may instead name a consumer that a user has
+/// created, on an origin with any retention.
 final class CopyConsumers {
     private let groups: GroupTable
     private let lookups: TopicLookups
@@ -29,7 +30,36 @@ final class CopyConsumers {
     }
 
     /// Acknowledges what the copy has committed, and returns why the request must fail, if it must.
-    func follow(_ request: OriginRequest, _ topic: TopicConsumers) -> OriginStatus.Problem? {
+    ///
+    /// If the request names a consumer, it gets that consumer's filters and position.
+    func follow(_ request: inout OriginRequest, _ topic: TopicConsumers) -> OriginStatus.Problem? {
+        request.consumer.isEmpty ? followKept(request, topic) : followNamed(&request, topic)
+    }
+
+    private func followNamed(
+        _ request: inout OriginRequest,
+        _ topic: TopicConsumers
+    ) -> OriginStatus.Problem? {
+        guard let consumer = topic[request.consumer] else { return .consumerMissing }
+        let settings = consumer.definition.configuration
+        guard settings.ackPolicy == .flowControl else { return .consumerPolicy }
+        guard request.from > .zero else { return nil }
+        consumer.acknowledgeUnread(before: request.committed)
+        if let end = settings.pauseUntil, end > topic.context.shard.clock.estimate {
+            return .consumerPaused
+        }
+        // A consumer from a snapshot of nats-server can have unacknowledged deliveries.
+        let progress = consumer.progress
+        let start = progress.ackPendingCount > 0 ? progress.ackFloor.stream.next : progress.cursor
+        request.from = max(request.from, start)
+        request.filters = settings.filters.isEmpty ? [">"] : settings.filters
+        return nil
+    }
+
+    private func followKept(
+        _ request: OriginRequest,
+        _ topic: TopicConsumers
+    ) -> OriginStatus.Problem? {
         let stream = groups[topic.slot].configuration.stream
         guard request.from > .zero, stream.retentionPolicy != .limits || topic.count > 0 else {
             return nil

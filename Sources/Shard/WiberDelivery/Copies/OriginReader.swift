@@ -25,6 +25,9 @@ final class OriginReader: Job {
     /// The bytes that one step examines.
     private static let stepBytes = 1 << 20
 
+    /// Whether the consumer that the request names has been changed or deleted meanwhile.
+    var isOutdated: () -> Bool = { false }
+
     private var reply: OriginReply
     private var isSearching = false
     /// Whether the next message is large, and the link to the copy's node cannot take it yet.
@@ -58,6 +61,7 @@ final class OriginReader: Job {
 
     override func run() {
         guard request.from > .zero else { return findStart() }
+        guard !isOutdated() else { return finish(reply) }
         let (scheduler, now) = (context.scheduler, context.shard.now)
         guard !isCongested else {
             guard now < deadline else { return fail(.unavailable) }
@@ -159,6 +163,7 @@ final class OriginReader: Job {
             reply.remaining = groups.withTopic(slot) { $0.liveCount(from: next, to: end) }
         }
         self.reply.messages = []  // The scheduler may keep this job until its timer is due.
+        isOutdated = { false }
         completion(reply)
     }
 }

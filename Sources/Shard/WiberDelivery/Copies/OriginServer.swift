@@ -1,4 +1,5 @@
 import WiberBase
+import WiberConsumer
 import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
@@ -41,7 +42,8 @@ final class OriginServer {
         guard let slot = groups.slotOfGroup[request.origin], let topic = consumers[slot],
             readerCount < Self.readersMax
         else { return send(OriginReply(request: request.request, problem: .unavailable), to: node) }
-        if let problem = copyConsumers.follow(request, topic) {
+        var request = request
+        if let problem = copyConsumers.follow(&request, topic) {
             return send(OriginReply(request: request.request, problem: problem), to: node)
         }
         let feed = Feed(copy: request.copy, key: request.key)
@@ -51,6 +53,12 @@ final class OriginServer {
             if readers[slot]?.isEmpty == true { readers[slot] = nil }
             readerCount -= 1
             send(reply, to: node)
+        }
+        if !request.consumer.isEmpty, let consumer = topic[request.consumer] {
+            let settings = consumer.definition.configuration
+            reader.isOutdated = {
+                consumer.isCancelled || consumer.definition.configuration != settings
+            }
         }
         readers[slot, default: [:]][feed] = reader
         readerCount += 1

@@ -1,6 +1,7 @@
 import WiberBase
 package import WiberConsumer
 import WiberJetStream
+import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
 import WiberSubject
@@ -117,7 +118,8 @@ package final class ConsumerRunner: Job {
     func acknowledgeUnread(before end: Sequence) {
         guard topic.mayDeliver else { return }
         forgetMissedDeletions()
-        dispatcher.acknowledgeUnread(before: end, most: 1 << 15)
+        dispatcher.acknowledgeUnread(before: end, most: 1 << 15, host)
+        dispatcher.keepActive(until: context.shard.now + OriginRequest.waitMax)
         topic.reaper?.collect(from: self)
         context.scheduler.wake(self)
     }

@@ -213,6 +213,13 @@ package struct TopicAccess {
             if origin.isRemote {
                 try checkPublish(to: "$JS.\(origin.remote).API.STREAM.MSG.GET.\(origin.name)")
             }
+            // The copy acknowledges the messages of the consumer that it names.
+            if let name = origin.consumer?.name {
+                let acknowledgements: ByteString = "$JS.ACK.\(origin.name).\(name).>"
+                guard permissions.mayPublish(toAll: Array(acknowledgements.utf8)) else {
+                    throw Forbidden(publishTo: acknowledgements)
+                }
+            }
             // No later check could recognize a renamed message, whatever the origin stores then.
             let hidden =
                 renames || !origin.transforms.isEmpty || origin.isRemote

@@ -145,7 +145,7 @@ final class PlannedConsumer {
     func mayBeDone(_ sequence: UInt64) -> Bool {
         switch configuration.ackPolicy {
         case .none: true
-        case .all: sequence <= highestAcknowledged
+        case .all, .flowControl: sequence <= highestAcknowledged
         case .explicit: acknowledged.contains(sequence)
         }
     }

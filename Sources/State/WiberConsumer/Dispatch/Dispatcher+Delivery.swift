@@ -48,7 +48,8 @@ extension Dispatcher {
             deadline = min(ackDeadline, pulls.deadline)
             return
         }
-        push?.checkInterest(host)
+        // A mirror or a source reads the topic itself, so its consumer binds to no subscriber.
+        if definition.configuration.ackPolicy != .flowControl { push?.checkInterest(host) }
         push?.sendHeartbeatIfDue(host, last: last)
         let pauseEnd = pauseEnd(host)
         stop = pauseEnd == nil ? deliver(host) : .paused

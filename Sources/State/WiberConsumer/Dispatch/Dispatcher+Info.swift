@@ -59,6 +59,9 @@ extension Dispatcher {
     ) -> ConsumerCondition {
         if let until = configuration.pauseUntil, until > host.time { return .paused(until: until) }
         if backlog?.scanPosition != nil { return .scanning }
+        if configuration.ackPolicy == .flowControl, info.pending == 0 {
+            return .caughtUp(nextRedelivery: nil)
+        }
         if push?.isBound == false { return .noSubscriber }
         if nextDue() == nil, reservations.isEmpty {
             let most = configuration.ackPendingMax

@@ -30,12 +30,19 @@ extension Dispatcher {
 
     /// Makes up to `most` matching messages before `end` done, without delivering them.
     ///
-    /// A mirror or a source reads its origin directly, and uses a filtered consumer only to
+    /// A mirror or a source reads its origin directly, and uses a consumer only to
     /// acknowledge what it has committed (decision 40).
-    public mutating func acknowledgeUnread(before end: Sequence, most: Int) {
+    public mutating func acknowledgeUnread(
+        before end: Sequence,
+        most: Int,
+        _ host: any DispatchHost
+    ) {
         tracker.finish(from: .zero, to: end)  // A client may have pulled from the consumer.
         for _ in 0..<most {
-            guard let sequence = backlog?.candidates.first, sequence < end else { break }
+            let next =
+                backlog == nil
+                ? host.firstKept(from: tracker.progress.cursor) : backlog?.candidates.first
+            guard let sequence = next, sequence < min(end, host.nextSequence) else { break }
             tracker.take(sequence, keeping: nil)
             backlog?.remove(from: .zero, to: sequence.next)
             tracker.finished?.append(FinishedMessage(sequence: sequence, length: 0))
@@ -46,6 +53,9 @@ extension Dispatcher {
         }
         tracker.raiseFloor()
     }
+
+    /// Counts the consumer as active until the time by which its copy sends the next request.
+    public mutating func keepActive(until end: Instant) { lastActive = max(lastActive, end) }
 
     /// Returns the end of a run of messages from `sequence` on that the consumer may still need.
     ///

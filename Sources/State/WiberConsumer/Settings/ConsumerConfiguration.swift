@@ -28,6 +28,8 @@ public struct ConsumerConfiguration: Equatable, Sendable {
         case all
         /// Each message needs its own acknowledgement.
         case explicit
+        /// The mirror or the source that names the consumer acknowledges what it has committed.
+        case flowControl
     }
 
     /// The pace of first deliveries.

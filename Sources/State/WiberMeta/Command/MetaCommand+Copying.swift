@@ -6,7 +6,8 @@ import WiberBase
 ///     transform  source and destination as strings, only with its flag
 ///     republish  the same, only with its flag
 ///     origins    a 16-bit count, then for each: name, remote, start sequence u64, start time u64,
-///                filter, and its transforms after their 16-bit count
+///                filter, its transforms after their 16-bit count, and the name and the deliver
+///                subject of its consumer, which are empty if it has none
 extension TopicConfiguration.Copying {
     private typealias Transform = TopicConfiguration.Transform
 
@@ -32,6 +33,8 @@ extension TopicConfiguration.Copying {
             bytes.appendString(origin.filter)
             bytes.appendInteger(UInt16(clamping: origin.transforms.count))
             for rule in origin.transforms { append(rule) }
+            bytes.appendString(origin.consumer?.name ?? "")
+            bytes.appendString(origin.consumer?.deliverSubject ?? "")
         }
         return bytes
     }
@@ -54,6 +57,11 @@ extension TopicConfiguration.Copying {
             for _ in 0..<(try Self.count(&reader, most: Self.transformsMax)) {
                 origin.transforms.append(try Self.rule(&reader))
             }
+            let consumer = TopicConfiguration.OriginConsumer(
+                name: try reader.byteString(limit: 255),
+                deliverSubject: try reader.byteString(limit: 4_096)
+            )
+            if consumer != .init() { origin.consumer = consumer }
             if isMirror { mirror = origin } else { sources.append(origin) }
         }
     }

@@ -57,7 +57,7 @@ struct ConsumerRequestTests {
     @Test func `unknown fields are ignored, and missing features are refused`() {
         #expect(code(#""unknown":{"a":[1]}"#) == 0)
         #expect(throws: APIError.unsupported("direct consumers")) { try create(#""direct":true"#) }
-        #expect(code(#""ack_policy":"flow_control""#) == 10_003)
+        #expect(code(#""ack_policy":"flow_control""#) == 10_218)
     }
 
     @Test func `priority groups follow the rules of nats-server`() throws {

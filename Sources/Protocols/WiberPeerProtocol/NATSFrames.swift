@@ -51,9 +51,10 @@ public struct InterestChange: Sendable, Equatable {
 /// A NATS message that is routed to another node's subscribers.
 ///
 ///     byte  size  field
-///     0     1     flags     1 plain, 2 reply, 4 headers, 8 target
+///     0     1     flags     1 plain, 2 reply, 4 headers, 8 target, 16 hop
 ///     1     4+n   subject   length u32, bytes
 ///     …     4+n   target
+///     …     4+n   hop
 ///     …     4+n   reply
 ///     …     4+n   headers
 ///     …     4     queues    count u32, then each name as 4+n
@@ -65,11 +66,15 @@ public struct RoutedMessage {
     public static let queueBytesMax = 512 << 10
     /// The maximum size of a JetStream response that contains no stored message, in bytes.
     public static let bodyBytesMax = 13 << 18
+    /// The maximum size of ``hop``, in bytes.
+    public static let hopBytesMax = 64
 
     /// The message as the client published it.
     public var message: NATSPublish
     /// The subject by which the message is routed, if that is not its own.
     public var target: UnsafeRawBufferPointer?
+    /// The message's place in its trace, such as `2` or `2.1`; `nil` unless it is traced.
+    public var hop: UnsafeRawBufferPointer?
     /// Whether the receiver delivers the message to all its plain subscriptions.
     public var isPlain: Bool
     /// The queue groups in which the receiver delivers the message to one member.
@@ -86,15 +91,17 @@ public struct RoutedMessage {
     public var encodedLength: Int {
         queues.reduce(32) { $0 + 4 + $1.count } + message.subject.count + (target?.count ?? 0)
             + (message.reply?.count ?? 0) + (message.headers?.count ?? 0) + message.payload.count
+            + (hop?.count ?? 0)
     }
 
     /// Appends the message to a frame's body.
     public func encode(into bytes: inout [UInt8]) {
         let flags: UInt8 =
             (isPlain ? 1 : 0) | (message.reply == nil ? 0 : 2) | (message.headers == nil ? 0 : 4)
-        bytes.append(target == nil ? flags : flags | 8)
+        bytes.append(flags | (target == nil ? 0 : 8) | (hop == nil ? 0 : 16))
         Self.append(message.subject, &bytes)
         if let target { Self.append(target, &bytes) }
+        if let hop { Self.append(hop, &bytes) }
         if let reply = message.reply { Self.append(reply, &bytes) }
         if let headers = message.headers { Self.append(headers, &bytes) }
         bytes.appendInteger(UInt32(queues.count))
@@ -110,9 +117,13 @@ public struct RoutedMessage {
     /// Decodes the next message of a frame's body; the result borrows from that body.
     public static func decode(_ reader: inout ByteReader) throws(CodecError) -> RoutedMessage {
         let flags = try reader.integer(UInt8.self)
-        guard flags < 16 else { throw .invalid(field: "flags", value: UInt64(flags)) }
+        guard flags < 32 else { throw .invalid(field: "flags", value: UInt64(flags)) }
         let subject = try slice(&reader)
         let target = flags & 8 != 0 ? try slice(&reader) : nil
+        let hop = flags & 16 != 0 ? try slice(&reader) : nil
+        if let hop, hop.count > hopBytesMax {
+            throw .invalid(field: "hop", value: UInt64(hop.count))
+        }
         let reply = flags & 2 != 0 ? try slice(&reader) : nil
         let headers = flags & 4 != 0 ? try slice(&reader) : nil
         let count = try reader.integer(UInt32.self)
@@ -128,7 +139,7 @@ public struct RoutedMessage {
             payload: try slice(&reader)
         )
         var routed = RoutedMessage(message: message, isPlain: flags & 1 != 0, queues: queues)
-        routed.target = target
+        (routed.target, routed.hop) = (target, hop)
         return routed
     }
 

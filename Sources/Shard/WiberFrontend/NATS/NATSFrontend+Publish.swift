@@ -41,18 +41,27 @@ extension NATSFrontend {
         _ client: NATSClient
     ) -> Int {
         didReceive(1, bytes: first.payload.count + (first.headers?.count ?? 0), from: client)
+        shard.work.charge(bytes: 4 * (first.headers?.count ?? 0))
+        let options = PublishOptions(first.headers)
+        var trace: MessageTrace?
+        if options.has(.traceDestination) {
+            guard router.admitTrace(of: first, from: client) else { return 0 }
+            trace = router.tracer.begin(first, from: client)
+        }
+        defer { if let trace { router.publish(trace) } }
         guard let outcome = mapper.map(first.subject) else {
-            return performRun(first, following: following, client)
+            return performRun(first, options, trace, following: following, client)
         }
         // A mapped publish is alone in its run, because the next one may go elsewhere.
         let nothing = UnsafeRawBufferPointer(start: nil, count: 0)
         switch outcome {
-        case .unchanged: return performRun(first, following: nothing, client)
+        case .unchanged: return performRun(first, options, trace, following: nothing, client)
         case .changed(let subject):
             return subject.withUnsafeBytes { subject in
                 var mapped = first
                 mapped.subject = subject
-                return performRun(mapped, following: nothing, client)
+                trace?.addMapping(to: subject)
+                return performRun(mapped, options, trace, following: nothing, client)
             }
         case .dropped:
             if admit(first, client), let reply = first.reply, client.options.wantsNoResponders {
@@ -65,20 +74,21 @@ extension NATSFrontend {
     /// Like ``publish(_:following:_:)``, for a publish that has its final subject.
     private func performRun(
         _ first: NATSPublish,
+        _ options: PublishOptions,
+        _ trace: MessageTrace?,
         following: UnsafeRawBufferPointer,
         _ client: NATSClient
     ) -> Int {
-        guard admit(first, client) else { return 0 }
-        shard.work.charge(bytes: 4 * (first.headers?.count ?? 0))
-        let options = PublishOptions(first.headers)
-        // `nats trace` only asks where a message would go. Tracing is not supported yet.
-        guard !options.isTraceOnly else { return 0 }
+        guard admit(first, client) else {
+            trace?.noteRefusal(of: first, from: client)
+            return 0
+        }
         let isJetStream = JetStreamSubject.isJetStream(first.subject)
-        if isJetStream, performJetStream(first, client) { return 0 }
+        if isJetStream, !options.isTraceOnly, performJetStream(first, client) { return 0 }
         var run = InputRun()
         swap(&run, &spareRun)
         run.append(first, options)
-        let capture = router.soleCapture(of: first.subject)
+        let capture = trace == nil ? router.soleCapture(of: first.subject) : nil
         let isAlone =
             following.isEmpty || isJetStream || !isOrdinary(first, options, client)
             || client.options.isVerbose
@@ -86,7 +96,7 @@ extension NATSFrontend {
         if let capture {
             store(run, in: capture.topic, from: client)
         } else {
-            route(run, client)
+            route(run, client, trace)
         }
         run.removeAll()
         swap(&run, &spareRun)
@@ -176,7 +186,8 @@ extension NATSFrontend {
         _ client: NATSClient
     ) -> Bool {
         if let headers = publish.headers,
-            options.isTraceOnly || NATSHeaders.hasStatus(headers) || Self.needsOwnRun(options)
+            options.has(.traceDestination) || NATSHeaders.hasStatus(headers)
+                || Self.needsOwnRun(options)
                 || Self.refusal(options, in: headers) != nil
         {
             return false
@@ -188,13 +199,18 @@ extension NATSFrontend {
     // MARK: Destinations
 
     /// Delivers a run to the subscribers of its subject, and stores it if a topic captures that.
-    private func route(_ run: InputRun, _ client: NATSClient) {
-        let outcome = run.messages.withUnsafeBufferPointer { router.route($0, from: client) }
+    private func route(_ run: InputRun, _ client: NATSClient, _ trace: MessageTrace?) {
+        let outcome = run.messages.withUnsafeBufferPointer {
+            router.route($0, from: client, trace: trace)
+        }
+        if let group = outcome.topic, let trace {
+            return store(run.messages[0], trace, in: group, from: client)
+        }
         if let group = outcome.topic { return store(run, in: group, from: client) }
         guard !outcome.hasReceiver || topicSync.unconfirmedTopics != nil else { return }
         for publish in run.messages {
             if !outcome.hasReceiver, JetStreamSubject.isJetStream(publish.subject),
-                jetStream?.refuseUnknown(publish) == true
+                trace?.isTraceOnly != true, jetStream?.refuseUnknown(publish) == true
             {
                 continue
             }

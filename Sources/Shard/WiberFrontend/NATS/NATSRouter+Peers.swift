@@ -96,12 +96,17 @@ extension NATSRouter {
     func send(
         _ run: UnsafeBufferPointer<NATSPublish>,
         by target: UnsafeRawBufferPointer?,
-        from sender: NATSClient?
+        from sender: NATSClient?,
+        _ trace: MessageTrace?
     ) -> Bool {
         var hitCongestedLink = false
         for peerIndex in hub.routes.indices where hub.routes[peerIndex].isWanted {
-            for message in run {
-                send(message, by: target, to: peerIndex, from: sender)
+            if let hop = trace?.addHop(to: peers[peerIndex]) {
+                hop.withUnsafeBytes {
+                    send(run[0], by: target, hop: $0, to: peerIndex, from: sender)
+                }
+            } else {
+                for message in run { send(message, by: target, to: peerIndex, from: sender) }
             }
             hub.routes[peerIndex].isPlain = false
             hub.routes[peerIndex].queues.removeAll()
@@ -116,12 +121,13 @@ extension NATSRouter {
     private func send(
         _ message: NATSPublish,
         by target: UnsafeRawBufferPointer?,
+        hop: UnsafeRawBufferPointer? = nil,
         to peerIndex: PeerIndex,
         from sender: NATSClient?
     ) {
         let isPlain = hub.routes[peerIndex].isPlain
         var routed = RoutedMessage(message: message, isPlain: isPlain, queues: [])
-        routed.target = target
+        (routed.target, routed.hop) = (target, hop)
         var length = 0
         for queue in hub.routes[peerIndex].queues {
             if length + queue.count > RoutedMessage.queueBytesMax
@@ -258,7 +264,7 @@ extension NATSRouter {
     /// Delivers a node's messages until the work meter reads `limit`.
     private func deliverWaiting(of peerIndex: PeerIndex, until limit: Int) {
         while let messages = hub.routes[peerIndex].waiting.first, !hub.hasPostponedOutput {
-            let end = deliver(messages, from: hub.routes[peerIndex].waitingOffset, until: limit)
+            let end = deliver(messages, of: peerIndex, until: limit)
             hub.routes[peerIndex].waitingOffset = end
             guard end == messages.count else { return }
             hub.routes[peerIndex].waitingOffset = 0
@@ -268,19 +274,19 @@ extension NATSRouter {
         }
     }
 
-    /// Delivers the messages of a frame from offset `start`, until the work meter reads `limit`.
+    /// Delivers the messages of a node's oldest frame, until the work meter reads `limit`.
     ///
     /// - Returns: The offset of the first message that was not delivered.
-    private func deliver(_ messages: [UInt8], from start: Int, until limit: Int) -> Int {
+    private func deliver(_ messages: [UInt8], of peerIndex: PeerIndex, until limit: Int) -> Int {
         messages.withUnsafeBytes { bytes in
-            var reader = ByteReader(bytes, at: start)
+            var reader = ByteReader(bytes, at: hub.routes[peerIndex].waitingOffset)
             while reader.remaining > 0, shard.work.used < limit {
                 guard let routed = try? RoutedMessage.decode(&reader) else {
                     links.countBadFrame()
                     return bytes.count
                 }
                 shard.work.charge(steps: 1 + 4 * routed.queues.count)
-                deliver(routed)
+                deliver(routed, from: peerIndex)
             }
             return bytes.count - reader.remaining
         }

@@ -16,6 +16,7 @@ package final class NATSRouter {
     /// The NATS clients and all subscriptions.
     var hub: NATSHub
     let postponed: PostponedMessages
+    let tracer: MessageTracer
 
     /// The steps up to which a message of this node is sent even in a turn that is full.
     private static let narrowSteps = 64
@@ -41,6 +42,7 @@ package final class NATSRouter {
         self.sessions = sessions
         hub = NATSHub(seed: seed, isAlone: shard.ownAddress?.rpcPort == nil, work: shard.work)
         postponed = PostponedMessages(shard, sessions.clientMemory)
+        tracer = MessageTracer(lower)
     }
 
     // MARK: Routing
@@ -86,7 +88,8 @@ package final class NATSRouter {
     func route(
         _ run: UnsafeBufferPointer<NATSPublish>,
         by target: UnsafeRawBufferPointer? = nil,
-        from sender: NATSClient?
+        from sender: NATSClient?,
+        trace: MessageTrace? = nil
     ) -> Routing {
         let subject = target ?? run[0].subject
         let matches = hub.match(subject)
@@ -96,7 +99,9 @@ package final class NATSRouter {
         for id in matches.plain {
             switch hub[id]?.target {
             case .client:
-                if deliver(&fanOut, then: rest, to: id, from: sender) { routing.hasReceiver = true }
+                if deliver(&fanOut, then: rest, to: id, from: sender, trace) {
+                    routing.hasReceiver = true
+                }
             case .node(let peerIndex) where peers[peerIndex].openLink == nil:
                 for _ in run { dropRouted(for: peerIndex) }
             case .node(let peerIndex): (hub.routes[peerIndex].isPlain, isRemote) = (true, true)
@@ -115,11 +120,11 @@ package final class NATSRouter {
                 )
             else { continue }
             routing.hasReceiver = true
-            if assign(&fanOut, to: id, in: queue, from: sender) { isRemote = true }
+            if assign(&fanOut, to: id, in: queue, from: sender, trace) { isRemote = true }
         }
         if isRemote {
             routing.hasReceiver = true
-            routing.hitCongestedLink = send(run, by: target, from: sender)
+            routing.hitCongestedLink = send(run, by: target, from: sender, trace)
         }
         return routing
     }
@@ -157,12 +162,14 @@ package final class NATSRouter {
     }
 
     /// Delivers a message from another node to the local subscribers that it is addressed to.
-    func deliver(_ routed: RoutedMessage) {
+    func deliver(_ routed: RoutedMessage, from peerIndex: PeerIndex) {
+        let trace = routed.hop.map { tracer.begin(routed.message, hop: $0, from: peerIndex) }
+        defer { if let trace { publish(trace) } }
         let subject = routed.target ?? routed.message.subject
         let matches = hub.match(subject)
         var fanOut = fanOut(routed.message, by: subject, matches)
         if routed.isPlain {
-            for id in matches.plain { _ = deliver(&fanOut, to: id, from: nil) }
+            for id in matches.plain { _ = deliver(&fanOut, to: id, from: nil, trace) }
         }
         var isRemote = false
         for name in routed.queues {
@@ -181,13 +188,13 @@ package final class NATSRouter {
                     using: &shard.random
                 )
             }
-            if let id, assign(&fanOut, to: id, in: queue, from: nil) {
+            if let id, assign(&fanOut, to: id, in: queue, from: nil, trace) {
                 isRemote = true
             }
         }
         guard isRemote else { return }
         withUnsafePointer(to: routed.message) {
-            _ = send(UnsafeBufferPointer(start: $0, count: 1), by: routed.target, from: nil)
+            _ = send(UnsafeBufferPointer(start: $0, count: 1), by: routed.target, from: nil, trace)
         }
     }
 
@@ -224,13 +231,14 @@ package final class NATSRouter {
         _ fanOut: inout FanOut,
         to id: SubscriptionID,
         in queue: QueueMatch,
-        from sender: NATSClient?
+        from sender: NATSClient?,
+        _ trace: MessageTrace?
     ) -> Bool {
         if let peerIndex = hub.peer(of: id) {
             hub.routes[peerIndex].queues.append(queue.name)
             return true
         }
-        _ = deliver(&fanOut, to: id, from: sender)
+        _ = deliver(&fanOut, to: id, from: sender, trace)
         return false
     }
 
@@ -239,8 +247,13 @@ package final class NATSRouter {
         _ fanOut: inout FanOut,
         then rest: UnsafeBufferPointer<NATSPublish> = .init(start: nil, count: 0),
         to id: SubscriptionID,
-        from sender: NATSClient?
+        from sender: NATSClient?,
+        _ trace: MessageTrace?
     ) -> Bool {
+        if let trace {
+            let wouldAccept = trace.addDelivery(of: fanOut.target, to: hub[id], from: sender)
+            if trace.isTraceOnly { return wouldAccept }
+        }
         guard var run = DeliveryRun(id, from: sender, self) else { return false }
         let isAccepted = run.append(&fanOut, self)
         for message in rest {

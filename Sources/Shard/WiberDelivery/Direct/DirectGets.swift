@@ -44,10 +44,13 @@ package final class DirectGets {
     /// Answers a request from this node's replica.
     package func perform(_ message: NATSPublish, _ slot: GroupSlot) {
         guard let reply = message.reply else { return }
-        guard groups[slot].configuration.stream.allowsDirectGet else {
-            return context.output.sendNoResponders(for: message)
-        }
         guard let subject = JetStreamSubject(message.subject) else { return }
+        // A request with another name is one that this mirror answers for its origin.
+        guard
+            groups[slot].nameBytes.isEqual(to: subject.stream)
+                ? groups[slot].configuration.stream.allowsDirectGet
+                : groups[slot].configuration.stream.copying.isMirrorDirect
+        else { return context.output.sendNoResponders(for: message) }
         do {
             let request = try DirectGetRequest(
                 subject: subject.afterStream,

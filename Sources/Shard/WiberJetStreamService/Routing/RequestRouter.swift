@@ -23,6 +23,7 @@ package final class RequestRouter {
     private let streams: StreamAPI
     private let pulls: RememberedPulls
     private let directGets: DirectGets
+    private let standIns: StandInMirrors
     private let snapshots: SnapshotSender
     private let restores: SnapshotReceiver
 
@@ -53,6 +54,7 @@ package final class RequestRouter {
         self.pulls = pulls
         (snapshots, restores) = (streams.snapshots, streams.restores)
         directGets = lower.consumers.directGets
+        standIns = StandInMirrors(lower)
         domain = Array(shard.configuration.jetStream.domain.utf8)
     }
 
@@ -153,7 +155,8 @@ package final class RequestRouter {
         _ access: TopicAccess?,
         inbox: UInt64?
     ) {
-        if let slot = slot(named: subject.stream) {
+        if var slot = slot(named: subject.stream) {
+            if subject.endpoint == .directGet { slot = standIns.reader(for: slot, access) }
             return submit(message, subject.endpoint, slot, access, inbox: inbox)
         }
         // Without a reply subject, nothing would tell the client about an unknown stream.
@@ -168,7 +171,9 @@ package final class RequestRouter {
         lookups.lookUp { [unowned self] result in
             lookupBytes -= request.byteCount
             request.withMessage { message in
-                if let slot = groups.slotOfName[name] {
+                if let slot = groups.slotOfName[name]
+                    ?? (endpoint == .directGet ? standIns.mirror(ofUnknown: name, access) : nil)
+                {
                     return submit(message, endpoint, slot, access, inbox: inbox)
                 }
                 guard case .current = result else {

@@ -115,7 +115,7 @@ struct StreamPlanner {
         return Step(command: .move(record.group, to: target))
     }
 
-    /// Checks a topic against its origins, and returns it with the `mirror_direct` that they imply.
+    /// Checks a topic against its origins, and turns `mirror_direct` off if they forbid it.
     private func checkOrigins(
         of requested: TopicConfiguration
     ) throws(APIError) -> TopicConfiguration {
@@ -124,9 +124,7 @@ struct StreamPlanner {
             guard let slot = groups.slotOfName[Array(name.utf8)] else { continue }
             let origin = groups[slot].configuration
             try topic.stream.copying.validate(sizeMax: topic.stream.messageSizeMax, origin: origin)
-            if topic.isMirror {
-                topic.stream.copying.isMirrorDirect = origin.stream.allowsDirectGet
-            }
+            if !origin.stream.allowsDirectGet { topic.stream.copying.isMirrorDirect = false }
         }
         guard !meta.state.formsCycle(topic) else { throw .invalidStream("detected cycle") }
         return topic

@@ -17,8 +17,10 @@ import time
 import zlib
 from concurrent.futures import ThreadPoolExecutor
 
+import copy_conversations  # noqa: F401
 import jetstream_conversations
 import stream_conversations  # noqa: F401
+import trace_conversations  # noqa: F401
 
 # Seconds to wait for a message that is expected, and for one that is not.
 PATIENCE = 10.0

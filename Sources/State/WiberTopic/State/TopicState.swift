@@ -43,8 +43,9 @@ public struct TopicState {
     var subjects: TopicSubjects
     /// The expiry times of messages with a TTL, if the topic allows them.
     var deadlines: Deadlines?
-    /// Counts how often the timers were forgotten or this node was elected, with the topic's time
-    /// then. A repeating schedule may already have run at any earlier time.
+    /// Counts how often the timers were forgotten or this node was elected, with the time then.
+    ///
+    /// A repeating schedule may already have run at any earlier time of the topic.
     public internal(set) var timerEpoch = (number: UInt64(0), start: Timestamp.zero)
     /// The bytes charged to ``deadlineBudget``.
     var deadlineBytes = 0

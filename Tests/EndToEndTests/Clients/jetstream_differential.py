@@ -18,6 +18,7 @@ import zlib
 from concurrent.futures import ThreadPoolExecutor
 
 import copy_conversations  # noqa: F401
+import feature_conversations  # noqa: F401
 import jetstream_conversations
 import stream_conversations  # noqa: F401
 import trace_conversations  # noqa: F401

@@ -86,7 +86,13 @@ async def fill(old):
     await (await js.create_object_store("files", replicas=3)).put("file", FILE)
     await create(old, "COPY", mirror={"name": "ORDERS"}, num_replicas=3)
     await create(old, "ALL", sources=[{"name": "ORDERS"}], num_replicas=3)
-    await create(old, "FULL", subjects=["full"], max_bytes=1000, allow_atomic=True, num_replicas=3)
+    settings = {"max_bytes": 1000, "first_seq": 5, "allow_atomic": True, "num_replicas": 3}
+    await create(old, "FULL", subjects=["full"], **settings)
+    await create(old, "SUMS", subjects=["sum"], allow_msg_counter=True, num_replicas=3)
+    await js.publish("sum", headers={"Nats-Incr": "+41"})
+    await create(old, "CLOCK", subjects=["clock.*"], allow_msg_schedules=True, num_replicas=3)
+    schedule = {"Nats-Schedule": "@at 2200-01-01T00:00:00Z", "Nats-Schedule-Target": "clock.ring"}
+    await js.publish("clock.alarm", headers=schedule)
     for number in range(30):
         await js.publish("full", b"x", headers={"Nats-Msg-Id": f"{number:030}"})
 
@@ -153,6 +159,10 @@ async def check(old, wiber, load):
     await check_consumers(wiber, load)
     js = wiber.jetstream(timeout=10)
     assert (await (await js.object_store("files")).get("file")).data == FILE
+    assert b'"val":"42"' in (await wiber.request("sum", timeout=10, headers={"Nats-Incr": "1"})).data
+    cancel = {"Nats-Schedule-Next": "purge", "Nats-Scheduler": "clock.alarm"}
+    await js.publish("clock.ring", headers=cancel)
+    assert [m["subject"] for m in await messages(wiber, "CLOCK")] == ["clock.ring"]
     bucket = await js.key_value("settings")
     await bucket.update("fixed", b"2", last=(await bucket.get("fixed")).revision)
     assert (await js.publish("orders.new", b"", headers={"Nats-Msg-Id": "1"})).duplicate
@@ -177,7 +187,7 @@ async def main():
     add_to_configuration(re.sub(r"nats://[\d.:]+", lambda _: next(urls), blocks("yaml")[0]))
     await load.advance(30)
     wiber = await connect(WIBER)
-    assert "FULL: allow_atomic is dropped" in await run(plan)
+    assert "FULL: first_seq is dropped" in await run(plan)
     assert "has no stream JOB." in await run(plan.strip() + " --exclude JOB", status=1)
     assert not (await api(wiber, "STREAM.NAMES"))["streams"]
 

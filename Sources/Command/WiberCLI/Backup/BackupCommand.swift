@@ -3,6 +3,7 @@ import Foundation
 import Glibc
 import WiberAdminClient
 import WiberBackup
+import WiberBase
 
 /// The command `wiber backup`.
 struct BackupCommand: AsyncParsableCommand {
@@ -68,7 +69,11 @@ struct BackupCommand: AsyncParsableCommand {
             )
         }
         let line = try LineClient(servers: client.server)
-        let names = all ? try await BackupOperation.allTopics(line) : topics.map(\.text)
+        let wanted = all ? try await BackupOperation.allTopics(line) : topics.map(\.text)
+        // Saved after its topic, a queue would lack the messages that became due in between.
+        let names =
+            wanted.filter { $0.hasPrefix(DelayQueue.namePrefix) }
+            + wanted.filter { !$0.hasPrefix(DelayQueue.namePrefix) }
         guard !names.isEmpty else { throw ClientError.refused("There are no topics to back up.") }
         let target =
             isStream ? BackupTarget(stream: STDOUT_FILENO) : try BackupTarget(folder: destination)

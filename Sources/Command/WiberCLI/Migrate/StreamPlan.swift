@@ -155,6 +155,11 @@ struct StreamPlan {
                 "It copies through a consumer, which is not moved. Remove that origin."
             )
         }
+        if name.hasPrefix(DelayQueue.namePrefix), config?.text("retention") == "workqueue",
+            config?.texts("subjects").isEmpty != false, origins.isEmpty
+        {
+            obstacles.append("It holds delayed messages, which only `wiber backup` can move.")
+        }
         let topic: TopicConfiguration
         do {
             let first = mirrorSettings(remote: "origin", filters: []).bytes

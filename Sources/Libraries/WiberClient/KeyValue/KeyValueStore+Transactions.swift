@@ -61,7 +61,7 @@ extension KeyValueStore {
             do {
                 return try await bucket.jetStream.commit(batch)
             } catch let error as WiberError where error.serverCode == WiberError.batchTooLargeCode {
-                let text = "The transaction is too large. Use at most 1,000 keys and 1 MiB."
+                let text = "The transaction is too large. Use at most 1,000 keys and 8 MiB."
                 throw WiberError(.tooLarge, text, cause: error)
             }
         }

@@ -45,8 +45,8 @@ struct CopyingSettingsTests {
             (#""subjects":["x.>"],"republish":{"src":">","dest":"x.a.>"}"#, 10_052),
             (#""mirror_direct":true"#, 10_052),
             (#""mirror":{"name":"S","external":{"api":"hub.API"}}"#, 10_003),
-            (#""allow_atomic":true"#, 10_003), (#""allow_msg_counter":true"#, 10_003),
-            (#""allow_msg_schedules":true"#, 10_003),
+            (#""mirror":{"name":"S"},"allow_atomic":true"#, 10_198),
+            (#""sources":[{"name":"S"}],"allow_msg_schedules":true"#, 10_187),
         ] as [(String, UInt64)]
     )
     func `invalid settings are refused`(fields: String, code: UInt64) {

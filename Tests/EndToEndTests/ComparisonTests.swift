@@ -25,11 +25,12 @@ extension EndToEnd {
             #expect(files.fileExists(atPath: folder.appending(path: "images/benchmarks.svg").path))
         }
 
-        @Test func `the rows that need three nodes are measured`() throws {
+        @Test func `the rows that need three nodes or differ on them are measured`() throws {
             let files = FileManager.default
             let folder = files.temporaryDirectory.appending(path: "wiber-comparison-\(UUID())")
             defer { try? files.removeItem(at: folder) }
-            let command = try compare(["--nodes", "3", "--rows", "follower|retention"], in: folder)
+            let rows = "follower|retention|fast"
+            let command = try compare(["--nodes", "3", "--rows", rows], in: folder)
             #expect(command.isSuccess, "\(command.errors)")
         }
 

@@ -69,6 +69,8 @@ class Line:
         notes = []
         if offered := self.median("wiber", "offered"):
             notes.append(f"{number(offered)}/s")
+        if granted := self.median("wiber", "granted"):
+            notes.append(f"nats-server grants {number(self.median(self.rival, 'granted'))}, Wiber {number(granted)}")
         if sync := self.median("disk", self.figure):
             notes.append(f"the disk's floor: {number(sync)} µs")
         title = f"{self.title} ({'; '.join(notes)})" if notes else self.title

@@ -89,6 +89,8 @@ BURSTS = [
     Row("stored-64x1", "Stored, 64 connections, window 1", partial(stored, connections=64, window=1), (1.2, 2)),
     Row("stored-1k", "Stored, 1 KiB, window 5,000", partial(stored, size=1_024), (2, 3)),
     Row("stored-topics", "Stored, 100 topics, window 5,000", partial(stored, topics=100)),
+    Row("fast-100", "Fast ingest, flow 100", partial(workloads.fast_ingest, flow=100)),
+    Row("fast-2500", "Fast ingest, flow 2,500", partial(workloads.fast_ingest, flow=2_500)),
     Row("core-publish", "Core, publish only", partial(core, "pub live", 3_000_000), (2.5, 2.5)),
     Row("core-1to1", "Core, 1 to 1", partial(core, "pubsub live", 1_000_000), (2.5, 2.5)),
     Row("core-1to8", "Core, 1 to 8", partial(core, "pubsub live --subscribers 8", 200_000), (2.5, 2.5)),

@@ -110,6 +110,12 @@ def stored(bench, **load):
         yield server, bench.store(server, **load)
 
 
+def fast_ingest(bench, flow):
+    """nats-server is fastest with asynchronous persistence, a setting that it refuses for replicated streams."""
+    stream = {"allow_batched": True} | ({"persist_mode": "async"} if bench.nodes == 1 else {})
+    return stored(bench, stream=stream, flow=flow)
+
+
 def sync_latency(bench, seconds):
     """Overwrites consecutive blocks of a file, as the write-ahead log does, and times each write with its sync."""
     count, times = bench.scaled(2_000), []

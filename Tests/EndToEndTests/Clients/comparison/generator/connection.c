@@ -111,7 +111,7 @@ void connection_open(struct connection *c, int id) {
     c->output = greeting;
     c->unwritten = sprintf(greeting,
                            "CONNECT {\"verbose\":false,\"headers\":true,\"no_responders\":true%s}\r\n"
-                           "SUB _INBOX.c%d.* 1\r\nPING\r\n", login, id);
+                           "SUB _INBOX.c%d.%c 1\r\nPING\r\n", login, id, options.flow ? '>' : '*');
     while (c->unwritten) write_output(c);
     c->output = NULL;
     while (!c->is_ready) connection_receive(c);

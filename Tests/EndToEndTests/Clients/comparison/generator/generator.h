@@ -7,7 +7,7 @@
 // The command line. main.c explains each option.
 struct options {
     const char *subject, *stream, *user, *password;
-    long port, tls, topics, keys, size, ids, connections, window, messages, workers, span, lenient;
+    long port, tls, topics, keys, size, ids, connections, window, messages, workers, span, lenient, flow;
     double seconds, rate;
 };
 
@@ -15,8 +15,15 @@ struct options {
 struct progress {
     // A publish is settled once it no longer takes a place in its connection's window.
     long sent, settled, stored, duplicates, delivered;
+    // The publishers may send the messages with numbers below `allowed`.
+    long allowed;
+    // The number of messages per acknowledgement that the server last granted to a batch.
+    long granted;
     double started_at, received_at;
 };
+
+// A run fails after this many seconds without progress.
+enum { PATIENCE = 30 };
 
 extern struct options options;
 extern struct progress progress;
@@ -30,8 +37,8 @@ struct message {
     long length;
 };
 
-// A NATS connection whose one subscription is `_INBOX.c<id>.*`. It is the first member of a
-// publisher and of a worker, which set the two functions.
+// A NATS connection whose one subscription is `_INBOX.c<id>.*`, or `_INBOX.c<id>.>` for a batch. It is
+// the first member of a publisher, a batch and a worker, which set the two functions.
 struct connection {
     // Called when all earlier output is written. Sets `output` and `unwritten` if there is more.
     void (*produce)(struct connection *);
@@ -55,10 +62,12 @@ long number_before(const char *end);
 enum { NUMBER_DIGITS = 10 };
 
 struct connection *publisher_open(int id);
-// Lets the publishers send the messages with numbers below `count`.
-void publishers_allow(long count);
 // Stops waiting for the acknowledgements that are still missing.
 void publisher_abandon(struct connection *);
+
+struct connection *batch_open(int id);
+// Fails unless the stream has grown by exactly the messages of the finished batch.
+void batch_verify(struct connection *);
 
 struct connection *worker_open(int id);
 

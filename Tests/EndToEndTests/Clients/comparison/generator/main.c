@@ -15,6 +15,8 @@
 //                        the messages that it holds back. This corrects for coordinated omission.
 //     workers, stream    This many more connections process the messages of that stream. Latency
 //                        then ends at the delivery instead of the acknowledgement.
+//     flow, stream       Publish one batch to that stream with fast ingest, and ask for an acknowledgement
+//                        every `flow` messages. The window is twice the flow that the server grants.
 //     span               Also report the rates of the first and the last `span` of the `messages`.
 //     lenient=1          Count duplicates and refused or unanswered publishes instead of failing.
 //     tls=1              Use TLS.
@@ -29,9 +31,8 @@
 
 #include "generator.h"
 
-// A lenient publisher gives up on its window after the first time without progress, in seconds.
-// Every run fails after the second.
-enum { REPLY_TIMEOUT = 5, PATIENCE = 30 };
+// A lenient publisher gives up on its window after this many seconds without progress.
+enum { REPLY_TIMEOUT = 5 };
 
 struct options options = {
     .password = "", .topics = 1, .size = 128, .connections = 1, .window = 1,
@@ -58,7 +59,7 @@ static void parse_option(char *value) {
     OPTION(subject, strdup) OPTION(stream, strdup) OPTION(user, strdup) OPTION(password, strdup)
     OPTION(port, atol) OPTION(tls, atol) OPTION(topics, atol) OPTION(keys, atol) OPTION(size, atol)
     OPTION(ids, atol) OPTION(connections, atol) OPTION(window, atol) OPTION(messages, atol)
-    OPTION(workers, atol) OPTION(span, atol) OPTION(lenient, atol)
+    OPTION(workers, atol) OPTION(span, atol) OPTION(lenient, atol) OPTION(flow, atol)
     OPTION(seconds, atof) OPTION(rate, atof)
     errx(2, "there is no option '%s'", name);
 }
@@ -69,6 +70,9 @@ static void check_options(void) {
         errx(2, "workers need stream=, one topic and a size of at least %d", NUMBER_DIGITS);
     if (options.lenient && options.connections * options.topics > 1)
         errx(2, "lenient=1 needs one connection and one topic");
+    bool is_plain = !options.keys && !options.ids && !options.rate && !options.workers && !options.lenient;
+    if (options.flow && (!options.stream || options.connections * options.topics > 1 || !is_plain))
+        errx(2, "flow= needs stream=, one connection, one topic, and no keys, ids, rate, workers or lenient");
 }
 
 // Waits until a connection can continue, and reads what has arrived.
@@ -103,7 +107,7 @@ static void run(struct connection **connections, unsigned count) {
             publisher_abandon(connections[0]);
             abandoned_at = time;
         }
-        publishers_allow(options.rate ? fmin(limit, elapsed * options.rate + 1) : limit);
+        progress.allowed = options.rate ? fmin(limit, elapsed * options.rate + 1) : limit;
         exchange(connections, sockets, count);
     }
 }
@@ -115,8 +119,10 @@ int main(int argc, char **argv) {
     figures_prepare();
     int count = options.connections + options.workers;
     struct connection **connections = allocate(count, sizeof *connections);
+    struct connection *(*sender_open)(int) = options.flow ? batch_open : publisher_open;
     for (int id = 0; id < count; id++)
-        connections[id] = id < options.connections ? publisher_open(id) : worker_open(id);
+        connections[id] = id < options.connections ? sender_open(id) : worker_open(id);
     run(connections, count);
     figures_print();
+    if (options.flow) batch_verify(connections[0]);
 }

@@ -26,10 +26,6 @@ struct publisher {
     struct fields fields;
 };
 
-static long allowed;
-
-void publishers_allow(long count) { allowed = count; }
-
 static void put_digits(char *text, int count, unsigned long value) {
     for (; count > 0; value /= 10) text[--count] = '0' + value % 10;
 }
@@ -46,8 +42,8 @@ static void fill_in(char *publish, const struct fields *at, long number) {
 static void produce(struct connection *c) {
     struct publisher *p = (struct publisher *)c;
     long count = 0;
-    for (; count < p->capacity && progress.sent < allowed && p->in_flight < options.window; count++) {
-        fill_in(p->buffer + count * p->length, &p->fields, progress.sent++);
+    while (count < p->capacity && progress.sent < progress.allowed && p->in_flight < options.window) {
+        fill_in(p->buffer + count++ * p->length, &p->fields, progress.sent++);
         p->in_flight++;
     }
     if (count) p->sent_at = now();

@@ -80,6 +80,7 @@ def atomic_batches_that_fail(talk):
         ("s.b", {"Msg-Id": "1"}),
         ("s.b", {"Expected-Last-Msg-Id": "1"}),
         ("s.b", {"Expected-Last-Sequence": 1}),
+        ("s.b", {"Expected-Last-Sequence": 2}),
         ("s.a", {"Expected-Last-Subject-Sequence": 1}),
         ("s.b", {"Expected-Last-Subject-Sequence": 1}),
         ("s.b", {"Expected-Stream": "T"}),
@@ -183,11 +184,11 @@ def schedules_fire_and_are_cancelled(talk):
 
 @conversation
 def schedules_repeat(talk):
-    for pattern in "@every 1s", "* * * * * *":
-        recreate(talk, allow_msg_schedules=True)
-        talk.consumer(filter_subject="s.b", ack_policy="none")
-        publish(talk, "s.a", {"Schedule": pattern, "Schedule-Target": "s.b"}, "tick")
-        talk.pull(2, batch=2)
+    recreate(talk, allow_msg_schedules=True)
+    for pattern, name in ("@every 1s", "interval"), ("* * * * * *", "cron"):
+        talk.consumer(name, filter_subject=f"s.{name}", ack_policy="none")
+        publish(talk, "s.a", {"Schedule": pattern, "Schedule-Target": f"s.{name}"}, "tick")
+        talk.pull(2, name=name, batch=2)
         talk.prepare("$JS.API.STREAM.PURGE.S", {"filter": "s.a"})
     talk.lines = [re.sub(r"\d{4}-[\d-]+T[\d:]+Z", "<time>", line) for line in talk.lines]
 

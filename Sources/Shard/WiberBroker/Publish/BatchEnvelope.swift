@@ -83,22 +83,3 @@ package struct BatchEnvelope {
         return (run, mode != 0)
     }
 }
-
-/// The leader's reply to a ``BatchEnvelope`` of which it has accepted messages.
-package struct BatchReceipt {
-    /// The number of messages that are stored, now or as duplicates.
-    package let count: Int
-    /// The value of the counter that the last message has changed; empty if there is none.
-    package let value: String
-
-    init(count: Int, value: String) { (self.count, self.value) = (count, value) }
-
-    /// Reads the text of a reply.
-    package init(_ text: String) {
-        let words = text.utf8.split(separator: 32).map { String(decoding: $0, as: UTF8.self) }
-        count = words.first.flatMap { Int($0) } ?? 0
-        value = words.dropFirst().first ?? ""
-    }
-
-    var text: String { "\(count) \(value)" }
-}

@@ -48,7 +48,7 @@ extension PublishAdmission {
         outcomes.recordStored(
             last,
             wantsStamp: false,
-            value: BatchReceipt(count: count, value: "").text
+            value: "\(count)"
         )
     }
 
@@ -58,8 +58,8 @@ extension PublishAdmission {
         _ context: inout Context,
         _ outcomes: inout PublishOutcomes
     ) throws(PublishRefusal) {
-        var (bytes, value) = ([UInt8](), "")
-        let resolved = try resolveAll(run, into: &bytes, lastValue: &value, &context)
+        var bytes: [UInt8] = []
+        let resolved = try resolveAll(run, into: &bytes, &context)
         let (slot, now) = (context.slot, context.now)
         try bytes.withUnsafeBufferPointer { buffer throws(PublishRefusal) in
             var batch: [BatchMessage] = []
@@ -103,7 +103,7 @@ extension PublishAdmission {
             outcomes.recordStored(
                 last,
                 wantsStamp: run.publishes.contains { $0.options.hasWiberHeader },
-                value: BatchReceipt(count: batch.count, value: value).text
+                value: "\(batch.count)"
             )
         }
     }
@@ -112,7 +112,6 @@ extension PublishAdmission {
     private func resolveAll(
         _ run: PublishRun,
         into bytes: inout [UInt8],
-        lastValue: inout String,
         _ context: inout Context
     ) throws(PublishRefusal) -> [Resolved] {
         var resolved: [Resolved] = []
@@ -120,13 +119,12 @@ extension PublishAdmission {
         for (publish, key) in zip(run.publishes, run.keys) {
             try checkSize(of: publish, context)
             let rewrite = try rewriter.rewrite(publish, now: context.now, context.slot)
-            lastValue = rewrite.value
             try rewrite.apply(to: publish.body) { rewritten throws(PublishRefusal) in
                 var body = rewritten
                 let start = bytes.count
                 let conditions = try resolve(&body, PublishOptions(body.headers), rewrite, &context)
                 let subject = rewriter.subject(of: body, context.slot)
-                try checkOrder(conditions, subject)
+                try checkOrder(conditions, subject, after: resolved.count, context.slot)
                 body.encode(into: &bytes)
                 resolved.append(
                     Resolved(place: start..<bytes.count, conditions: conditions, key: key)
@@ -147,16 +145,20 @@ extension PublishAdmission {
     /// Refuses the conditions and rollups that would involve an earlier message of the batch.
     private func checkOrder(
         _ conditions: PublishConditions,
-        _ subject: [UInt8]
+        _ subject: [UInt8],
+        after count: Int,
+        _ slot: GroupSlot
     ) throws(PublishRefusal) {
         let earlier = rewriter.batch
         guard conditions.lastID == nil else {
             throw PublishRefusal(.atomicHeaderUnsupported, "Nats-Expected-Last-Msg-Id")
         }
-        if conditions.lastSequence != nil && !earlier.isEmpty
-            || conditions.lastSubjectSequence != nil
-                && earlier[conditions.subject ?? subject] != nil
-        {
+        if let expected = conditions.lastSequence, count > 0 {
+            let next = topics.update(slot) { $0.admittedNextSequence }
+            let last = Sequence(next.previous.rawValue &+ UInt64(count))
+            throw expected == last ? PublishRefusal(.conditionInBatch) : PublishRefusal(last: last)
+        }
+        if conditions.lastSubjectSequence != nil, earlier[conditions.subject ?? subject] != nil {
             throw PublishRefusal(.conditionInBatch)
         }
         if conditions.rollup == .all, !earlier.isEmpty {

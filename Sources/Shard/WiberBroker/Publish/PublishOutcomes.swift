@@ -51,6 +51,7 @@ struct PublishOutcomes {
     mutating func record(_ refusal: PublishRefusal, first: Sequence = .zero) {
         var run = ForwardRun(first: first, count: 1, outcome: refusal.outcome)
         if let error = refusal.error { run.first = Sequence(UInt64(error.rawValue)) }
+        if let last = refusal.last { run.first = last }
         if runs.count < Self.detailsMax { run.detail = refusal.detail }
         runs.append(run)
     }
@@ -79,8 +80,12 @@ struct PublishRefusal: Error {
     private(set) var detail = ""
     /// The rule that the publish breaks, if the outcome is `rejected`.
     private(set) var error: FeatureError?
+    /// The sequence that a condition should have named.
+    private(set) var last: Sequence?
 
     init(_ outcome: PublishOutcome) { self.outcome = outcome }
+
+    init(last: Sequence) { (outcome, self.last) = (.conflict, last) }
 
     init(_ error: FeatureError, _ detail: String = "") {
         (outcome, self.error, self.detail) = (.rejected, error, detail)

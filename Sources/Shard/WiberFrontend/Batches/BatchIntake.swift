@@ -189,15 +189,13 @@ final class BatchIntake {
         var json: [UInt8] = []
         switch reply {
         case .valued(let last, let text, let stamp):
-            let receipt = BatchReceipt(text)
             NATSWriter.acknowledgement(
                 name(of: key.group),
                 last,
                 isDuplicate: false,
                 domain: shard.configuration.jetStream.domain,
                 stamp: stamp,
-                value: receipt.value,
-                batch: (key.id, UInt64(clamping: receipt.count)),
+                batch: (key.id, UInt64(text) ?? 0),
                 into: &json
             )
         case .rejected(let error, let text, _):

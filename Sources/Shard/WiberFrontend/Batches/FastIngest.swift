@@ -145,7 +145,7 @@ final class FastIngest {
         switch reply {
         case .valued(let last, let text, _):
             lastStored = max(lastStored, last)
-            remove(min(max(1, BatchReceipt(text).count), sentCount))
+            remove(min(max(1, Int(text) ?? 0), sentCount))
         case .rejected(let error, let text, _): fail(NATSWriter.Refusal(error, text))
         case .failed(let code, let text, _):
             // These concern the whole envelope, and would take as long again for each message.

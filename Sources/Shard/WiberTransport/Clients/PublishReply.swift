@@ -8,7 +8,7 @@ package enum PublishReply: Equatable {
     case duplicate(first: Sequence, count: UInt32)
     /// One message that is stored, with the logical clocks that its publisher asked for.
     case stamped(Sequence, isDuplicate: Bool, LogicalTime)
-    /// One increment with its counter's new value, or one batch with its `BatchReceipt`.
+    /// One increment with its counter's new value, or one batch with the number of messages stored.
     case valued(Sequence, String, LogicalTime?)
     /// The messages were not stored, because they break a rule of a feature; with the error's text.
     case rejected(FeatureError, String, count: UInt32)

@@ -96,6 +96,10 @@ extension Mutant {
         case .sentBeforeReserved, .keysForgottenOnFailover: "invariant: Key order"
         case .progressNotLogged, .deadlineForgotten: "invariant: Leases"
         case .deadlineRestarted: "invariant: Retry deadlines"
+        case .timerFiresEarly, .firedMessageKept: "invariant: Delayed messages"
+        case .batchInTwoChunks: "invariant: Atomic batches"
+        case .counterFromCommitted: "invariant: Counters"
+        case .ingestAckedEarly: "invariant: Fast ingest"
         }
     }
 }

@@ -136,6 +136,9 @@ extension Mutant {
         case .sentBeforeReserved, .keysForgottenOnFailover, .progressNotLogged, .deadlineForgotten,
             .deadlineRestarted:
             .nodes(.consumers)
+        case .timerFiresEarly, .firedMessageKept, .batchInTwoChunks, .counterFromCommitted,
+            .ingestAckedEarly:
+            .nodes(.features)
         default: .nodes(.swarm)
         }
     }

@@ -324,6 +324,8 @@ package enum Mutant: String, CaseIterable, Sendable {
     case timerFiresEarly
     /// A delayed message or a schedule stays in the log after it has fired.
     case firedMessageKept
+    /// Fast ingest acknowledges messages for which the leader has not replied yet.
+    case ingestAckedEarly
 
     #if Mutants
     /// The active mutant, which is set once at startup.

@@ -185,7 +185,7 @@ final class FastIngest {
     /// Sends the acknowledgement that is due, if any.
     private func settle() {
         guard !hasEnded else { return }
-        if isIdle { settled = received }
+        if isIdle || Mutant.ingestAckedEarly.isOn { settled = received }
         if isEnding, isIdle {
             var json: [UInt8] = []
             NATSWriter.acknowledgement(

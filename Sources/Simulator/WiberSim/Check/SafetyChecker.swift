@@ -48,6 +48,7 @@ final class SafetyChecker {
     var eventLog: [EventTimeModel.Row] = []
     let consumers = ConsumerChecker()
     let copies = CopyChecker()
+    let features = FeatureChecker()
 
     /// Records a violation unless `condition` holds.
     ///
@@ -306,6 +307,9 @@ final class SafetyChecker {
             return  // This replica has not learned of the deletion yet.
         } else if view.name == DeadLetterChecker.topic {
             return consumers.deadLetters.committed(chunk, world)
+        } else if FeatureChecker.names.contains(view.name) {
+            features.committed(chunk, in: view.name, world)
+            return checkRelocation(chunk, view, world)
         } else if copies.committed(chunk, in: view.name, world) {
             return  // No client has published to this topic.
         } else if world.history.restores[view.name] != nil {

@@ -76,19 +76,36 @@ final class NATSSession {
         client.send("UNSUB \(number)\r\n", world)
     }
 
-    func publish(_ subject: String, _ payload: [UInt8], reply: String = "", _ world: World) {
+    /// Publishes a message; each of `headers` is a line such as `Name: value`.
+    func publish(
+        _ subject: String,
+        _ payload: [UInt8],
+        reply: String = "",
+        headers: [String] = [],
+        _ world: World
+    ) {
         let text = String(decoding: payload, as: UTF8.self)
         let target = reply.isEmpty ? subject : "\(subject) \(reply)"
-        world.trace.record("sent", node: name, [("subject", target), ("payload", text)], world.now)
-        client.send("PUB \(target) \(payload.count)\r\n\(text)\r\n", world)
+        let block =
+            headers.isEmpty ? "" : (["NATS/1.0"] + headers + ["\r\n"]).joined(separator: "\r\n")
+        let facts = [("subject", target), ("headers", block), ("payload", text)]
+        world.trace.record("sent", node: name, facts, world.now)
+        let start = headers.isEmpty ? "PUB \(target)" : "HPUB \(target) \(block.utf8.count)"
+        client.send("\(start) \(block.utf8.count + payload.count)\r\n\(block)\(text)\r\n", world)
     }
 
     /// Sends a request, whose response may never come.
-    func request(_ subject: String, _ payload: [UInt8], _ world: World, then: @escaping Handler) {
+    func request(
+        _ subject: String,
+        _ payload: [UInt8],
+        headers: [String] = [],
+        _ world: World,
+        then: @escaping Handler
+    ) {
         subjectCount += 1
         let reply = "_INBOX.\(name).\(subjectCount)"
         requests[reply] = then
-        publish(subject, payload, reply: reply, world)
+        publish(subject, payload, reply: reply, headers: headers, world)
     }
 
     // MARK: Receiving

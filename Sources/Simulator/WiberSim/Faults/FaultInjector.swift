@@ -63,7 +63,7 @@ struct FaultInjector {
                 machine.cutAfterInstall = (random.draw(0...30_000_000), fault.length)
             }
         case .transfer:
-            let topic = random.pick(world.settings.topics) ?? "news"
+            let topic = random.pick(world.settings.faultTopics) ?? "news"
             let node = world.machines[random.index(below: world.machines.count)].name
             world.handle(
                 machineIndex,
@@ -113,7 +113,7 @@ struct FaultInjector {
             if damaged.count > 1 { return nil }
             if let first = damaged.first { return first.index }
         }
-        let topic = random.pick(world.settings.topics) ?? "news"
+        let topic = random.pick(world.settings.faultTopics) ?? "news"
         guard random.chance(perMille: 600), let leader = world.leader(of: topic) else {
             return drawn
         }

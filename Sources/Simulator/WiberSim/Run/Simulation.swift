@@ -73,12 +73,16 @@ package enum Simulation {
         world.references.mutation = options.falsified
         world.begin(plan)
         let consumers = settings.scenario.hasConsumers ? ConsumerWorkload(in: world) : nil
+        if settings.scenario == .features {
+            for number in 1...4 { FeatureClient(name: "f\(number)", in: world).live(world) }
+        }
         world.run(until: FaultPlan.end)
         world.checkLiveness()
         consumers?.pause(world)
         world.checkConvergence()
         consumers?.finish(world)
         world.checker.copies.finish(world)
+        world.checker.features.timers.finish(world)
         world.run(until: length)
         for core in world.machines.compactMap(\.core) { world.trace.noteFinalState(of: core) }
         world.statistics.validatedSteps = world.references.steps

@@ -33,6 +33,11 @@ package struct Statistics: Sendable {
     package var keptLeases = 0
     /// The number of committed copies of dead messages.
     package var deadLetters = 0
+    /// The numbers of fired timers, and of stored batches, increments and messages of fast ingest.
+    package var firedTimers = 0
+    package var atomicBatches = 0
+    package var increments = 0
+    package var ingested = 0
     /// The number of complete checkpoints in the meta log.
     package var metaCheckpoints = 0
     /// The number of Raft steps that the reference implementation validated.

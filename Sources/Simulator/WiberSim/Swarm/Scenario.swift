@@ -55,6 +55,10 @@ package enum Scenario: String, CaseIterable, Sendable {
     case copies
     /// Topics come, move and go, with long outages and corruption, so that nodes need checkpoints.
     case metadata
+    /// NATS clients use delays, schedules, atomic batches, fast ingest and counters.
+    ///
+    /// `./dev check` also runs this scenario.
+    case features
 
     /// The kinds of fault, weighted by how often each is listed, or `nil` if the seed chooses them.
     var kinds: [Fault.Kind]? {
@@ -142,6 +146,12 @@ package enum Scenario: String, CaseIterable, Sendable {
                 .cutAtInstall, .transfer, .transfer, .move, .move, .remove, .remove, .remove,
                 .purge, .purge,
             ]
+        case .features:
+            [
+                .kill, .kill, .powerCut, .powerCutAll, .crashAtEffect, .shutdown, .pause, .isolate,
+                .isolate, .oneWay, .split, .partial, .reset, .stall, .hungDisk, .fullDisk,
+                .cutAtInstall, .transfer, .transfer, .transfer, .move, .move,
+            ]
         case .removals:
             [
                 .remove, .remove, .remove, .remove, .remove, .purge, .kill, .kill, .isolate, .pause,
@@ -152,7 +162,9 @@ package enum Scenario: String, CaseIterable, Sendable {
     }
 
     /// Whether topics move between a fixed set of nodes.
-    var hasMoves: Bool { [.moves, .repairs, .copies, .metadata].contains(self) || hasConsumers }
+    var hasMoves: Bool {
+        [.moves, .repairs, .copies, .metadata, .features].contains(self) || hasConsumers
+    }
 
     /// Whether NATS clients use consumers.
     var hasConsumers: Bool { self == .consumers || self == .queues }
@@ -175,7 +187,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .power, .damage, .restarts, .idleExpiry, .metadata: 500_000_000
         case .moves, .repairs, .removals, .nodes, .turnover, .upgrades, .operations, .clocks:
             700_000_000
-        case .leaders, .wipes, .absences, .consumers, .queues, .copies: 1_000_000_000
+        case .leaders, .wipes, .absences, .consumers, .queues, .copies, .features: 1_000_000_000
         }
     }
 
@@ -198,7 +210,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .leaders, .wipes, .moves, .repairs, .removals, .nodes, .turnover, .upgrades,
             .operations, .clocks:
             2_000_000_000
-        case .idleExpiry, .consumers, .queues, .copies, .metadata: 4_000_000_000
+        case .idleExpiry, .consumers, .queues, .copies, .metadata, .features: 4_000_000_000
         case .absences: 8_000_000_000
         }
     }
@@ -272,6 +284,14 @@ package enum Scenario: String, CaseIterable, Sendable {
             settings.workload.padding = 400
         case .consumers, .copies: settings.drawForConsumers(&random)
         case .queues: settings.drawForQueues(&random)
+        case .features:
+            settings.drawForConsumers(&random)
+            settings.workload.clients = 2
+            // With right clocks, true time shows whether a timer fires early.
+            settings.clock = ClockPlan(nodes: settings.nodes)
+            settings.clock.offsets = settings.clock.offsets.map { _ in
+                random.draw(within: 3_000_000)
+            }
         }
     }
 }

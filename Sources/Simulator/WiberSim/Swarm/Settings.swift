@@ -74,6 +74,10 @@ package struct Settings {
         let all = ["news", "ids", "same", "short"]
         return scenario.hasKeys ? all + ["keys", "keys", "keys"] : all
     }
+    /// The topics that faults move, and whose leaders they prefer.
+    var faultTopics: [String] {
+        scenario == .features ? FeatureChecker.names + [FeatureChecker.jobs, "ids"] : topics
+    }
     /// The number of subjects in `keys`.
     ///
     /// `keysMax` is its limit of messages per subject.
@@ -321,6 +325,9 @@ package struct Settings {
             ids.compression = .zstd
             same.compression = .zstd
             short.compression = .zstd
+        }
+        if scenario == .features {
+            return [ids, same, short] + FeatureChecker.topics(self, replicas: replicas)
         }
         guard scenario.hasKeys else { return [ids, same, short] }
         var keys = TopicConfiguration(name: "keys", replicas: replicas)

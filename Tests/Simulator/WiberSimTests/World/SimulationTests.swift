@@ -56,6 +56,12 @@ struct SimulationTests {
         #expect(report.statistics.conditionsMet > 100)
     }
 
+    @Test func `the features scenario has timers, batches and increments`() {
+        let counts = Simulation.run(seed: 9, SimulationOptions(.features)).statistics
+        #expect(counts.firedTimers > 20 && counts.atomicBatches > 10)
+        #expect(counts.increments > 20 && counts.ingested > 50)
+    }
+
     @Test func `the consumers scenario has confirmed acks, checkpoints and dead letters`() {
         // Not every seed has a consumer with dead letters.
         let hasAll = (3...8).contains { (seed: UInt64) in

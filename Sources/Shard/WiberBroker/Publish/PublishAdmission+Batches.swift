@@ -62,7 +62,7 @@ extension PublishAdmission {
         let resolved = try resolveAll(run, into: &bytes, &context)
         let (slot, now) = (context.slot, context.now)
         try bytes.withUnsafeBufferPointer { buffer throws(PublishRefusal) in
-            var batch: [BatchMessage] = []
+            var batch = AtomicBatch()
             for message in resolved {
                 let encoded = UnsafeRawBufferPointer(
                     rebasing: UnsafeRawBufferPointer(buffer)[message.place]
@@ -73,7 +73,7 @@ extension PublishAdmission {
                 guard case .known(let earlier) = message.key.older else {
                     throw PublishRefusal(.idsUnavailable)
                 }
-                batch.append(
+                batch.messages.append(
                     BatchMessage(
                         body,
                         message.conditions,
@@ -82,15 +82,15 @@ extension PublishAdmission {
                     )
                 )
             }
-            if !topics.update(slot, { $0.fits(batch, wall: now) }) { commits.finishChunk(slot) }
-            switch topics.update(slot, { $0.obstacle(to: batch, wall: now) }) {
+            if !topics.update(slot, { batch.fits(&$0, wall: now) }) { commits.finishChunk(slot) }
+            switch topics.update(slot, { batch.obstacle(in: &$0, wall: now) }) {
             case nil: break
             case .duplicate:
                 return outcomes.recordConflict(PublishRefusal(.atomicDuplicate), last: .zero)
             case let other?: return try record(other, wantsStamp: false, context, &outcomes)
             }
             var last = Sequence.zero
-            for (message, key) in zip(batch, resolved.map(\.key)) {
+            for (message, key) in zip(batch.messages, resolved.map(\.key)) {
                 var conditions = PublishConditions()
                 conditions.isExempt = true
                 conditions.rollup = message.conditions.rollup
@@ -103,7 +103,7 @@ extension PublishAdmission {
             outcomes.recordStored(
                 last,
                 wantsStamp: run.publishes.contains { $0.options.hasWiberHeader },
-                value: "\(batch.count)"
+                value: "\(resolved.count)"
             )
         }
     }
@@ -155,8 +155,9 @@ extension PublishAdmission {
         }
         if let expected = conditions.lastSequence, count > 0 {
             let next = topics.update(slot) { $0.admittedNextSequence }
-            let last = Sequence(next.previous.rawValue &+ UInt64(count))
-            throw expected == last ? PublishRefusal(.conditionInBatch) : PublishRefusal(last: last)
+            let last = next.previous.rawValue &+ UInt64(count)
+            throw expected == last
+                ? PublishRefusal(.conditionInBatch) : PublishRefusal(last: Sequence(last))
         }
         if conditions.lastSubjectSequence != nil, earlier[conditions.subject ?? subject] != nil {
             throw PublishRefusal(.conditionInBatch)

@@ -36,8 +36,9 @@ package final class TimerWriter: TopicComponent {
 
     /// The cluster time, which alone decides whether a timer is due.
     private var now: Timestamp {
-        let lead: UInt64 = Mutant.timerFiresEarly.isOn ? 1_000_000_000 : 0
-        return Timestamp(shard.clock.estimate.rawValue &+ lead)
+        var time = shard.clock.estimate
+        if Mutant.timerFiresEarly.isOn { time = Timestamp(time.rawValue &+ 1_000_000_000) }
+        return time
     }
 
     init(

@@ -185,7 +185,8 @@ final class FastIngest {
     /// Sends the acknowledgement that is due, if any.
     private func settle() {
         guard !hasEnded else { return }
-        if isIdle || Mutant.ingestAckedEarly.isOn { settled = received }
+        if isIdle { settled = received }
+        if Mutant.ingestAckedEarly.isOn { settled = received }
         if isEnding, isIdle {
             var json: [UInt8] = []
             NATSWriter.acknowledgement(

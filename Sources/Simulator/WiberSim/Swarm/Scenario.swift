@@ -255,22 +255,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             settings.workload.pause = 10_000_000...200_000_000
             settings.hasTags = random.chance(perMille: 400)
             settings.adaptSegmentsToNetwork()
-        case .removals:
-            settings.keysMax = random.pick([1, 1, 2, 5, nil] as [UInt64?]) ?? nil
-            // Small segments close sooner, so that compaction has work to do.
-            if random.chance(perMille: 700) { settings.log.segmentSize = 4 << 10 }
-            settings.limits.compactionPause = .milliseconds(random.draw(50...2_000))
-            settings.limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
-            settings.workload.pause = 10_000_000...200_000_000
-            let timesToLive = [nil, nil, 1_000_000_000, 3_000_000_000, 8_000_000_000] as [UInt64?]
-            settings.keysTimeToLive = random.pick(timesToLive) ?? nil
-            settings.keysHold = random.pick([nil, nil, 20, 100] as [UInt64?]) ?? nil
-            if let most = settings.keysMax, settings.keysHold == nil,
-                random.chance(perMille: 500)
-            {
-                let others = Settings.subjects - 1
-                settings.keysQuota = Settings.subjects * (most - 1) + random.draw(1...others)
-            }
+        case .removals: settings.drawForRemovals(&random)
         case .operations:
             settings.keysMax = random.pick([1, 2, 5, nil] as [UInt64?]) ?? nil
             settings.keysTimeToLive = random.pick([nil, nil, 3_000_000_000] as [UInt64?]) ?? nil
@@ -284,14 +269,35 @@ package enum Scenario: String, CaseIterable, Sendable {
             settings.workload.padding = 400
         case .consumers, .copies: settings.drawForConsumers(&random)
         case .queues: settings.drawForQueues(&random)
-        case .features:
-            settings.drawForConsumers(&random)
-            settings.workload.clients = 2
-            // With right clocks, true time shows whether a timer fires early.
-            settings.clock = ClockPlan(nodes: settings.nodes)
-            settings.clock.offsets = settings.clock.offsets.map { _ in
-                random.draw(within: 3_000_000)
-            }
+        case .features: settings.drawForFeatures(&random)
         }
+    }
+}
+
+extension Settings {
+    fileprivate mutating func drawForRemovals(_ random: inout RandomSource) {
+        keysMax = random.pick([1, 1, 2, 5, nil] as [UInt64?]) ?? nil
+        // Small segments close sooner, so that compaction has work to do.
+        if random.chance(perMille: 700) { log.segmentSize = 4 << 10 }
+        limits.compactionPause = .milliseconds(random.draw(50...2_000))
+        limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
+        workload.pause = 10_000_000...200_000_000
+        let timesToLive = [nil, nil, 1_000_000_000, 3_000_000_000, 8_000_000_000] as [UInt64?]
+        keysTimeToLive = random.pick(timesToLive) ?? nil
+        keysHold = random.pick([nil, nil, 20, 100] as [UInt64?]) ?? nil
+        if let most = keysMax, keysHold == nil,
+            random.chance(perMille: 500)
+        {
+            let others = Self.subjects - 1
+            keysQuota = Self.subjects * (most - 1) + random.draw(1...others)
+        }
+    }
+
+    fileprivate mutating func drawForFeatures(_ random: inout RandomSource) {
+        drawForConsumers(&random)
+        workload.clients = 2
+        // With right clocks, true time shows whether a timer fires early.
+        clock = ClockPlan(nodes: nodes)
+        clock.offsets = clock.offsets.map { _ in random.draw(within: 3_000_000) }
     }
 }

@@ -32,36 +32,8 @@ extension TopicState {
         return excess(usage, replacing: isIndexed ? replacedMessages(by: body, rollup) : [])
     }
 
-    /// The refusal for an atomic batch that exceeds a quota, or `nil` if all of it fits.
-    mutating func overQuota(_ batch: [BatchMessage], isIndexed: Bool) -> AdmissionRefusal? {
-        let isPerSubject = configuration.stream.discardsNewPerSubject
-        guard isPerSubject || !configuration.quota.isUnlimited else { return nil }
-        let startsAgain = batch.first?.conditions.rollup == .all
-        var usage = startsAgain ? Usage(messages: 0, bytes: 0) : openUsage
-        var counts: [[UInt8]?: UInt64] = [:]
-        var replaced: [Sequence: MessageIndex.Row] = [:]
-        for message in batch {
-            usage.messages &+= 1
-            usage.bytes &+= UInt64(message.body.encodedLength)
-            guard isIndexed else { continue }
-            let (subject, rollup) = (
-                message.body.subject.map { Array($0) }, message.conditions.rollup
-            )
-            let count = counts[subject, default: 0] + 1
-            counts[subject] = count
-            let rows = startsAgain ? [] : replacedMessages(by: message.body, rollup, adding: count)
-            if isPerSubject, rollup == nil,
-                !rows.isEmpty || count > configuration.retention.maxPerSubject ?? .max
-            {
-                return .quotaOfSubject
-            }
-            for row in rows { replaced[row.sequence] = row }
-        }
-        return startsAgain ? excess(usage) : excess(usage, replacing: Array(replaced.values))
-    }
-
     /// Like ``excess(_:)``, without `rows` and the other messages that are about to be deleted.
-    private mutating func excess(
+    mutating func excess(
         _ total: Usage,
         replacing rows: [MessageIndex.Row]
     ) -> AdmissionRefusal? {
@@ -97,7 +69,7 @@ extension TopicState {
     }
 
     /// The usage once the open chunk is stored, without subtracting queued deletions.
-    private var openUsage: Usage {
+    var openUsage: Usage {
         guard let (first, bytesBefore) = openChunk.rollup else {
             return Usage(
                 messages: tail.liveMessages &+ UInt64(openChunk.count),
@@ -110,12 +82,12 @@ extension TopicState {
         )
     }
 
-    private func excess(_ usage: Usage) -> AdmissionRefusal? {
+    func excess(_ usage: Usage) -> AdmissionRefusal? {
         usage.excess(in: configuration, limitsWait: limitsWait)
     }
 
     /// The earlier messages of the same subject that `count` publishes delete.
-    private mutating func replacedMessages(
+    mutating func replacedMessages(
         by body: MessageBody,
         _ rollup: PublishConditions.Rollup?,
         adding count: UInt64 = 1

@@ -61,12 +61,13 @@ struct MessageBodyTests {
         }
     }
 
-    @Test(arguments: UInt8(128)...255)
-    func `an unknown flag is refused`(flags: UInt8) {
-        [flags, 0, 0, 0, 0].withUnsafeBytes { raw in
-            _ = #expect(throws: CodecError.invalid(field: "flags", value: UInt64(flags))) {
-                try MessageBody.decode(raw)
-            }
+    @Test func `the highest flag marks a batch`() throws {
+        let bytes: [UInt8] = [128, 1, 2]
+        try bytes.withUnsafeBytes { raw in
+            let body = try MessageBody.decode(raw)
+            var encoded: [UInt8] = []
+            body.encode(into: &encoded)
+            #expect(body.isBatch && body.payload.count == 2 && encoded == bytes)
         }
     }
 

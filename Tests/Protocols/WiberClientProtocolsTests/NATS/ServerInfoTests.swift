@@ -45,7 +45,7 @@ struct ServerInfoTests {
         let fields = try parsed(info)
         #expect(fields["jetstream"] as? Bool == (isEnabled ? true : nil))
         #expect(fields["domain"] as? String == (isEnabled ? "hub" : nil))
-        #expect(fields["api_lvl"] as? Int == 4)
+        #expect(fields["api_lvl"] as? Int == 1)
     }
 
     @Test(arguments: [

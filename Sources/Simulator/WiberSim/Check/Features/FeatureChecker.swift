@@ -15,7 +15,8 @@ final class FeatureChecker {
         let sequence: UInt64
         let headers: [UInt8]
         let payload: [UInt8]
-        var (id, number) = (0, 0)
+        var id = 0
+        var number = 0
 
         func header(_ name: StaticString) -> String? {
             headers.withUnsafeBytes { NATSHeaders.text(of: name, in: $0) }

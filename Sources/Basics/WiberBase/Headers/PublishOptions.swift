@@ -42,6 +42,8 @@ public struct PublishOptions: Sendable {
         case scheduler
         /// `Nats-Schedule-Next`.
         case scheduleNext
+        /// `Wiber-Replaces`.
+        case replaces
         /// `Wiber-Delay`.
         case delay
 
@@ -69,6 +71,7 @@ public struct PublishOptions: Sendable {
             case .schedule: "Nats-Schedule"
             case .scheduler: "Nats-Scheduler"
             case .scheduleNext: "Nats-Schedule-Next"
+            case .replaces: "Wiber-Replaces"
             case .delay: "Wiber-Delay"
             }
         }

@@ -18,14 +18,21 @@ public enum DelayQueue {
         var queue = TopicConfiguration(name: name(for: target.name), replicas: target.replicas)
         queue.description = "Delayed messages of topic \(target.name)."
         queue.subjects = []
-        (queue.placement, queue.compression) = (target.placement, target.compression)
-        queue.replicaGoal = target.replicaGoal
-        queue.dedupWindow = target.dedupWindow
+        inherit(from: target, into: &queue)
         queue.stream.overhead = target.stream.overhead
         queue.stream.retentionPolicy = .workQueue
         queue.stream.inheritedSubjects = [">"]
         (queue.stream.storesSubjects, queue.stream.isDelayQueue) = (true, true)
         return queue
+    }
+
+    /// Copies the settings in which a queue follows its topic, except for the number of replicas.
+    public static func inherit(
+        from target: TopicConfiguration,
+        into queue: inout TopicConfiguration
+    ) {
+        (queue.placement, queue.compression) = (target.placement, target.compression)
+        (queue.replicaGoal, queue.dedupWindow) = (target.replicaGoal, target.dedupWindow)
     }
 }
 

@@ -69,7 +69,7 @@ public struct DelayedMessages: Sendable {
     /// Gives a message another due time, and returns its new ID.
     ///
     /// The new message replaces the old one in one step, so the topic gets exactly one of them. It
-    /// does not keep the ``PublishOptions/id`` of the old one.
+    /// keeps the headers of the old one, including its ``PublishOptions/id``.
     ///
     /// - Throws: ``WiberError/Code/messageNotFound`` if the message is no longer waiting.
     @discardableResult

@@ -84,7 +84,9 @@ extension StreamConfiguration {
     /// Without `num_replicas` the topic keeps its replicas. nats-server would drop all but one.
     public func updated(_ topic: TopicConfiguration) throws(APIError) -> TopicConfiguration {
         guard !topic.stream.isDelayQueue else {
-            throw .invalidStream("a delay queue can only be changed with `wiber topic` commands")
+            throw .invalidStream(
+                "a delay queue follows the settings of its stream, and cannot be updated"
+            )
         }
         let old = Self(topic)
         var stream = try withDefaults(replicas: topic.replicas)

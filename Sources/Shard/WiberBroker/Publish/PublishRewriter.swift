@@ -156,6 +156,7 @@ final class PublishRewriter {
     ) throws(PublishRefusal) -> Rewrite {
         let (body, options, topic) = (publish.body, publish.options, groups[slot].configuration)
         if options.has(.delay) { throw DelayRules.refusal("it is part of a batch") }
+        if options.has(.replaces) { throw DelayRules.refusal("Wiber-Replaces needs Wiber-Delay") }
         if options.has(.counter) {
             _ = try Counter.increment(in: body)
             throw PublishRefusal(.countersDisabled)
@@ -232,6 +233,9 @@ final class PublishRewriter {
         let old = try message(sequence, slot)
         if let old, old.withBody({ self.subject(of: $0, slot) }) == rewrite.subject {
             rewrite.replaced = PublishConditions.Replaced(sequence, length: old.length)
+            try old.withBody { old throws(PublishRefusal) in
+                try DelayRules.keepID(of: old, in: &rewrite)
+            }
         } else {
             rewrite.isStale = true
         }

@@ -8,6 +8,8 @@ import WiberSubject
 struct DelayRules {
     /// A hundred years, in nanoseconds.
     private static let delayMax: UInt64 = 100 * 31_557_600 * 1_000_000_000
+    /// The longest header block in bytes, which leaves space for `Wiber-Delay-Id`.
+    private static let headersMax = NATSHeaders.lengthMax - 64
     private static let refusedHeaders: [PublishOptions.Header] = [
         .lastSequence, .lastSubjectSequence, .lastSubject, .lastID, .batch, .counter, .schedule,
         .scheduler,
@@ -40,14 +42,27 @@ struct DelayRules {
             dropping: { $0.starts(withAny: Self.droppedLines) },
             adding: [("Wiber-Due", Array(due.rfc3339.utf8))]
         )
-        // The header with the ID is added later.
-        guard rewrite.headers?.count ?? 0 <= NATSHeaders.lengthMax - 64,
+        guard rewrite.headers?.count ?? 0 <= Self.headersMax,
             rewrite.subject?.count ?? 0 <= SubjectTransform.lengthMax
         else { throw PublishRefusal(.tooLarge) }
         guard subject.withUnsafeBytes(Subject.isValid) else {
             throw Self.refusal("its subject is invalid")
         }
         return rewrite
+    }
+
+    /// Gives a replacement the `Nats-Msg-Id` of the old message; its own only detects retries.
+    static func keepID(of old: MessageBody, in rewrite: inout Rewrite) throws(PublishRefusal) {
+        let id = NATSHeaders.bytes(of: "Nats-Msg-Id", in: old.headers)
+        let headers = (rewrite.headers ?? []).withUnsafeBytes { headers in
+            NATSHeaders.rewritten(
+                headers,
+                dropping: { $0.starts(with: "Nats-Msg-Id:".utf8) },
+                adding: id.map { [("Nats-Msg-Id", $0)] } ?? []
+            )
+        }
+        guard headers.count <= Self.headersMax else { throw PublishRefusal(.tooLarge) }
+        rewrite.headers = headers
     }
 
     private func check(_ body: MessageBody, _ options: PublishOptions) throws(PublishRefusal) {
@@ -65,6 +80,9 @@ struct DelayRules {
         _ = try rules.conditions(options, in: body.headers)
         _ = try rules.timeToLive(options, in: body.headers)
         guard !target.stream.isCounter else { throw Self.refusal("the topic has counters") }
+        guard !target.stream.discardsNewPerSubject else {
+            throw Self.refusal("the topic has discard_new_per_subject, so it could refuse it later")
+        }
         guard target.deleteAfterIdle == nil else {
             throw Self.refusal("the topic has delete_after_idle, so it could be gone by then")
         }
@@ -79,7 +97,7 @@ struct DelayRules {
     private static func due(_ body: MessageBody, now: Timestamp) throws(PublishRefusal) -> Timestamp
     {
         let text = NATSHeaders.text(of: "Wiber-Delay", in: body.headers) ?? ""
-        let time = Timestamp(clampingRFC3339: text)
+        let time = text == "0" ? now : Timestamp(clampingRFC3339: text)
         let delay =
             time.map { $0.rawValue - min($0, now).rawValue }
             ?? (text.utf8.count <= 64 ? DurationText.parse(text.utf8)?.nanoseconds : nil)

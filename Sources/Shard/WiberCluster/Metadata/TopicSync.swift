@@ -169,6 +169,7 @@ package final class TopicSync {
             (expected.replicas, expected.replicaGoal) = (actual.replicas, actual.replicaGoal)
             expected.ownSubject = actual.ownSubject
             expected.restoredFrom = actual.restoredFrom
+            expected.stream.hasDelayQueue = actual.stream.hasDelayQueue
             expected.isRestoring = actual.isRestoring
             expected.restoringNode = actual.restoringNode
             guard expected != actual else { continue }

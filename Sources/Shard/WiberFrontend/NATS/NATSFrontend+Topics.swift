@@ -74,6 +74,13 @@ extension NATSFrontend {
     ) {
         client.acknowledgements.markDelayed()
         let name = DelayQueue.name(for: topic.name)
+        // A replacement cancels a message, which may be that of another user.
+        if options.has(.replaces), case let request = "$JS.API.STREAM.MSG.DELETE.\(name)",
+            client.session.permit?.permissions.mayPublish(to: request) == false
+        {
+            let text = "Wiber-Replaces needs the permission to publish to \(request)."
+            return clients.refuse(client.connection, .forbidden, text)
+        }
         let queue = groups.slotOfName[name.utf8]
         if let queue, groups[queue].configuration.stream.isDelayQueue {
             return publisher.publish(to: queue, from: client.connection) {

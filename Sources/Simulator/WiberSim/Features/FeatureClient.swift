@@ -14,12 +14,12 @@ final class FeatureClient {
         session = NATSSession(name: name, seed: random.next())
     }
 
-    /// Schedules the next random action, until the faults are over.
+    /// Schedules the next random action, which keeps the client alive for late replies.
     func live(_ world: World) {
-        guard !world.areFaultsOver else { return }
         world.after(random.draw(1_000_000...500_000_000)) { [self] world in
-            if session.isOpen { act(world) } else { session.connect(world) }
             live(world)
+            guard !world.areFaultsOver else { return }
+            if session.isOpen { act(world) } else { session.connect(world) }
         }
     }
 

@@ -109,6 +109,7 @@ extension MetaState {
             return "To change the number of replicas, use `wiber topic replicas`."
         }
         if let refusal = Self.refusal(ofProtected: before, changedTo: topic) { return refusal }
+        if let refusal = Self.refusal(ofDelays: before, changedTo: topic) { return refusal }
         if let refusal = Self.refusal(ofPolicy: before, changedTo: topic) { return refusal }
         if let refusal = refusal(ofCopying: topic) { return refusal }
         if before.placement != topic.placement,
@@ -135,6 +136,24 @@ extension MetaState {
             return "Topic \(topic.name) is sealed, so it cannot get interest retention."
         }
         return topic.retentionRefusal
+    }
+
+    /// Refuses the changes that would delete or strand delayed messages.
+    private static func refusal(
+        ofDelays before: TopicConfiguration,
+        changedTo topic: TopicConfiguration
+    ) -> String? {
+        if let target = before.delayTarget, before != topic, !before.isRestoring {
+            return
+                "A delay queue follows the settings of its topic. Change topic \(target) instead."
+        }
+        let seals = topic.stream.isSealed && !before.stream.isSealed
+        guard before.stream.hasDelayQueue,
+            seals || topic.deleteAfterIdle != nil && before.deleteAfterIdle == nil
+        else { return nil }
+        return "Topic \(topic.name) may have delayed messages, so it cannot"
+            + " \(seals ? "be sealed" : "get delete_after_idle"). Once they have arrived, delete the"
+            + " topic \(DelayQueue.name(for: topic.name)), and try again."
     }
 
     /// Refuses the changes that would get around `sealed` or `deny_purge`.

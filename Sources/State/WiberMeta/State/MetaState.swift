@@ -243,6 +243,15 @@ public struct MetaState: Equatable, Sendable {
         return [.topicUpdated(group, before: before)]
     }
 
+    /// Gives a topic's delay queue the settings that it shares with the topic.
+    private mutating func updateDelayQueue(of target: TopicConfiguration) -> [MetaChange] {
+        guard let group = delayQueue(of: target.name), let before = topics[group]?.configuration
+        else { return [] }
+        var queue = before
+        DelayQueue.inherit(from: target, into: &queue)
+        return update(group, before, queue)
+    }
+
     /// Adds a topic, and returns `false` if its group or its name is invalid or taken.
     mutating func insert(_ record: TopicRecord) -> Bool {
         let (group, configuration) = (record.group, record.configuration)
@@ -286,7 +295,7 @@ public struct MetaState: Equatable, Sendable {
         for subject in configuration.subjects { subjects.insert(subject, group) }
         topics[group]?.configuration = configuration
         reindex(group)
-        return [.topicUpdated(group, before: before)]
+        return [.topicUpdated(group, before: before)] + updateDelayQueue(of: configuration)
     }
 
     private mutating func claim(_ group: GroupID, _ new: TopicClaim) -> [MetaChange] {
@@ -324,7 +333,12 @@ public struct MetaState: Equatable, Sendable {
         topics[group]?.configuration.replicas = target.count
         setReplicas(group, record.replicas + target)
         reindex(group)
-        return [.topicMoved(group)]
+        // Delayed messages must be as safe as the others.
+        guard let queue = delayQueue(of: record.configuration.name),
+            record.configuration.replicas != target.count,
+            topics[queue]?.configuration.replicas != target.count
+        else { return [.topicMoved(group)] }
+        return [.topicMoved(group)] + move(queue, nodes, at: index)
     }
 
     private mutating func resize(
@@ -336,7 +350,8 @@ public struct MetaState: Equatable, Sendable {
         topics[group]?.configuration.replicaGoal = .current
         let updated =
             before.replicaGoal == .current ? [] : [MetaChange.topicUpdated(group, before: before)]
-        return move(group, nodes, at: index) + updated
+        let after = topics[group]?.configuration ?? before
+        return move(group, nodes, at: index) + updated + updateDelayQueue(of: after)
     }
 
     /// Drops the replicas that are neither members nor in the target, and ends a completed move.

@@ -95,6 +95,12 @@ extension MetaState {
             return "Topic \(topic.name) is a mirror, so it cannot have subjects or deduplicate by"
                 + " content. Use sources instead."
         }
+        for origin in topic.stream.copying.origins where !origin.isRemote {
+            guard let group = group(named: origin.name),
+                let target = self.topic(group)?.configuration.delayTarget
+            else { continue }
+            return "A delay queue cannot be copied. Copy topic \(target) instead."
+        }
         return formsCycle(topic)
             ? "Topic \(topic.name) would copy its own messages in a cycle. Remove one of the"
                 + " origins, or give it a filter." : nil

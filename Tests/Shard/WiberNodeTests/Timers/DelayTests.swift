@@ -1,3 +1,4 @@
+import Foundation
 import Testing
 import WiberAuth
 import WiberBase
@@ -7,7 +8,8 @@ import WiberBase
 
 @Suite("Delayed messages and schedules")
 struct DelayTests {
-    private func count(_ harness: NodeHarness, _ stream: String = "S", at node: Int = 0) -> UInt64? {
+    private func count(_ harness: NodeHarness, _ stream: String = "S", at node: Int = 0) -> UInt64?
+    {
         harness.streams("INFO.\(stream)", at: node).number(of: "messages")
     }
 
@@ -29,10 +31,14 @@ struct DelayTests {
     }
 
     @Test(arguments: ["S", "DELAYED_S"])
-    func `each message arrives once, although a leader fails as they become due`(topic: String) throws {
+    func `each message arrives once, although a leader fails as they become due`(
+        topic: String
+    ) throws {
         let harness = NodeHarness.stream(nodes: 3, replicas: 3)
         let client = harness.natsClient(0)
-        for number in 0..<40 { harness.begin(client, "s.a", ["Wiber-Delay: \(3_000 + 10 * number)ms"]) }
+        for number in 0..<40 {
+            harness.begin(client, "s.a", ["Wiber-Delay: \(3_000 + 10 * number)ms"])
+        }
         #expect(harness.run { client.messages.count == 40 && harness.isSettled("DELAYED_S") })
         let leader = try #require(harness.leader(topic))
         #expect(harness.run { harness.messages("S", leader).count >= 10 })
@@ -49,7 +55,13 @@ struct DelayTests {
         for _ in 1...3 { _ = harness.publish(client, "s.a", "Wiber-Delay: 5s") }
         #expect(cancel(1, harness).contains(#""success":true"#))
         func replace(_ id: Int, on subject: String = "s.a", as name: String) -> String {
-            harness.publish(client, subject, "Wiber-Delay: 1m", "Wiber-Replaces: \(id)", "Nats-Msg-Id: \(name)")
+            harness.publish(
+                client,
+                subject,
+                "Wiber-Delay: 1m",
+                "Wiber-Replaces: \(id)",
+                "Nats-Msg-Id: \(name)"
+            )
         }
         #expect(replace(2, on: "s.b", as: "other subject").number(of: "err_code") == 10_071)
         #expect(replace(1, as: "cancelled").number(of: "err_code") == 10_071)
@@ -74,7 +86,11 @@ struct DelayTests {
         #expect(code("Wiber-Delay: 1s", "Nats-Expected-Last-Sequence: 0") == 10_003)
         #expect(code("Wiber-Delay: 1s", "Nats-Expected-Stream: T") == 10_060)
         #expect(code("Wiber-Delay: 1s", "Nats-TTL: 5s") == 10_166)
-        #expect([code("Wiber-Delay: 5s"), code("Wiber-Delay: 5s"), code("Wiber-Delay: 5s")] == [nil, nil, 10_077])
+        #expect(
+            [code("Wiber-Delay: 5s"), code("Wiber-Delay: 5s"), code("Wiber-Delay: 5s")] == [
+                nil, nil, 10_077,
+            ]
+        )
         harness.store(letters: "ab")
         harness.run(for: .seconds(6))
         #expect(count(harness) == 4)
@@ -83,12 +99,85 @@ struct DelayTests {
     @Test func `the queue ends with its topic, and takes no consumers or settings`() {
         let harness = NodeHarness.stream()
         _ = harness.publish(harness.natsClient(0), "s.a", "Wiber-Delay: 5s")
-        let update = harness.streams("UPDATE.DELAYED_S", #"{"name":"DELAYED_S","subjects":["due.>"]}"#)
+        let update = harness.streams(
+            "UPDATE.DELAYED_S",
+            #"{"name":"DELAYED_S","subjects":["due.>"]}"#
+        )
         #expect(update.number(of: "err_code") == 10_052)
         #expect(harness.streams("DELETE.S").contains(#""success":true"#))
         #expect(harness.configure("CREATE", #""num_replicas":1"#).contains(#""did_create":true"#))
         harness.run(for: .seconds(10))
         #expect(count(harness) == 0 && count(harness, "DELAYED_S") == nil)
+    }
+
+    @Test func `the queue follows the replicas and the compression of its topic`() {
+        let harness = NodeHarness.stream(nodes: 3, replicas: 1)
+        _ = harness.publish(harness.natsClient(0), "s.a", "Wiber-Delay: 1m")
+        #expect(harness.replicas("DELAYED_S").count == 1)
+        #expect(
+            !harness.configure("UPDATE", #""num_replicas":3,"compression":"s2""#).contains("error")
+        )
+        #expect(
+            harness.run {
+                harness.replicas("DELAYED_S") == [0, 1, 2] && harness.isSettled("DELAYED_S")
+            }
+        )
+        #expect(harness.streams("INFO.DELAYED_S").contains(#""compression":"s2""#))
+        harness.run(for: .seconds(61))
+        #expect(count(harness) == 1)
+    }
+
+    @Test func `no later setting deletes or strands a waiting message`() {
+        let harness = NodeHarness.stream()
+        _ = harness.publish(harness.natsClient(0), "s.a", "Wiber-Delay: 1m")
+        for setting in [#""sealed":true"#, #""metadata":{"wiber.delete_after_idle":"2s"}"#] {
+            #expect(harness.configure("UPDATE", setting).contains("may have delayed messages"))
+        }
+        var changes = TopicChanges()
+        changes.maxAge = 1_000_000_000
+        #expect(harness.administer(at: 0, .updateTopic(name: "DELAYED_S", changes)) != .done)
+        let mirror = harness.streams("CREATE.M", #"{"name":"M","mirror":{"name":"DELAYED_S"}}"#)
+        #expect(mirror.contains("cannot be copied"))
+        harness.run(for: .seconds(61))
+        #expect(count(harness) == 1)
+    }
+
+    @Test func `a replacement needs a delay, and keeps the message's ID`() {
+        let harness = NodeHarness.stream()
+        let client = harness.natsClient(0)
+        _ = harness.publish(client, "s.a", "Wiber-Delay: 1h", "Nats-Msg-Id: order-1")
+        #expect(
+            harness.publish(client, "s.a", "Wiber-Replaces: 1").number(of: "err_code") == 10_003
+        )
+        _ = harness.publish(
+            client,
+            "s.a",
+            "Wiber-Delay: 0",
+            "Wiber-Replaces: 1",
+            "Nats-Msg-Id: retry"
+        )
+        #expect(harness.run { count(harness) == 1 })
+        let reply = harness.streams("MSG.GET.S", #"{"seq":1}"#)
+        let encoded = reply.components(separatedBy: #""hdrs":""#).last?.prefix { $0 != "\"" } ?? ""
+        let headers = String(
+            decoding: Data(base64Encoded: String(encoded)) ?? Data(),
+            as: UTF8.self
+        )
+        #expect(headers.contains("Nats-Msg-Id: order-1") && !headers.contains("retry"))
+    }
+
+    @Test func `a user who may not cancel a message cannot replace it`() {
+        let harness = NodeHarness.stream()
+        _ = harness.publish(harness.natsClient(0), "s.a", "Wiber-Delay: 1h")
+        harness.restrict(Permissions(publish: .allowing(["s.>"])))
+        let client = harness.logIn("bob")
+        func publish(_ lines: String) -> String {
+            let block = "NATS/1.0\r\nWiber-Delay: 1h\r\n\(lines)\r\n"
+            let size = block.utf8.count
+            return harness.say(client, "HPUB s.a _INBOX.\(client.name) \(size) \(size)\r\n\(block)")
+        }
+        #expect(publish("").number(of: "seq") == 2)
+        #expect(publish("Wiber-Replaces: 1\r\n").number(of: "code") == 403)
     }
 
     @Test func `a user who is denied a subject cannot read it in the queue`() {
@@ -97,7 +186,10 @@ struct DelayTests {
         let rules = SubjectRules(deny: ["s.secret"].compactMap { SubjectRule($0) })
         let permissions = Permissions(publish: SubjectRules(), subscribe: rules)
         for query in [#"{"seq":1}"#, #"{"last_by_subj":"waiting.s.secret"}"#] {
-            let get = AdminCommand.jetStream(subject: "STREAM.MSG.GET.DELAYED_S", payload: Array(query.utf8))
+            let get = AdminCommand.jetStream(
+                subject: "STREAM.MSG.GET.DELAYED_S",
+                payload: Array(query.utf8)
+            )
             guard case .forbidden = harness.administer(at: 0, .restricted(permissions, get)) else {
                 Issue.record("\(query) was not refused")
                 continue

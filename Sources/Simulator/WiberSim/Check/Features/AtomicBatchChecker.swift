@@ -28,7 +28,6 @@ final class AtomicBatchChecker {
         let isRight =
             reply.number("seq") == Int(last.sequence) && reply.number("count") == batches[id].count
         require(isRight, id, "is not where its reply says", world)
-        if last.topic == FeatureChecker.counts { CounterChecker.check(reply, last, world) }
     }
 
     /// Checks the messages of batches in one entry.

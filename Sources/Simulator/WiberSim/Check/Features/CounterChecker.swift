@@ -18,12 +18,7 @@ final class CounterChecker {
             "counters",
             "the reply to increment \(id) contradicts the log"
         )
-        if let stored = singles[id].stored { Self.check(reply, stored, world) }
-    }
-
-    /// Compares an acknowledgement with the message that it is for.
-    static func check(_ reply: NATSSession.Message, _ stored: FeatureChecker.Stored, _ world: World)
-    {
+        guard let stored = singles[id].stored else { return }
         world.checker.require(
             jsonField("val", in: reply.payload) == jsonField("val", in: stored.payload)
                 && reply.number("seq") == Int(stored.sequence),

@@ -63,10 +63,12 @@ extension EndToEnd {
 
             try tls.generate("--renew")
             try #require(tls.node.process).signal(SIGHUP)
-            try eventually("n2 knows of the renewal") {
-                try status().contains("1 node with an expiring certificate")
+            // The metrics of n1 and the status on n2 change at different moments.
+            try eventually("both nodes know of the renewal") {
+                let text = try status()
+                return try text.contains("1 node with an expiring certificate")
+                    && text.contains("expires in 729d") && daysLeft("own") == [730, 730]
             }
-            #expect(try status().contains("expires in 729d") && daysLeft("own") == [730, 730])
         }
 
         @Test func `a node with unusable files does not start, and says why`() throws {

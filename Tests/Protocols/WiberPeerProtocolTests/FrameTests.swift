@@ -99,13 +99,13 @@ struct FrameTests {
     @Test func `frames use the negotiated version, and the handshake uses a fixed one`() {
         var bytes: [UInt8] = []
         let handshake = FrameSamples.all[0]
-        FrameWriter.write(handshake, sequence: 0, version: 10, into: &bytes)
-        FrameWriter.write(.goodbye, sequence: 1, version: 10, into: &bytes)
+        FrameWriter.write(handshake, sequence: 0, version: 99, into: &bytes)
+        FrameWriter.write(.goodbye, sequence: 1, version: 99, into: &bytes)
         #expect(bytes[5] == WireVersions.handshake)
         var lane = PeerLink.receiving(bytes)
         #expect(lane.frames == [handshake])
-        #expect(lane.damage == .invalid(field: "version", value: 10))
-        lane = PeerLink(version: 10)
+        #expect(lane.damage == .invalid(field: "version", value: 99))
+        lane = PeerLink(version: 99)
         lane.receive(bytes)
         #expect(lane.frames == [handshake, .goodbye])
         #expect(lane.damage == nil)
@@ -145,7 +145,7 @@ struct FrameTests {
             return PeerLink.receiving(header).damage
         }
         #expect(damage(length: 1 << 24) == .invalid(field: "length", value: 1 << 24))
-        #expect(damage(version: 10) == .invalid(field: "version", value: 10))
+        #expect(damage(version: 99) == .invalid(field: "version", value: 99))
         var sample = FrameSamples.bytes([.createTopic([])])
         sample[FrameHeader.size] ^= 1
         #expect(PeerLink.receiving(sample).damage == .checksumMismatch(field: "frame"))

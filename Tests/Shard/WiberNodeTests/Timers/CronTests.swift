@@ -44,7 +44,8 @@ struct CronTests {
                 #expect((values[0] + values[1]).text == "\(left + right)")
             }
         }
-        let largest = try #require(CounterValue(Array(repeating: 57, count: CounterValue.digitsMax)))
+        let nines = [UInt8](repeating: UInt8(ascii: "9"), count: CounterValue.digitsMax)
+        let largest = try #require(CounterValue(nines))
         #expect((largest + largest).isTooLong)
     }
 }

@@ -22,6 +22,8 @@ struct AtomicBatches {
     private static let messagesMax: UInt64 = 1_000
     private static let perTopicMax = 50
     private static let totalMax = 1_000
+    /// The most memory for all open batches together, in bytes.
+    private static let bytesMax = 4 * BatchEnvelope.lengthMax
 
     private var batches: [BatchKey: Batch] = [:]
     /// The memory that the batches use, in bytes.
@@ -68,6 +70,9 @@ struct AtomicBatches {
         }
         batch.envelope.append(body)
         guard commit == nil else { return .complete(batch.envelope) }
+        guard byteCount + batch.envelope.byteCount <= Self.bytesMax else {
+            return .failed(.atomicTooMany, reason: "large")
+        }
         byteCount += batch.envelope.byteCount
         batches[key] = batch
         return .staged
@@ -81,7 +86,7 @@ struct AtomicBatches {
     }
 
     private func isFull(for group: GroupID) -> Bool {
-        batches.count >= Self.totalMax || byteCount >= 4 * BatchEnvelope.lengthMax
+        batches.count >= Self.totalMax
             || batches.keys.count { $0.group == group } >= Self.perTopicMax
     }
 

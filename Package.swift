@@ -250,7 +250,8 @@ targets += folder(
         pure(
             "WiberDelivery",
             [
-                "WiberBase", "WiberBroker", "WiberClientProtocols", "WiberCluster", "WiberConsumer",
+                "WiberAuth", "WiberBase", "WiberBroker", "WiberClientProtocols", "WiberCluster",
+                "WiberConsumer",
                 "WiberJetStream", "WiberLog", "WiberMeta", "WiberPeerProtocol", "WiberRaft",
                 "WiberReplica", "WiberShardContext", "WiberStorage", "WiberSubject", "WiberTopic",
                 "WiberTransport",

@@ -9,34 +9,41 @@ public struct InterestChange: Sendable, Equatable {
 
     /// `true` to subscribe, `false` to unsubscribe.
     public var isWanted: Bool
+    /// The account of the subscription.
+    public var account: AccountName
     /// The subject as the client sent it, which may have wildcards.
     public var subject: [UInt8]
     /// The queue group; `nil` for a plain subscription.
     public var queue: [UInt8]?
 
     /// Creates a change.
-    public init(isWanted: Bool, subject: [UInt8], queue: [UInt8]?) {
+    public init(isWanted: Bool, subject: [UInt8], queue: [UInt8]?, in account: AccountName) {
+        self.account = account
         self.isWanted = isWanted
         self.subject = subject
         self.queue = queue
     }
 
     /// The approximate encoded size, in bytes.
-    public var encodedLength: Int { 9 + subject.count + (queue?.count ?? 0) }
+    public var encodedLength: Int {
+        9 + account.encodedLength + subject.count + (queue?.count ?? 0)
+    }
 
     func encode(into bytes: inout [UInt8]) {
-        bytes.append((isWanted ? 1 : 0) | (queue == nil ? 0 : 2))
+        bytes.append((isWanted ? 1 : 0) | (queue == nil ? 0 : 2) | (account.isGlobal ? 0 : 4))
         bytes.appendBlob(subject)
         if let queue { bytes.appendBlob(queue) }
+        if !account.isGlobal { bytes.appendString(account) }
     }
 
     static func decode(_ reader: inout ByteReader) throws(CodecError) -> InterestChange {
         let flags = try reader.integer(UInt8.self)
-        guard flags < 4 else { throw .invalid(field: "flags", value: UInt64(flags)) }
+        guard flags < 8 else { throw .invalid(field: "flags", value: UInt64(flags)) }
         return InterestChange(
             isWanted: flags & 1 != 0,
             subject: try reader.blob(limit: NATSPublish.subjectMax),
-            queue: flags & 2 != 0 ? try reader.blob(limit: NATSPublish.subjectMax) : nil
+            queue: flags & 2 != 0 ? try reader.blob(limit: NATSPublish.subjectMax) : nil,
+            in: flags & 4 != 0 ? try AccountName.decode(&reader) : .global
         )
     }
 
@@ -51,8 +58,9 @@ public struct InterestChange: Sendable, Equatable {
 /// A NATS message that is routed to another node's subscribers.
 ///
 ///     byte  size  field
-///     0     1     flags     1 plain, 2 reply, 4 headers, 8 target, 16 hop
-///     1     4+n   subject   length u32, bytes
+///     0     1     flags     1 plain, 2 reply, 4 headers, 8 target, 16 hop, 32 account
+///     1     4+n   account   length u32, bytes; left out for the global account
+///     …     4+n   subject    length u32, bytes
 ///     …     4+n   target
 ///     …     4+n   hop
 ///     …     4+n   reply
@@ -69,6 +77,8 @@ public struct RoutedMessage {
     /// The maximum size of ``hop``, in bytes.
     public static let hopBytesMax = 64
 
+    /// The account whose subscribers get the message.
+    public let account: AccountName
     /// The message as the client published it.
     public var message: NATSPublish
     /// The subject by which the message is routed, if that is not its own.
@@ -81,7 +91,8 @@ public struct RoutedMessage {
     public var queues: [[UInt8]]
 
     /// Creates a routed message.
-    public init(message: NATSPublish, isPlain: Bool, queues: [[UInt8]]) {
+    public init(message: NATSPublish, in account: AccountName, isPlain: Bool, queues: [[UInt8]]) {
+        self.account = account
         self.message = message
         self.isPlain = isPlain
         self.queues = queues
@@ -91,14 +102,16 @@ public struct RoutedMessage {
     public var encodedLength: Int {
         queues.reduce(32) { $0 + 4 + $1.count } + message.subject.count + (target?.count ?? 0)
             + (message.reply?.count ?? 0) + (message.headers?.count ?? 0) + message.payload.count
-            + (hop?.count ?? 0)
+            + (hop?.count ?? 0) + account.encodedLength
     }
 
     /// Appends the message to a frame's body.
     public func encode(into bytes: inout [UInt8]) {
         let flags: UInt8 =
             (isPlain ? 1 : 0) | (message.reply == nil ? 0 : 2) | (message.headers == nil ? 0 : 4)
-        bytes.append(flags | (target == nil ? 0 : 8) | (hop == nil ? 0 : 16))
+        let isGlobal = account.isGlobal
+        bytes.append(flags | (target == nil ? 0 : 8) | (hop == nil ? 0 : 16) | (isGlobal ? 0 : 32))
+        if !isGlobal { bytes.appendString(account) }
         Self.append(message.subject, &bytes)
         if let target { Self.append(target, &bytes) }
         if let hop { Self.append(hop, &bytes) }
@@ -117,7 +130,8 @@ public struct RoutedMessage {
     /// Decodes the next message of a frame's body; the result borrows from that body.
     public static func decode(_ reader: inout ByteReader) throws(CodecError) -> RoutedMessage {
         let flags = try reader.integer(UInt8.self)
-        guard flags < 32 else { throw .invalid(field: "flags", value: UInt64(flags)) }
+        guard flags < 64 else { throw .invalid(field: "flags", value: UInt64(flags)) }
+        let account = flags & 32 != 0 ? try AccountName.decode(&reader) : .global
         let subject = try slice(&reader)
         let target = flags & 8 != 0 ? try slice(&reader) : nil
         let hop = flags & 16 != 0 ? try slice(&reader) : nil
@@ -138,7 +152,12 @@ public struct RoutedMessage {
             headers: headers,
             payload: try slice(&reader)
         )
-        var routed = RoutedMessage(message: message, isPlain: flags & 1 != 0, queues: queues)
+        var routed = RoutedMessage(
+            message: message,
+            in: account,
+            isPlain: flags & 1 != 0,
+            queues: queues
+        )
         (routed.target, routed.hop) = (target, hop)
         return routed
     }
@@ -148,4 +167,8 @@ public struct RoutedMessage {
     ) throws(CodecError) -> UnsafeRawBufferPointer {
         try reader.slice(Int(try reader.integer(UInt32.self)))
     }
+}
+
+extension AccountName {
+    fileprivate var encodedLength: Int { isGlobal ? 0 : 4 + utf8.count }
 }

@@ -38,6 +38,8 @@ public struct OriginStatus: Sendable, Equatable {
         case consumerPolicy
         /// That consumer is paused.
         case consumerPaused
+        /// The account does not import the origin from another account.
+        case notImported
 
         /// An explanation that says what to do.
         public var text: String {
@@ -62,6 +64,9 @@ public struct OriginStatus: Sendable, Equatable {
                     + " in a work queue remove the consumers with overlapping filters."
             case .unknownRemote:
                 "The origin's remote is not configured. Add it to `remotes` on every node."
+            case .notImported:
+                "The account does not import the origin. Import its CONSUMER.CREATE subject as a"
+                    + " service with this API prefix, and a stream from the same account."
             case .unreachable:
                 "The remote cannot be reached, or the origin has no leader there. The log of this"
                     + " topic's leader has the reason."

@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 import WiberCluster
 import WiberMeta
 import WiberRaft
@@ -37,7 +37,7 @@ package final class AdminService {
     }
 
     /// Starts a command, or reports `.busy` if too many are in progress.
-    package func submit(_ token: UInt64, _ command: AdminCommand) {
+    package func submit(_ token: UInt64, _ command: AdminCommand, in account: AccountName) {
         commandCount += 1
         guard
             commands.taskCount + lookups.commandLookupCount < CommandRouter.tasksMax
@@ -47,11 +47,14 @@ package final class AdminService {
             return shard.finishCommand(token, .busy(text))
         }
         // This node's metadata may be stale, so confirm it before reporting a missing topic.
-        let isUnknown = command.topic.map { groups.slotOfName[Array($0.utf8)] == nil } ?? false
-        guard isUnknown || command == .confirmState else { return perform(token, command) }
+        let isUnknown =
+            command.topic.map { groups.slot(named: $0.utf8, in: account) == nil } ?? false
+        guard isUnknown || command == .confirmState else {
+            return perform(token, command, in: account)
+        }
         lookups.lookUp(isCommand: !command.isRead) { [unowned self] result in
             switch result {
-            case .current: perform(token, command)
+            case .current: perform(token, command, in: account)
             case .busy(let text): shard.finishCommand(token, .busy(text))
             case .late(let text): shard.finishCommand(token, .late(text))
             }
@@ -60,14 +63,18 @@ package final class AdminService {
 
     // MARK: - Commands
 
-    private func perform(_ token: UInt64, _ command: AdminCommand) {
+    private func perform(_ token: UInt64, _ command: AdminCommand, in account: AccountName) {
         switch command {
-        case .transfer(let topic, let node): transfer(token, topic, to: node)
+        case .transfer(let topic, let node): transfer(token, topic, in: account, to: node)
         case .balance: commands.balanceReplicas(token)
         case .balanceLeaders: commands.balanceLeaders(token, outcome: .done)
-        case .createTopic(let topic): commands.begin(token, .createTopic(topic, replicas: []))
+        case .createTopic(var topic):
+            topic.account = account
+            commands.begin(token, .createTopic(topic, replicas: []))
         case .updateTopic(let name, let changes):
-            guard let topic = topicID(name, token), let record = meta.state.topic(topic) else {
+            guard let topic = topicID(name, in: account, token),
+                let record = meta.state.topic(topic)
+            else {
                 return
             }
             let before = record.configuration
@@ -76,37 +83,40 @@ package final class AdminService {
                 .updateTopic(topic, from: before, to: changes.applied(to: before))
             )
         case .deleteTopic(let name):
-            guard let topic = topicID(name, token) else { return }
+            guard let topic = topicID(name, in: account, token) else { return }
             commands.begin(token, .deleteTopic(topic))
-        case .purge(let name, let before): send(token, name, .purge(before: before))
-        case .keep(let name, let count): send(token, name, .keep(newest: count))
+        case .purge(let name, let before): send(token, name, in: account, .purge(before: before))
+        case .keep(let name, let count): send(token, name, in: account, .keep(newest: count))
         case .purgeSubject(let name, let subject, let before, let keep):
             let purge = SubjectPurge(
                 pattern: Array(subject.utf8),
                 before: before ?? Sequence(.max),
                 keep: keep
             )
-            send(token, name, .purgeSubject(purge))
-        case .remove(let name, let sequence): send(token, name, .remove(sequence))
-        case .erase(let name, let sequence): send(token, name, .erase(sequence))
+            send(token, name, in: account, .purgeSubject(purge))
+        case .remove(let name, let sequence): send(token, name, in: account, .remove(sequence))
+        case .erase(let name, let sequence): send(token, name, in: account, .erase(sequence))
         case .moveTopic(let name, let nodes):
-            guard let topic = topicID(name, token), let nodes = nodeIDs(nodes, token) else {
+            guard let topic = topicID(name, in: account, token), let nodes = nodeIDs(nodes, token)
+            else {
                 return
             }
             let isResized = meta.state.topic(topic)?.configuration.replicas != nodes.count
             commands.begin(token, isResized ? .resize(topic, to: nodes) : .move(topic, to: nodes))
-        case .setReplicas(let name, let count): setReplicas(token, name, count)
+        case .setReplicas(let name, let count): setReplicas(token, name, in: account, count)
         case .beginBackup(let name):
-            if let topic = topicID(name, token) { backups.begin(token, of: topic) }
+            if let topic = topicID(name, in: account, token) { backups.begin(token, of: topic) }
+        case .readBackup(let session) where backups.isForeign(session, to: account):
+            shard.refuse(token, "This backup has ended. Start a new one.")
         case .readBackup(let session): backups.read(token, session)
         case .endBackup(let session):
-            backups.end(session)
+            if !backups.isForeign(session, to: account) { backups.end(session) }
             shard.finishCommand(token, .done)
-        case .importBlock(let name, let block): send(token, name, .importBlock(block))
+        case .importBlock(let name, let block): send(token, name, in: account, .importBlock(block))
         case .finishRestore(let name):
-            guard let topic = topicID(name, token) else { return }
+            guard let topic = topicID(name, in: account, token) else { return }
             commands.begin(token, .restored(topic))
-        case .readMessage(let name, let query): messages.begin(token, name, query)
+        case .readMessage(let name, let query): messages.begin(token, name, in: account, query)
         case .confirmState: shard.finishCommand(token, .done)
         case .jetStream, .restricted: invariant(false, "CommandGuard takes this command")
         case .drain(let node, let isDrained):
@@ -122,13 +132,19 @@ package final class AdminService {
     }
 
     /// Sends a command to the leader of the named topic.
-    private func send(_ token: UInt64, _ name: String, _ command: TopicCommand) {
-        guard let topic = topicID(name, token) else { return }
+    private func send(
+        _ token: UInt64,
+        _ name: String,
+        in account: AccountName,
+        _ command: TopicCommand
+    ) {
+        guard let topic = topicID(name, in: account, token) else { return }
         commands.begin(token, command.encoded, topic)
     }
 
-    private func transfer(_ token: UInt64, _ name: String, to node: String) {
-        guard let id = topicID(name, token), let slot = groups.slotOfGroup[id],
+    private func transfer(_ token: UInt64, _ name: String, in account: AccountName, to node: String)
+    {
+        guard let id = topicID(name, in: account, token), let slot = groups.slotOfGroup[id],
             let target = nodeIDs([node], token)?.first
         else { return }
         let members = groups[slot].members
@@ -155,8 +171,9 @@ package final class AdminService {
         commands.transfer(token, id, to: target)
     }
 
-    private func setReplicas(_ token: UInt64, _ name: String, _ count: Int) {
-        guard let id = topicID(name, token) else { return }
+    private func setReplicas(_ token: UInt64, _ name: String, in account: AccountName, _ count: Int)
+    {
+        guard let id = topicID(name, in: account, token) else { return }
         let eligible = meta.state.nodes.count { !$0.isDrained }
         guard count >= 1, count <= min(eligible, Configuration.nodesMax) else {
             return shard.refuse(
@@ -196,8 +213,8 @@ package final class AdminService {
     // MARK: - Resolving names
 
     /// Returns the ID of a topic, or refuses the command and returns `nil`.
-    private func topicID(_ name: String, _ token: UInt64) -> GroupID? {
-        if let slot = groups.slotOfName[Array(name.utf8)] { return groups[slot].id }
+    private func topicID(_ name: String, in account: AccountName, _ token: UInt64) -> GroupID? {
+        if let slot = groups.slot(named: name.utf8, in: account) { return groups[slot].id }
         shard.refuse(
             token,
             "Topic '\(name)' does not exist. Run `wiber topic ls` to list the topics."

@@ -33,7 +33,7 @@ package final class Controller {
 
     /// The topics that this node will create as the meta leader, oldest first.
     private var requestedTopics = RingBuffer<TopicConfiguration>()
-    private var requestedNames: Set<ByteString> = []
+    private var requestedNames: Set<TopicName> = []
     /// The earliest time at which this node may resend its tags to the meta leader.
     private var nextTagReport = Instant.zero
 
@@ -89,8 +89,8 @@ package final class Controller {
             guard meta.state.isFormed, requestedTopics.count < shard.limits.pendingTopics else {
                 return false
             }
-            guard meta.state.group(named: topic.name) == nil,
-                requestedNames.insert(topic.name).inserted
+            guard meta.state.group(named: topic.qualifiedName) == nil,
+                requestedNames.insert(topic.qualifiedName).inserted
             else { return true }
             requestedTopics.append(topic)
             meta.requestDecision()
@@ -118,8 +118,8 @@ package final class Controller {
     private func createConfiguredTopics() {
         guard meta.mayDecide, meta.state.isFormed else { return }
         for topic in shard.configuration.topics
-        where meta.state.group(named: topic.name) == nil
-            && !topicSync.deletedByCommand.contains(topic.name)
+        where meta.state.group(named: topic.qualifiedName) == nil
+            && !topicSync.deletedByCommand.contains(topic.qualifiedName)
         {
             if create(topic) { return }
         }
@@ -140,9 +140,9 @@ package final class Controller {
         defer { placement.plannedMeta = nil }
         for _ in 0..<Self.topicBatchMax {
             guard let topic = requestedTopics.popFirst() else { return }
-            requestedNames.remove(topic.name)
-            guard placement.refusal(ofAnotherTopic: topic.name) == nil else { continue }
-            if meta.state.group(named: topic.name) == nil { create(topic) }
+            requestedNames.remove(topic.qualifiedName)
+            guard placement.refusal(ofAnotherTopic: topic.qualifiedName) == nil else { continue }
+            if meta.state.group(named: topic.qualifiedName) == nil { create(topic) }
         }
     }
 
@@ -153,7 +153,9 @@ package final class Controller {
     /// - Returns: `false` if the topic cannot be placed yet.
     @discardableResult
     private func create(_ requested: TopicConfiguration) -> Bool {
-        var topic = shard.configuration.topics.first { $0.name == requested.name } ?? requested
+        var topic =
+            shard.configuration.topics.first { $0.qualifiedName == requested.qualifiedName }
+            ?? requested
         let replicas = placement.place(replicas: topic.replicas, on: topic.placement)
         if let reason = placement.refusal(ofNew: topic, on: replicas) {
             placement.noteUnplaced(topic, reason)
@@ -165,7 +167,10 @@ package final class Controller {
             shard.trace(
                 .warning,
                 "topic has fewer replicas than wanted; run `wiber cluster balance` later",
-                [("topic", topic.name), ("replicas", "\(replicas.count) of \(topic.replicas)")]
+                [
+                    ("topic", topic.qualifiedName),
+                    ("replicas", "\(replicas.count) of \(topic.replicas)"),
+                ]
             )
         }
         topic.replicas = replicas.count

@@ -1,64 +1,19 @@
 package import WiberBase
-package import WiberConsumer
-import WiberJetStream
 
-/// Sends replies and statuses to NATS clients through the frontend's ``MessageOutlet``.
+/// The connection to the frontend's ``MessageOutlet``, through which messages reach NATS clients.
 package final class ClientOutput {
     /// The frontend, which is built after this layer and connected before any event.
     package unowned var outlet: (any MessageOutlet)?
 
     package init() {}
 
-    /// Returns how well a subject's subscribers can be reached.
-    package func reach(of subject: [UInt8], _ audience: Audience = .anyone) -> Reach {
-        outlet?.reach(of: subject, audience) ?? .none
+    /// The way to the clients of one account.
+    package subscript(account: AccountName) -> AccountOutput {
+        AccountOutput(output: self, account: account)
     }
 
     /// Returns whether a message of this size may be sent now; only a large one may have to wait.
     package func hasSpace(for length: Int) -> Bool {
         length <= MessageSize.large || outlet?.hasSpace(forLarge: length) != false
-    }
-
-    /// Sends a message whose subject is `target`.
-    package func send(
-        headers: [UInt8]? = nil,
-        payload: [UInt8] = [],
-        reply: [UInt8]? = nil,
-        to target: [UInt8]
-    ) {
-        let (headerCount, replyCount) = (headers?.count ?? 0, reply?.count ?? 0)
-        (target + (reply ?? []) + (headers ?? [])).withUnsafeBytes { parts in
-            payload.withUnsafeBytes { payload in
-                var message = NATSPublish(
-                    subject: UnsafeRawBufferPointer(rebasing: parts[..<target.count]),
-                    payload: payload
-                )
-                let rest = parts[target.count...]
-                if reply != nil { message.reply = .init(rebasing: rest.prefix(replyCount)) }
-                if headers != nil { message.headers = .init(rebasing: rest.suffix(headerCount)) }
-                outlet?.send(message, to: message.subject)
-            }
-        }
-    }
-
-    /// Sends a status that names neither a stream nor a consumer.
-    package func send(_ status: ConsumerStatus, to target: [UInt8]) {
-        send(headers: status.headers(stream: "", consumer: ""), to: target)
-    }
-
-    /// Tells the sender of a request that nothing answers its subject.
-    package func sendNoResponders(for request: NATSPublish) {
-        guard let reply = request.reply else { return }
-        let headers = Array("NATS/1.0 503\r\nNats-Subject: ".utf8) + request.subject
-        send(headers: headers + "\r\n\r\n".utf8, to: Array(reply))
-    }
-
-    /// Publishes a message of this node, which a topic may capture.
-    package func publish(_ payload: [UInt8], to subject: [UInt8]) {
-        payload.withUnsafeBytes { payload in
-            subject.withUnsafeBytes {
-                outlet?.publish(NATSPublish(subject: $0, payload: payload), hops: 0)
-            }
-        }
     }
 }

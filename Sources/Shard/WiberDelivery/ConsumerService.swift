@@ -321,7 +321,7 @@ package final class ConsumerService: InterestOracle, TopicComponent {
                     )
                 )
                 let labels = [
-                    ("topic", groups[topic.slot].configuration.name.text),
+                    ("topic", groups[topic.slot].qualifiedName.description),
                     ("consumer", consumer.definition.configuration.name.text),
                 ]
                 pending[pending.count - 1].labels = labels

@@ -10,6 +10,7 @@ package import WiberRepair
 package import WiberReplica
 package import WiberShardContext
 package import WiberStorage
+package import WiberSubject
 package import WiberTransport
 
 /// The components that translate client protocols into calls to the broker.
@@ -32,6 +33,7 @@ package final class Frontend {
     package let jetStreamMonitor: JetStreamMonitor
     private let nats: NATSFrontend
     private let outlet: NATSOutlet
+    private let bridge: AccountBridge
     private let meter: SessionMeter
     private let history: HistoryReader
     private let requests: LineRequests
@@ -68,9 +70,11 @@ package final class Frontend {
         clients = transport.clients
         groups = replicas.groups
         self.consumers = consumers
-        sessions = SessionTable(lower)
-        router = NATSRouter(lower, sessions, seed: seed)
-        outlet = NATSOutlet(lower, sessions, router)
+        sessions = SessionTable(lower, seed: seed)
+        router = NATSRouter(lower, sessions)
+        bridge = AccountBridge(lower, router)
+        router.bridge = bridge
+        outlet = NATSOutlet(sessions, router)
         consumers.output.outlet = outlet
         announcer = InfoAnnouncer(lower, router)
         nats = NATSFrontend(lower, sessions, router, announcer)
@@ -91,6 +95,9 @@ package final class Frontend {
         }
         gate.expel = { [unowned self] in closeSession($0, $1) }
         review.expel = gate.expel
+        bridge.store = { [unowned nats] in nats.store($0, in: $1, from: $2) }
+        bridge.reach = { [unowned outlet] in outlet.reach(of: $0, $1, in: $2, followsLinks: false) }
+        bridge.reload()
     }
 
     // MARK: Connections
@@ -214,7 +221,7 @@ package final class Frontend {
     private func closeSession(_ connection: ConnectionID, _ reason: CloseReason? = nil) {
         guard let session = sessions[connection] else { return }
         monitor.rememberClosed(session, reason)
-        sessions.clientMemory.close(session.account)
+        sessions.clientMemory.close(session.ledger)
         gate.closed(connection)
         nats.closed(connection)
         sessions.remove(connection)
@@ -293,6 +300,7 @@ package final class Frontend {
             shed(session)
         }
         nats.sweep()
+        bridge.sweep()
         proxy.sweep()
         lines.sweep()
     }
@@ -309,8 +317,17 @@ package final class Frontend {
         gate.authenticated(connection, verdict)
     }
 
-    /// Applies reloaded users, also to the clients that are already connected.
-    package func reload(_ policy: AccessPolicy) { review.reload(policy) }
+    /// Applies reloaded users and accounts, also to the clients that are already connected.
+    package func reload(_ policy: AccessPolicy) {
+        shard.reload(policy.accounts)
+        bridge.reload()
+        review.reload(policy)
+    }
+
+    /// Replaces the subject mappings of the global account.
+    package func reload(_ mappings: [SubjectMapping]) {
+        sessions.spaces.global.mapper.reload(mappings)
+    }
 
     /// Ends the text subscriptions that a change of a topic's subjects makes forbidden.
     package func topicsChanged() { review.topicsChanged() }
@@ -344,7 +361,7 @@ package final class Frontend {
             shard.emit(.write(session.connection, session.shed()))
             shard.emit(.close(session.connection, reason: CloseReason.clientMemory.rawValue))
         }
-        if session.account.hasBacklog { shard.emit(.abort(session.connection)) }
+        if session.ledger.hasBacklog { shard.emit(.abort(session.connection)) }
         closeSession(session.connection, .clientMemory)
     }
 
@@ -352,7 +369,7 @@ package final class Frontend {
 
     /// Starts the subscriptions that waited for a topic to be created.
     package func startWaitingSubscriptions(_ slot: GroupSlot) {
-        for (connection, options) in subscriptions.waiting.take(groups[slot].nameBytes) {
+        for (connection, options) in subscriptions.waiting.take(groups[slot].qualifiedName) {
             sessions[connection]?.subscribedTopics.insert(groups[slot].id)
             var start = options
             start.from = options.from ?? Sequence(1)
@@ -395,8 +412,10 @@ package final class Frontend {
     /// The topic that stores the publishes to a literal subject, after any mapping.
     ///
     /// - Returns: `nil` unless the same topic captures every destination.
-    package func topicName(storing subject: String) -> ByteString? {
-        let names = Set(sessions.mapper.destinations(of: subject).map(listing.topicName))
+    package func topicName(storing subject: String, in account: AccountName) -> ByteString? {
+        let subjects =
+            sessions.spaces.existing(account)?.mapper.destinations(of: subject) ?? [subject]
+        let names = Set(subjects.map { listing.topicName(capturing: $0, in: account) })
         return names.count == 1 ? names.first ?? nil : nil
     }
 
@@ -414,6 +433,7 @@ package final class Frontend {
     package var metrics: [Metric] {
         [
             sessions.metrics, router.metrics, subscriptions.metrics, proxy.metrics, history.metrics,
+            bridge.metrics,
         ].flatMap { $0 }
     }
 }

@@ -42,7 +42,7 @@ package final class APIGateway {
         guard reply.starts(with: Self.prefix) else { return false }
         let numbers = reply.dropFirst(Self.prefix.count).split(separator: UInt8(ascii: "."))
             .compactMap { UInt64(String(decoding: $0, as: UTF8.self)) }
-        guard numbers.count == 2 else { return true }
+        guard numbers.count == 2 else { return false }  // It is the reply of an imported service.
         let response = GatewayResponse(token: numbers[1], json: json)
         if NodeID(numbers[0]) == shard.selfID {
             receive(response)

@@ -4,6 +4,8 @@ import WiberJetStream
 /// A JSON request to the JetStream API, copied from the client's input.
 struct APIRequest {
     let endpoint: Endpoint
+    /// The account in which the request is performed and answered.
+    let account: AccountName
     /// The stream in the subject, or empty.
     let stream: ByteString
     /// The consumer in the subject, or empty.
@@ -18,10 +20,14 @@ struct APIRequest {
     /// Messages from this sequence on were published after the request.
     var horizon = Sequence.zero
 
+    /// The identity of the stream in the subject.
+    var topic: TopicName { TopicName(stream, in: account) }
+
     /// An estimate of the memory that the request uses while it waits, in bytes.
     var byteCount: Int { 512 + 2 * (reply?.count ?? 0) + filter.utf8.count + payload.count }
 
-    init(_ subject: JetStreamSubject, _ message: NATSPublish) {
+    init(_ subject: JetStreamSubject, _ message: NATSPublish, in account: AccountName) {
+        self.account = account
         endpoint = subject.endpoint
         stream = ByteString(bytes: subject.stream)
         consumer = ByteString(bytes: subject.consumer)

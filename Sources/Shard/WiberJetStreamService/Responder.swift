@@ -14,10 +14,14 @@ final class Responder {
     /// Gives the large responses their turn.
     let scheduler: ResponseScheduler
 
+    /// The numbers of requests that this node has answered, and of those that failed, by account.
+    private(set) var counts: [AccountName: (total: UInt64, errors: UInt64)] = [:]
+
     /// The number of requests that this node has answered.
-    private(set) var requestCount: UInt64 = 0
+    var requestCount: UInt64 { counts.values.reduce(0) { $0 + $1.total } }
+
     /// The number of those that ended with an error.
-    private(set) var errorCount: UInt64 = 0
+    var errorCount: UInt64 { counts.values.reduce(0) { $0 + $1.errors } }
 
     init(_ shard: ShardContext, _ output: ClientOutput, _ gateway: APIGateway) {
         work = shard.work
@@ -44,8 +48,7 @@ final class Responder {
         guard json.count <= RoutedMessage.bodyBytesMax else {
             return fail(request, .responseTooLarge(json.count))
         }
-        requestCount += 1
-        send(json, to: request.reply)
+        send(json, to: request.reply, in: request.account)
     }
 
     /// Returns whether `client_memory` can take a message of `length` bytes in base64.
@@ -57,28 +60,26 @@ final class Responder {
     func mayRespond(to request: APIRequest, length: Int) -> Bool {
         length <= MessageSize.large
             || !work.isExhausted && hasSpace(for: length)
-                && request.reply.map { output.reach(of: $0) } != .congested
+                && request.reply.map { output[request.account].reach(of: $0) } != .congested
     }
 
     /// Answers a request with the stored message that `body` writes, which has `length` bytes.
     func respond(to request: APIRequest, length: Int, _ body: (inout JSONWriter) -> Void) {
         if length > MessageSize.large { work.charge(bytes: max(length, work.budget)) }
-        requestCount += 1
-        send(APIResponse.success(request.endpoint, body), to: request.reply)
+        send(APIResponse.success(request.endpoint, body), to: request.reply, in: request.account)
     }
 
     /// Answers a request with an error.
     func fail(_ request: APIRequest, _ error: APIError) {
-        fail(request.endpoint, reply: request.reply, error)
+        fail(request.endpoint, reply: request.reply, in: request.account, error)
     }
 
     /// Sends an error to `reply`; `endpoint` is `nil` if the subject addressed none.
-    func fail(_ endpoint: Endpoint?, reply: [UInt8]?, _ error: APIError) {
-        requestCount += 1
-        errorCount += 1
+    func fail(_ endpoint: Endpoint?, reply: [UInt8]?, in account: AccountName, _ error: APIError) {
+        counts[account, default: (0, 0)].errors += 1
         let json = APIResponse.failure(endpoint, error)
         work.charge(formatted: json.count)
-        send(json, to: reply)
+        send(json, to: reply, in: account)
     }
 
     /// Refuses a request with `error`, or a pull or a direct get with `status`.
@@ -88,48 +89,55 @@ final class Responder {
     func refuse(
         _ message: NATSPublish,
         _ endpoint: Endpoint,
+        in account: AccountName,
         _ error: APIError,
         or status: ConsumerStatus
     ) {
         let reply = message.reply.map { Array($0) }
         guard endpoint.isDataPath || endpoint == .directGet else {
-            return fail(endpoint, reply: reply, error)
+            return fail(endpoint, reply: reply, in: account, error)
         }
         guard let reply else { return }
         if status == .noResponders {
-            output.sendNoResponders(for: message)
+            output[account].sendNoResponders(for: message)
         } else if endpoint == .pull {
-            output.send(status, to: reply)
+            output[account].send(status, to: reply)
         } else if endpoint == .directGet {
             let status: DirectGetStatus =
                 status == .apiLevelRequired
                 ? .apiLevelRequired : error == .tooManyRequests ? .tooManyRequests : .unavailable
-            output.send(headers: status.headers, to: reply)
+            output[account].send(headers: status.headers, to: reply)
         }
     }
 
     /// Refuses a request that the user's permissions forbid, with the code 403.
-    func refuse(_ message: NATSPublish, _ endpoint: Endpoint, _ reason: Forbidden) {
+    func refuse(
+        _ message: NATSPublish,
+        _ endpoint: Endpoint,
+        in account: AccountName,
+        _ reason: Forbidden
+    ) {
         let reply = message.reply.map { Array($0) }
         guard endpoint.isDataPath || endpoint == .directGet else {
-            return fail(endpoint, reply: reply, reason.apiError)
+            return fail(endpoint, reply: reply, in: account, reason.apiError)
         }
         guard let reply else { return }
         // The description of a status has no final period.
-        output.send(
+        output[account].send(
             headers: Array("NATS/1.0 403 \(reason.text.dropLast())\r\n\r\n".utf8),
             to: reply
         )
     }
 
     /// Publishes an advisory, at most once.
-    func announce(_ json: [UInt8], on subject: String) {
-        output.publish(json, to: Array(subject.utf8))
+    func announce(_ json: [UInt8], on subject: String, in account: AccountName) {
+        output[account].publish(json, to: Array(subject.utf8))
     }
 
-    private func send(_ json: [UInt8], to reply: [UInt8]?) {
+    private func send(_ json: [UInt8], to reply: [UInt8]?, in account: AccountName) {
+        counts[account, default: (0, 0)].total += 1
         guard let reply, !gateway.takeResponse(json, to: reply) else { return }
-        output.send(payload: json, to: reply)
+        output[account].send(payload: json, to: reply)
     }
 }
 

@@ -49,7 +49,8 @@ final class ResponseScheduler {
     func submit(_ request: APIRequest, keeping bytes: Int = 0, _ job: @escaping Job) {
         guard !isRunning else { return job(true) }
         let reply = request.reply ?? []
-        let key = Array(reply.prefix(reply.lastIndex(of: UInt8(ascii: ".")) ?? reply.count))
+        let inbox = reply.prefix(reply.lastIndex(of: UInt8(ascii: ".")) ?? reply.count)
+        let key = request.account.utf8 + [UInt8(ascii: " ")] + Array(inbox)
         shard.work.perform(.responses) {
             guard clients[key] != nil || !mayRun else { return run(job) }
             let client = clients[key] ?? Client(key: key)

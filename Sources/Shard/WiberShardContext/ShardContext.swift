@@ -1,3 +1,4 @@
+package import WiberAuth
 package import WiberBase
 package import WiberLog
 package import WiberTopic
@@ -19,6 +20,8 @@ package final class ShardContext {
     package private(set) var serverID = ""
 
     @exclusivity(unchecked) package private(set) var limits: NodeLimits
+    /// The accounts that are in force.
+    package private(set) var accounts: AccountTable
     /// This node's number, which changes only when a new node joins a cluster.
     @exclusivity(unchecked) package private(set) var selfID: NodeID
     /// The seeded random source, whose draws must keep their order for a simulation to replay.
@@ -55,6 +58,7 @@ package final class ShardContext {
     ) {
         self.configuration = configuration
         self.limits = limits
+        accounts = configuration.access.accounts
         self.digester = digester
         self.time = time
         now = time.now
@@ -84,6 +88,9 @@ package final class ShardContext {
         limits.clients = clientLimits
         limits.reloadedAt = now
     }
+
+    /// Replaces the accounts.
+    package func reload(_ new: AccountTable) { accounts = new }
 
     /// Sets ``isLameDuck`` for the rest of the process.
     package func markLameDuck() { isLameDuck = true }

@@ -103,8 +103,13 @@ enum FrameSamples {
     }
 
     private static let interest = [
-        InterestChange(isWanted: true, subject: Array("a.*".utf8), queue: nil),
-        InterestChange(isWanted: false, subject: Array("b.>".utf8), queue: Array("q".utf8)),
+        InterestChange(isWanted: true, subject: Array("a.*".utf8), queue: nil, in: .global),
+        InterestChange(
+            isWanted: false,
+            subject: Array("b.>".utf8),
+            queue: Array("q".utf8),
+            in: .system
+        ),
     ]
 
     static func report(replicas: Int) -> TopicReport {

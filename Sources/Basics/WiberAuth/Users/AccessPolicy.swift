@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// The users of a node, which a reload replaces as a whole.
+/// The users and accounts of a node, which a reload replaces as a whole.
 public struct AccessPolicy: Equatable, Sendable {
     /// The bytes that a connection may send before it has authenticated.
     public static let unauthenticatedBytesMax = 4 << 10
@@ -11,6 +11,8 @@ public struct AccessPolicy: Equatable, Sendable {
     ///
     /// It equals ``isEnabled``, unless users exist only to confine some clients of an open server.
     public var protectsData: Bool
+    /// The accounts, which are the same on all ports.
+    public var accounts = AccountTable()
     /// The users, in the order of the file.
     public let users: [User]
     /// The user of the client connections that present no credentials (`no_auth_user`).
@@ -44,8 +46,14 @@ public struct AccessPolicy: Equatable, Sendable {
     /// The same users and timeout with another `no_auth_user`; `nil` if no user has that name.
     public func replacingAnonymousUser(with name: String) -> AccessPolicy? {
         var policy = AccessPolicy(users: users, anonymousUser: name)
-        policy.timeout = timeout
+        (policy.timeout, policy.accounts) = (timeout, accounts)
         return policy.anonymousUser == nil ? nil : policy
+    }
+
+    /// Whether a user's role covers the nodes and all accounts, and not only the user's own account.
+    public func overseesCluster(_ user: User) -> Bool {
+        !accounts.hasTenants || user.account == accounts.system
+            || user.account.isGlobal && user.role == .admin
     }
 
     /// The user with this name.

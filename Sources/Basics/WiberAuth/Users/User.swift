@@ -18,6 +18,8 @@ public struct User: Equatable, Sendable {
 
     /// The unique name that appears in logs and monitoring.
     public var name: ByteString
+    /// The account whose subjects and topics the user has.
+    public var account: AccountName
     /// How a client logs in.
     public var proof: Proof
     /// The access to the HTTP API and the console; `nil` for none.
@@ -32,8 +34,10 @@ public struct User: Equatable, Sendable {
         name: some UTF8Text,
         proof: Proof,
         role: Role? = nil,
-        permissions: Permissions? = nil
+        permissions: Permissions? = nil,
+        account: AccountName = .global
     ) {
+        self.account = account
         self.name = ByteString(name)
         self.proof = proof
         self.role = role

@@ -17,7 +17,7 @@ public enum DelayQueue {
     public static func configuration(for target: TopicConfiguration) -> TopicConfiguration {
         var queue = TopicConfiguration(name: name(for: target.name), replicas: target.replicas)
         queue.description = "Delayed messages of topic \(target.name)."
-        queue.subjects = []
+        (queue.account, queue.subjects) = (target.account, [])
         inherit(from: target, into: &queue)
         queue.stream.overhead = target.stream.overhead
         queue.stream.retentionPolicy = .workQueue

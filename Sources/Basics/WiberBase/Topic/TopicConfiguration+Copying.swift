@@ -44,6 +44,8 @@ extension TopicConfiguration {
         public var name: ByteString
         /// The name of the remote that has the topic; empty for this cluster (decision 66).
         public var remote: ByteString = ""
+        /// The prefix of an imported JetStream API that has the topic; empty if there is none.
+        public var importPrefix: ByteString = ""
         /// The first sequence to copy; 0 for the oldest message.
         public var startSequence: UInt64 = 0
         /// The time of the first message to copy, unless there is a start sequence; zero for any.
@@ -58,10 +60,26 @@ extension TopicConfiguration {
         /// Creates an origin whose messages are all copied.
         public init(name: ByteString = "") { self.name = name }
 
-        /// Whether the topic is in another cluster.
-        public var isRemote: Bool { !remote.isEmpty }
+        /// Whether the topic is in another cluster or another account.
+        public var isRemote: Bool { !remote.isEmpty || !importPrefix.isEmpty }
+
+        /// The value of `external.api`; empty if the topic is in the same account.
+        ///
+        /// `$JS.<name>.API` names a remote, unless the account imports an API with that prefix.
+        public var apiPrefix: ByteString {
+            get { remote.isEmpty ? importPrefix : "$JS.\(remote).API" }
+            set {
+                let tokens = newValue.utf8.split(separator: UInt8(ascii: ".")).map {
+                    ByteString(bytes: $0)
+                }
+                let isDomain =
+                    tokens.count == 3 && tokens[0] == "$JS" && tokens[2] == "API"
+                    && TopicConfiguration.isPlainName(tokens[1].utf8)
+                (remote, importPrefix) = isDomain ? (tokens[1], "") : ("", newValue)
+            }
+        }
         /// The topic's name, which follows that of its remote and a slash if it has one.
-        public var fullName: ByteString { isRemote ? "\(remote)/\(name)" : name }
+        public var fullName: ByteString { isRemote ? "\(remote)\(importPrefix)/\(name)" : name }
 
         /// The rules of which a message must match one to be copied; there is at least one.
         ///
@@ -107,7 +125,7 @@ extension TopicConfiguration {
 
         /// The mirror's origin, or the sources.
         public var origins: [Origin] { mirror.map { [$0] } ?? sources }
-        /// The origins that are in this cluster.
+        /// The origins that are in the same cluster and account.
         public var localOrigins: [Origin] { origins.filter { !$0.isRemote } }
         /// Whether the topic is a mirror or has sources.
         public var hasOrigins: Bool { mirror != nil || !sources.isEmpty }

@@ -54,6 +54,8 @@ public struct TopicConfiguration: Equatable, Sendable {
         case count(Int)
     }
 
+    /// The account that owns the topic, which never changes.
+    public var account = AccountName.global
     /// The topic's name, which ``isValidName(_:)`` accepts.
     public var name: ByteString
     /// Free text for operators.
@@ -120,6 +122,15 @@ public struct TopicConfiguration: Equatable, Sendable {
         dedupKey = .id
         dedupWindow = 120_000_000_000
     }
+
+    /// Creates a topic of an account, with the defaults of ``init(name:replicas:)``.
+    public init(_ name: TopicName, replicas: Int) {
+        self.init(name: name.name, replicas: replicas)
+        account = name.account
+    }
+
+    /// The account and the name, which identify the topic in the cluster.
+    public var qualifiedName: TopicName { TopicName(name, in: account) }
 
     /// Clears the settings that hold only while a restore is in progress.
     public mutating func endRestore() { (isRestoring, restoringNode) = (false, nil) }

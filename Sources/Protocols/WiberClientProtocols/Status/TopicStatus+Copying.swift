@@ -25,7 +25,8 @@ extension TopicStatus {
             json.object { json in
                 json.field("kind", configuration.isMirror ? "mirror" : "source")
                 json.field("name", origin.name)
-                if origin.isRemote { json.field("remote", origin.remote) }
+                if !origin.remote.isEmpty { json.field("remote", origin.remote) }
+                if !origin.importPrefix.isEmpty { json.field("api", origin.importPrefix) }
                 json.array("rules", origin.rules) { json, rule in
                     json.object { write(rule, into: &$0) }
                 }

@@ -1,6 +1,7 @@
 import WiberBase
 import WiberJSON
 import WiberPeerProtocol
+import WiberSubject
 
 /// The JSON of transforms, republishing, mirrors and sources.
 enum CopyingFields {
@@ -25,20 +26,19 @@ enum CopyingFields {
         [Field("api", \.self, .text, .always)]
     )
 
-    /// The name of a remote as `{"api":"$JS.<remote>.API"}`, which clients write for a domain.
+    /// The prefix of another API as `{"api":"$JS.hub.API"}`, which clients also write for a domain.
     ///
-    /// The field `deliver` is ignored, because a remote is read without a consumer.
+    /// The field `deliver` is ignored, because an origin is read without a push consumer.
     private static let remote = FieldKind<ByteString> { json in
         guard let prefix = try FieldKind.object(external).read(&json), !prefix.isEmpty else {
             return nil
         }
-        let tokens = prefix.utf8.split(separator: UInt8(ascii: ".")).map { ByteString(bytes: $0) }
-        guard tokens.count == 3, tokens[0] == "$JS", tokens[2] == "API",
-            TopicConfiguration.isPlainName(tokens[1].utf8)
-        else { throw APIError.unsupported("an external.api other than $JS.<remote>.API") }
-        return tokens[1]
-    } write: { name, json in
-        json.object { external.write("$JS.\(name).API", into: &$0) }
+        guard prefix.utf8.count <= 255, prefix.utf8.withUnsafeBytes(Subject.isLiteral) else {
+            throw APIError.invalidStream("external.api must be a subject without wildcards")
+        }
+        return prefix
+    } write: { prefix, json in
+        json.object { external.write(prefix, into: &$0) }
     }
 
     private static let consumer = FieldTable(
@@ -54,7 +54,7 @@ enum CopyingFields {
             Field("opt_start_time", \.startTime, .time),
             Field("filter_subject", \.filter, .text),
             Field("subject_transforms", \.transforms, .list(.object(transform))),
-            Field("external", \.remote, remote),
+            Field("external", \.apiPrefix, remote),
             Field("consumer", \.consumer, .optional(.object(consumer))),
         ]
     )
@@ -88,7 +88,7 @@ enum CopyingFields {
         json.field("name", origin.name)
         if origin.isRemote {
             json.key("external")
-            remote.write(origin.remote, &json)
+            remote.write(origin.apiPrefix, &json)
         }
         json.field("lag", status.lag)
         let silence = now.rawValue - min(now, status.lastContact).rawValue
@@ -121,7 +121,8 @@ extension OriginStatus.Problem {
         case .kept: APIError(500, 10_111, text)
         case .consumerMissing: APIError(404, 10_014, text)
         case .consumerPolicy: APIError(400, isMirror ? 10_214 : 10_217, text)
-        case .consumerRefused, .consumerPaused, .unknownRemote, .denied: APIError(500, 10_045, text)
+        case .consumerRefused, .consumerPaused, .notImported, .unknownRemote, .denied:
+            APIError(500, 10_045, text)
         }
     }
 }

@@ -127,7 +127,7 @@ package struct NodeRoutes: Sendable {
             let limit = parameters["limit"].map({ UInt32($0) }) ?? .max
         else { return .error(.badRequest, "Invalid `limit` or `offset`: expected a whole number.") }
         let page = try await host.inspect { core in
-            core.topicsPage(search: search, offset: Int(offset), limit: Int(limit))
+            core.topicsPage(in: .global, search: search, offset: Int(offset), limit: Int(limit))
         }
         var response = Response.json(page.json)
         if let name = HTTPField.Name("X-Total-Count") { response.headers[name] = "\(page.total)" }
@@ -163,11 +163,15 @@ extension ShardHost {
         _ name: String,
         _ body: ([UInt8]) async throws -> Response
     ) async throws -> Response {
-        if let json = try await inspect({ $0.topicJSON(name) }) { return try await body(json) }
+        if let json = try await inspect({ $0.topicJSON(TopicName(name, in: .global)) }) {
+            return try await body(json)
+        }
         // It may have been created through another node just now.
         let outcome = try await administer(.confirmState)
         guard outcome == .done else { return AdminRoutes.response(outcome) }
-        if let json = try await inspect({ $0.topicJSON(name) }) { return try await body(json) }
+        if let json = try await inspect({ $0.topicJSON(TopicName(name, in: .global)) }) {
+            return try await body(json)
+        }
         return .error(.notFound, "The topic does not exist. GET /api/topics lists all topics.")
     }
 }

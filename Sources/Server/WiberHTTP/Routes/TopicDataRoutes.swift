@@ -106,10 +106,14 @@ struct TopicDataRoutes: Sendable {
         }
         let wanted = message.subject
         let subject = try await host.inspect { core -> String? in
-            guard let subject = wanted ?? core.defaultSubject(ofTopic: topic)?.text else {
+            guard
+                let subject = wanted
+                    ?? core.defaultSubject(ofTopic: TopicName(topic, in: .global))?.text
+            else {
                 return nil
             }
-            return core.topicName(capturing: subject) == ByteString(topic) ? subject : nil
+            return core.topicName(capturing: subject, in: .global) == ByteString(topic)
+                ? subject : nil
         }
         guard let subject, SubjectFilter(subject)?.isLiteral == true, subject.utf8.count <= 255
         else {

@@ -1,11 +1,15 @@
 import NIOCore
+public import WiberBase
 import WiberNode
 public import WiberShardContext
 
 /// Passes operator commands to the shard.
 extension ShardHost {
     /// Submits a command to the shard and waits for its outcome, which is a refusal at shutdown.
-    public func administer(_ command: AdminCommand) async throws -> AdminOutcome {
+    public func administer(
+        _ command: AdminCommand,
+        in account: AccountName = .global
+    ) async throws -> AdminOutcome {
         let promise = loop.makePromise(of: AdminOutcome.self)
         loop.execute {
             guard !self.isEnding else {
@@ -14,7 +18,7 @@ extension ShardHost {
             let token = self.nextCommand
             self.nextCommand += 1
             self.commands[token] = promise
-            self.handle(.admin(token, command))
+            self.handle(.admin(token, command, in: account))
         }
         return try await promise.futureResult.get()
     }

@@ -132,7 +132,7 @@ package final class Archiver {
         shard.trace(
             .warning,
             "retention paused: topic needs an archive; set `archive` on this node",
-            [("topic", groups[slot].configuration.name)]
+            [("topic", groups[slot].qualifiedName)]
         )
     }
 

@@ -108,6 +108,14 @@ package final class Backups {
 
     // MARK: - Sessions
 
+    /// Returns whether a session exists, and reads a topic of another account than this one.
+    ///
+    /// The session of a deleted topic belongs to no account.
+    func isForeign(_ session: UInt64, to account: AccountName) -> Bool {
+        sessions[session].map { groups.slotOfGroup[$0.group].map { groups[$0].account } != account }
+            ?? false
+    }
+
     /// Returns whether a backup of the topic is in progress.
     package func isBackedUp(_ group: GroupID) -> Bool {
         sessions.values.contains { $0.group == group }

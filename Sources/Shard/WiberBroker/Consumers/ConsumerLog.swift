@@ -209,7 +209,9 @@ package final class ConsumerLog: TopicComponent {
             try states[slot].replayed.apply(chunk)
         } catch {
             // All replicas skip the same records, so they still agree.
-            let metadata = [("topic", groups[slot].configuration.name), ("error", "\(error)")]
+            let metadata: [(String, any UTF8Text)] = [
+                ("topic", groups[slot].qualifiedName.description), ("error", "\(error)"),
+            ]
             shard.trace(.error, "ignoring an invalid consumer state entry", metadata)
         }
     }

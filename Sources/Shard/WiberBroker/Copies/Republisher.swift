@@ -10,7 +10,7 @@ package final class Republisher {
     private let groups: GroupTable
     private let topics: TopicWriter
     /// Publishes a message that has been republished `hops` times, which a topic may capture.
-    package var publish: (NATSPublish, _ hops: UInt8) -> Void = { _, _ in }
+    package var publish: (NATSPublish, AccountName, _ hops: UInt8) -> Void = { _, _, _ in }
 
     /// The number of times that a message is republished, which ends a loop through several topics.
     private static let hopsMax = 8
@@ -113,7 +113,7 @@ package final class Republisher {
                 payload: isHeadersOnly ? .init(start: nil, count: 0) : body.payload
             )
             outgoing.headers = UnsafeRawBufferPointer(rebasing: bytes[target.count...])
-            publish(outgoing, body.hops + 1)
+            publish(outgoing, groups[slot].account, body.hops + 1)
         }
     }
 }

@@ -66,8 +66,8 @@ package final class MessageReader {
     // MARK: - Starting and ending lookups
 
     /// Starts a lookup in the named topic for the admin command `token`.
-    func begin(_ token: UInt64, _ name: String, _ query: MessageQuery) {
-        guard let slot = groups.slotOfName[Array(name.utf8)] else {
+    func begin(_ token: UInt64, _ name: String, in account: AccountName, _ query: MessageQuery) {
+        guard let slot = groups.slot(named: name.utf8, in: account) else {
             let text = "Topic '\(name)' does not exist. Run `wiber topic ls` to list the topics."
             return shard.finishCommand(token, .missing(text))
         }

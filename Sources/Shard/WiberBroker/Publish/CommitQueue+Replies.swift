@@ -32,8 +32,7 @@ extension CommitQueue {
             return .stamped(result.first, isDuplicate: result.outcome == .duplicate, stamp)
         }
         // A delay queue applies the rules of its target.
-        let target = groups[slot].configuration.delayTarget.flatMap { groups.slotOfName[$0.utf8] }
-        return reply(result, count, about: target ?? slot)
+        return reply(result, count, about: groups.delayTarget(of: slot) ?? slot)
     }
 
     private func reply(_ result: ForwardRun, _ count: UInt32, about slot: GroupSlot) -> PublishReply

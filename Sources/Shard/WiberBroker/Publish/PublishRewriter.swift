@@ -218,9 +218,7 @@ final class PublishRewriter {
     ) throws(PublishRefusal) -> Rewrite {
         let body = publish.body
         guard publish.options.has(.delay), body.internalID == nil, let subject = body.subject,
-            let target = groups[slot].configuration.delayTarget.flatMap({
-                groups.slotOfName[$0.utf8]
-            })
+            let target = groups.delayTarget(of: slot)
         else { throw DelayRules.refusal("publish it to a subject of its topic, with Wiber-Delay") }
         var usage = groups.withTopic(slot) { $0.admittedUsage }
         if !groups[target].configuration.quota.isUnlimited, let report = reports.current(target) {

@@ -85,7 +85,10 @@ extension Publisher {
         removeForward(reply.request)
         switch reply.status {
         case .stored where forward.batch.isRequests: break
-        case .diskFull where forward.batch.isRequests: refuse(requests: forward.batch)
+        case .diskFull where forward.batch.isRequests:
+            if let slot = groups.slotOfGroup[forward.group] {
+                refuse(requests: forward.batch, slot)
+            }
         case .stored:
             let total = reply.runs.reduce(0) { $0 + UInt64($1.count) }
             guard total == UInt64(forward.batch.count),

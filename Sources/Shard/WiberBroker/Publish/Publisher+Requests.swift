@@ -9,7 +9,7 @@ package protocol RequestHandler: AnyObject {
     /// Performs a request as the leader of the topic at `slot`.
     func perform(_ request: NATSPublish, _ slot: GroupSlot)
     /// Tells the client that no leader has received a request, or that the topic was deleted.
-    func refuse(_ request: NATSPublish, isTopicDeleted: Bool)
+    func refuse(_ request: NATSPublish, in account: AccountName, isTopicDeleted: Bool)
     /// Returns what to send again for a request that a leader may or may not have performed.
     func repetition(of request: NATSPublish) -> NATSPublish?
     /// Called before requests leave for another node, which must know the client's subscriptions.
@@ -40,7 +40,7 @@ extension Publisher {
     /// Adds a request to the topic's outbox, even if this node could perform it now.
     package func enqueue(request: NATSPublish, _ slot: GroupSlot) {
         guard !groups[slot].isLost, enqueueUntracked(request.body, isRequest: true, slot) else {
-            requestHandler?.refuse(request, isTopicDeleted: false)
+            requestHandler?.refuse(request, in: groups[slot].account, isTopicDeleted: false)
             return
         }
     }
@@ -84,8 +84,10 @@ extension Publisher {
     }
 
     /// Refuses a batch of requests that no leader has performed.
-    func refuse(requests batch: PublishBatch, isTopicDeleted: Bool = false) {
-        batch.visitRequests { requestHandler?.refuse($0, isTopicDeleted: isTopicDeleted) }
+    func refuse(requests batch: PublishBatch, _ slot: GroupSlot, isTopicDeleted: Bool = false) {
+        batch.visitRequests {
+            requestHandler?.refuse($0, in: groups[slot].account, isTopicDeleted: isTopicDeleted)
+        }
     }
 
     /// Returns the requests to send again from a forwarded batch that got no reply, if any.

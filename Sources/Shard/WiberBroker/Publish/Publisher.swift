@@ -355,7 +355,7 @@ package final class Publisher: TopicComponent {
             popOutbox(slot)
             if !batch.isRequests { counters.refusedWithoutLeader += UInt64(batch.count) }
             switch batch.target {
-            case .clients where batch.isRequests: refuse(requests: batch)
+            case .clients where batch.isRequests: refuse(requests: batch, slot)
             case .clients(let runs):
                 if idle.needsClaim(slot) {
                     commits.fail(runs, .noLeader, idle.unclaimedText(slot))
@@ -382,7 +382,8 @@ package final class Publisher: TopicComponent {
         while let batch = states[slot].outbox.first {
             popOutbox(slot)
             switch batch.target {
-            case .clients where batch.isRequests: refuse(requests: batch, isTopicDeleted: true)
+            case .clients where batch.isRequests:
+                refuse(requests: batch, slot, isTopicDeleted: true)
             case .clients(let runs): commits.fail(runs, .noTopic, text)
             case .peer(let node, let request):
                 commits.sendForwardReply(to: node, request, .notLeader, "", [])

@@ -30,7 +30,7 @@ package final class TimeEntryWriter: TopicComponent {
             shard.trace(
                 .error,
                 "topic timestamps are ahead of cluster time; check the clocks with `wiber time`",
-                [("topic", groups[slot].configuration.name), ("ahead_seconds", "\(seconds)")]
+                [("topic", groups[slot].qualifiedName), ("ahead_seconds", "\(seconds)")]
             )
         }
         guard isTimeEntryDue(slot) else { return }

@@ -33,7 +33,7 @@ package final class TopicAutoCreation {
     private let publisher: Publisher
 
     /// The topics that are being created, by name.
-    private var pendingTopics: [[UInt8]: PendingTopic] = [:]
+    private var pendingTopics: [TopicName: PendingTopic] = [:]
 
     init(_ lower: BrokerDependencies, _ publisher: Publisher) {
         shard = lower.shard
@@ -52,20 +52,20 @@ package final class TopicAutoCreation {
     /// Fails the reply `ticket` at once if a limit is reached, or if automatic creation is off and
     /// the caller has no `configuration` for the topic.
     package func waitForTopic(
-        _ name: [UInt8],
+        _ name: TopicName,
         _ connection: ConnectionID,
         _ body: MessageBody,
         at ticket: UInt64,
         configuration: TopicConfiguration? = nil
     ) {
         guard shard.configuration.autoCreateTopics || configuration != nil else {
-            let topic = ByteString(bytes: name)
+            let topic = name.name
             let text =
                 "Topic '\(topic)' does not exist, and auto_create_topics is off. "
                 + "Create it with `wiber topic add \(topic)`."
             return clients.fail(connection, ticket, .noTopic, text)
         }
-        if let text = placement.refusal(ofAnotherTopic: ByteString(bytes: name)) {
+        if let text = placement.refusal(ofAnotherTopic: name) {
             return clients.fail(connection, ticket, .limit, text)
         }
         guard pendingTopics[name] != nil || pendingTopics.count < shard.limits.pendingTopics else {
@@ -103,7 +103,7 @@ package final class TopicAutoCreation {
     }
 
     /// Queues the publishes that waited for a topic, in order.
-    package func topicCreated(_ name: [UInt8], _ slot: GroupSlot) {
+    package func topicCreated(_ name: TopicName, _ slot: GroupSlot) {
         guard let pending = pendingTopics.removeValue(forKey: name) else { return }
         var batch = PublishBatch(order: shard.token(), since: shard.now)
         for (connection, ticket, bytes) in pending.publishes {
@@ -122,13 +122,13 @@ package final class TopicAutoCreation {
     /// Repeats the requests for pending topics, and fails the publishes whose topic cannot be
     /// created.
     package func sweep() {
-        for name in pendingTopics.keys.sorted(by: { $0.lexicographicallyPrecedes($1) }) {
+        for name in pendingTopics.keys.sorted() {
             guard let pending = pendingTopics[name] else { continue }
             let failure: (code: ErrorCode, text: String)
             if publisher.refusesForFullDisk(GroupSlot.meta) {
                 failure = (.diskFull, publisher.fullDiskText(GroupSlot.meta))
             } else if let text = placement.refusal(
-                ofAnotherTopic: ByteString(bytes: name)
+                ofAnotherTopic: name
             ) {
                 failure = (.limit, text)
             } else if shard.now.since(pending.since) > peers.leaderWait {
@@ -150,19 +150,19 @@ package final class TopicAutoCreation {
     /// Asks the meta leader to create a topic, at most every 100 ms.
     ///
     /// The request is idempotent.
-    private func requestTopic(_ name: [UInt8]) {
+    private func requestTopic(_ name: TopicName) {
         guard let pending = pendingTopics[name], !publisher.refusesForFullDisk(GroupSlot.meta),
             pending.lastRequest == .zero
                 || shard.now.since(pending.lastRequest) > .milliseconds(100)
         else { return }
-        let text = ByteString(bytes: name)
+
         // Capturing `name.>` would turn requests to services below that name into stored messages.
-        var implicit = TopicConfiguration(name: text, replicas: meta.defaultReplicas)
-        implicit.subjects = [text]
+        var implicit = TopicConfiguration(name, replicas: meta.defaultReplicas)
+        implicit.subjects = [name.name]
         implicit.replicaGoal = .clusterDefault
         // A publish may arrive before the meta leader has created the configured topics.
         let topic =
-            shard.configuration.topics.first { $0.name == text } ?? pending.configuration
+            shard.configuration.topics.first { $0.qualifiedName == name } ?? pending.configuration
             ?? implicit
         if controller.requestTopic(topic) { pendingTopics[name]?.lastRequest = shard.now }
     }

@@ -73,7 +73,7 @@ package final class IdleExpiry: TopicComponent {
         let command = MetaCommand.expireTopic(groups[slot].id, ownClaim(slot))
         states[slot].claimRound &+= 1
         states[slot].lastRequest = shard.now
-        shard.trace(.info, "deleting idle topic", [("topic", groups[slot].configuration.name)])
+        shard.trace(.info, "deleting idle topic", [("topic", groups[slot].qualifiedName)])
         commands.send(command.encoded, .meta)
     }
 

@@ -217,7 +217,7 @@ package final class Relocator: TopicComponent {
         shard.trace(
             .warning,
             "old segments kept, because a message in them cannot be read",
-            [("topic", groups[slot].configuration.name)]
+            [("topic", groups[slot].qualifiedName)]
         )
     }
 

@@ -430,9 +430,9 @@ package final class CommandRouter {
     /// The reason why a new topic cannot be created on its chosen nodes, or `nil`.
     private func refusal(ofNew command: MetaCommand) -> String? {
         guard case .createTopic(let topic, let nodes) = command,
-            meta.state.group(named: topic.name) == nil
+            meta.state.group(named: topic.qualifiedName) == nil
         else { return nil }
-        return placement.refusal(ofAnotherTopic: topic.name)
+        return placement.refusal(ofAnotherTopic: topic.qualifiedName)
             ?? placement.refusal(ofNew: topic, on: nodes)
     }
 

@@ -40,7 +40,7 @@ package final class TopicSync {
     /// The configured topics that a user has deleted.
     ///
     /// They are not recreated automatically.
-    private(set) var deletedByCommand: Set<ByteString> = []
+    private(set) var deletedByCommand: Set<TopicName> = []
 
     init(_ lower: ClusterDependencies, _ meta: MetaStore) {
         shard = lower.shard
@@ -131,8 +131,8 @@ package final class TopicSync {
     // MARK: Configured topics
 
     /// Records the deletion of a topic, so that the configuration file does not recreate it.
-    package func noteDeleted(_ name: ByteString) {
-        if shard.configuration.topics.contains(where: { $0.name == name }) {
+    package func noteDeleted(_ name: TopicName) {
+        if shard.configuration.topics.contains(where: { $0.qualifiedName == name }) {
             deletedByCommand.insert(name)
         }
     }
@@ -149,8 +149,8 @@ package final class TopicSync {
     private var hasConfiguredTopics: Bool {
         meta.state.isFormed
             && shard.configuration.topics.allSatisfy { topic in
-                groups.slotOfName[Array(topic.name.utf8)] != nil
-                    || deletedByCommand.contains(topic.name)
+                groups.slotOfName[topic.qualifiedName] != nil
+                    || deletedByCommand.contains(topic.qualifiedName)
             }
     }
 
@@ -159,10 +159,12 @@ package final class TopicSync {
     /// The configuration file applies only when a topic is created, so later edits have no effect.
     private func warnOfIgnoredSettings() {
         for configured in shard.configuration.topics {
-            guard let id = meta.state.group(named: configured.name),
+            guard let id = meta.state.group(named: configured.qualifiedName),
                 let actual = meta.state.topic(id)?.configuration
             else {
-                if deletedByCommand.contains(configured.name) { warnOfDeleted(configured.name) }
+                if deletedByCommand.contains(configured.qualifiedName) {
+                    warnOfDeleted(configured.qualifiedName)
+                }
                 continue
             }
             var expected = configured
@@ -179,12 +181,12 @@ package final class TopicSync {
                 topic differs from the configuration, which applies only at creation; change it \
                 with `wiber topic edit`
                 """,
-                [("topic", configured.name)]
+                [("topic", configured.qualifiedName)]
             )
         }
     }
 
-    private func warnOfDeleted(_ topic: ByteString) {
+    private func warnOfDeleted(_ topic: TopicName) {
         shard.trace(
             .warning,
             """

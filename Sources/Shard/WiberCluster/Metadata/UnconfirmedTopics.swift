@@ -23,15 +23,19 @@ package struct UnconfirmedTopics {
         self.configured = configured
     }
 
-    /// The topic that captures `subject`, or an empty name if the node cannot rule one out.
+    /// The account's topic that captures `subject`, or an empty name if the node cannot rule one out.
     ///
     /// `isHeard` says that a subscriber got the message. Its reply must not be preceded by an
     /// error about a topic that probably does not exist.
-    package func name(capturing subject: UnsafeRawBufferPointer, isHeard: Bool) -> ByteString? {
+    package func name(
+        capturing subject: UnsafeRawBufferPointer,
+        in account: AccountName,
+        isHeard: Bool
+    ) -> ByteString? {
         guard inLog.isFormed else {
-            return configured.first { Self.captures($0, subject) }?.name
+            return configured.first { $0.account == account && Self.captures($0, subject) }?.name
         }
-        if let group = inLog.group(capturing: ByteString(bytes: subject)) {
+        if let group = inLog.group(capturing: ByteString(bytes: subject), in: account) {
             return inLog.topic(group)?.configuration.name
         }
         return isLogComplete || isHeard ? nil : ""

@@ -26,7 +26,7 @@ package final class TopicPlacement {
     /// Placing against it spreads the batch over the nodes.
     var plannedMeta: MetaState?
     /// The names of the topics that are waiting for eligible nodes, and have been logged as such.
-    package private(set) var unplacedTopics: Set<ByteString> = []
+    package private(set) var unplacedTopics: Set<TopicName> = []
 
     init(_ lower: ClusterDependencies, _ meta: MetaStore) {
         shard = lower.shard
@@ -61,11 +61,12 @@ package final class TopicPlacement {
     /// The reason why `max_topics` forbids a new topic, or `nil`.
     ///
     /// Configured topics are always allowed.
-    package func refusal(ofAnotherTopic name: ByteString) -> String? {
+    package func refusal(ofAnotherTopic name: TopicName) -> String? {
         let text = shard.limits.clients.refusal(
             ofTopicBeyond: (plannedMeta ?? meta.state).topicCount
         )
-        return text == nil || shard.configuration.topics.contains { $0.name == name } ? nil : text
+        return text == nil || shard.configuration.topics.contains { $0.qualifiedName == name }
+            ? nil : text
     }
 
     /// The reason why a topic cannot be created on `nodes`, or `nil`.
@@ -88,17 +89,17 @@ package final class TopicPlacement {
     /// Logs that a topic is waiting for eligible nodes, once until it is created.
     func noteUnplaced(_ topic: TopicConfiguration, _ reason: String) {
         guard unplacedTopics.count < Self.unplacedTopicsMax,
-            unplacedTopics.insert(topic.name).inserted
+            unplacedTopics.insert(topic.qualifiedName).inserted
         else { return }
         shard.trace(
             .warning,
             "topic waiting for eligible nodes",
-            [("topic", topic.name), ("why", reason)]
+            [("topic", topic.qualifiedName), ("why", reason)]
         )
     }
 
     /// Records that a topic no longer waits for eligible nodes.
-    func notePlaced(_ topic: TopicConfiguration) { unplacedTopics.remove(topic.name) }
+    func notePlaced(_ topic: TopicConfiguration) { unplacedTopics.remove(topic.qualifiedName) }
 
     /// Whether a node's disk is full or stalled.
     func cannotWrite(_ node: NodeID) -> Bool {

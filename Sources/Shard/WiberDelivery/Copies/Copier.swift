@@ -76,7 +76,7 @@ final class Copier: Job {
                 max(position.next, end.0), max(position.lastTime, end.1)
             )
         }
-        if origin.isRemote { remote = RemoteOrigin(created: position.origin) }
+
         if position.next > .zero { status.sequence = position.next.previous }
     }
 
@@ -117,6 +117,13 @@ final class Copier: Job {
     func receive(_ reply: OriginReply) {
         guard case .requesting(let request, let created) = phase else { return }
         if let problem = reply.problem { return pause(problem) }
+        // The import may have been withdrawn while the request waited for messages.
+        if origin.isRemote, remote == nil,
+            nameInCluster.flatMap({ groups.slotOfName[$0] }).map({ groups[$0].id })
+                != request.origin
+        {
+            return pause(.notImported)
+        }
         status.lastContact = shard.clock.estimate
         if request.from == .zero {
             begin(at: reply.next, of: request.origin, created: created)
@@ -156,7 +163,7 @@ final class Copier: Job {
         groups.markActive(slot)  // The next report of the topic has the news.
         guard let problem, problem != .unavailable else { return }
         let metadata: [(String, any UTF8Text)] = [
-            ("topic", groups[slot].configuration.name), ("origin", origin.fullName),
+            ("topic", groups[slot].qualifiedName), ("origin", origin.fullName),
             ("reason", problem.text),
         ]
         shard.trace(.warning, "copying has stopped", metadata)
@@ -165,9 +172,15 @@ final class Copier: Job {
     // MARK: Requesting
 
     private func request() {
-        if let remote { return request(from: remote) }
+        guard let name = nameInCluster else {
+            guard !origin.remote.isEmpty else { return pause(.notImported) }
+            let known = remote ?? RemoteOrigin(created: position.origin)
+            remote = known
+            return request(from: known)
+        }
+        remote = nil
         let cluster = context.lower.cluster
-        guard let originSlot = groups.slotOfName[Array(origin.name.utf8)],
+        guard let originSlot = groups.slotOfName[name],
             let created = cluster.meta.state.topic(groups[originSlot].id)?.created
         else { return pause(cluster.topicSync.areTopicsKnown ? .missing : .unavailable) }
         let id = groups[originSlot].id
@@ -178,6 +191,13 @@ final class Copier: Job {
         request.mayWait = status.lastContact > .zero && status.lag == 0 && status.problem == nil
         enter(.requesting(request, created: created))
         client.send(request, to: groups[originSlot].leader, for: self)
+    }
+
+    /// The origin in this cluster; `nil` if it is external, and the account does not import it.
+    private var nameInCluster: TopicName? {
+        let account = groups[slot].account
+        guard origin.isRemote else { return TopicName(origin.name, in: account) }
+        return shard.accounts.topic(for: origin, importedBy: account, shard.work)
     }
 
     private func request(from remote: RemoteOrigin) {
@@ -191,6 +211,7 @@ final class Copier: Job {
         )
         // A rejected stream is only watched, in case that another one replaces it.
         if remote.created != rejectedOrigin { read.created = remote.created }
+        read.account = groups[slot].account
         (read.lastTime, read.pace) = (position.lastTime, remote.pace)
         enter(.requesting(request, created: remote.created))
         client.remotes.send(read, for: self)
@@ -254,7 +275,7 @@ final class Copier: Job {
         }
         // A remote does not say whether it was restored, so only its later messages are copied.
         let isRestored =
-            origin.isRemote
+            remote != nil
             || groups.slotOfGroup[id].flatMap { groups[$0].configuration.restoredFrom } != nil
         position.origin = created
         position.next = max(start, Sequence(1))
@@ -326,7 +347,7 @@ final class Copier: Job {
             (position.next, position.lastTime) = (message.sequence.next, message.time)
         }
         // A promoted standby must not reuse the sequences of messages that the origin has deleted.
-        if case .done = outcome, isMirror, origin.isRemote {
+        if case .done = outcome, isMirror, remote != nil {
             outcome = writer.skip(to: reply.next, slot)
             groups.markDirty(slot)
         }
@@ -355,7 +376,7 @@ final class Copier: Job {
 
     private func store(_ message: Message) -> CopyWriter.Outcome {
         // A stored timestamp advances the clock of the whole cluster.
-        if isMirror, origin.isRemote, message.time > shard.clock.clientLimit.hlc {
+        if isMirror, remote != nil, message.time > shard.clock.clientLimit.hlc {
             return .refused(.future)
         }
         let size = message.body.payload.count + (message.body.headers?.count ?? 0)

@@ -64,8 +64,10 @@ final class CopyConsumers {
         guard request.from > .zero, stream.retentionPolicy != .limits || topic.count > 0 else {
             return nil
         }
-        guard let copy = groups.slotOfGroup[request.copy].map({ groups[$0].configuration.name })
+        guard let reader = groups.slotOfGroup[request.copy].map({ groups[$0].qualifiedName })
         else { return .unavailable }
+        let copy =
+            reader.account == topic.account ? reader.name : "\(reader.account)/\(reader.name)"
         // Any other copy would take delayed messages away from their topic.
         if stream.isDelayQueue,
             groups.slotOfGroup[request.copy].flatMap({ groups[$0].configuration.delayOrigin?.key })
@@ -125,9 +127,8 @@ final class CopyConsumers {
             guard settings.name.starts(with: Self.prefix),
                 let copy = settings.metadata[Self.copyKey]
             else { return false }
-            let origins = groups.slotOfName[Array(copy.utf8)].map {
-                groups[$0].configuration.allOrigins.filter { !$0.isRemote }
-            }
+            let origins = groups.slotOfName[TopicName(qualified: copy, default: topic.account)].map
+            { groups[$0].configuration.allOrigins }
             return origins?.contains { Self.name(copy: copy, key: $0.key) == settings.name } != true
         }
     }

@@ -27,7 +27,7 @@ package final class CopyService: TopicComponent {
         server = OriginServer(consumers)
         client = OriginClient(context, server)
         context.lower.broker.republisher.publish = { [output = context.output] in
-            output.outlet?.publish($0, hops: $1)
+            output.outlet?.publish($0, hops: $2, in: $1)
         }
         context.lower.cluster.reports.describeOrigins = { [unowned self] slot in
             copiers[slot]?.map(\.status) ?? []

@@ -166,7 +166,7 @@ final class DeadLetterCourier: Job {
     private var target: Result<GroupSlot, Obstacle> {
         let name = consumer.definition.configuration.deadLetterTopic ?? ""
         let text: String
-        if let slot = groups.slotOfName[Array(name.utf8)] {
+        if let slot = groups.slot(named: name.utf8, in: topic.account) {
             if slot == topic.slot {
                 // A restore under another name can cause this.
                 text = "Topic \(name) cannot be its own dead-letter topic. Choose another one."

@@ -14,6 +14,7 @@ final class DirectGet: Job {
     private let context: DeliveryContext
     private let groups: GroupTable
     private let group: GroupID
+    private let output: AccountOutput
     private let request: DirectGetRequest
     private let reply: [UInt8]
     /// The request as the client sent it, in case it must go on to the leader.
@@ -61,13 +62,14 @@ final class DirectGet: Job {
         _ request: DirectGetRequest,
         _ message: NATSPublish,
         reply: [UInt8],
-        group: GroupID,
+        group: Group,
         in service: DirectGets
     ) {
         self.service = service
         self.request = request
         self.reply = reply
-        self.group = group
+        self.group = group.id
+        output = service.context.output[group.account]
         context = service.context
         groups = context.lower.replicas.groups
         original = (Array(message.subject), Array(message.payload))
@@ -115,7 +117,7 @@ final class DirectGet: Job {
 
     /// Ends the request, with a status unless the last reply has been sent.
     func finish(_ status: DirectGetStatus?) {
-        if let status { context.output.send(headers: status.headers, to: reply) }
+        if let status { output.send(headers: status.headers, to: reply) }
         _ = service.reserve(-chargedBytes)
         (stage, search, unstarted, chargedBytes) = (.finished, nil, nil, 0)
         context.scheduler.cancel(self)
@@ -332,7 +334,7 @@ final class DirectGet: Job {
             reply.withUnsafeBytes { reply in
                 var outgoing = NATSPublish(subject: reply, payload: body.payload)
                 if !request.omitsHeaders { outgoing.headers = headers }
-                context.output.outlet?.send(outgoing, to: reply)
+                output.send(outgoing, to: reply)
             }
         }
         position.previous = message.sequence
@@ -343,7 +345,7 @@ final class DirectGet: Job {
 
     /// Returns whether the client can take a message, and otherwise waits for it or gives it up.
     private func isClientReady(for length: Int) -> Bool {
-        switch context.output.reach(of: reply) {
+        switch output.reach(of: reply) {
         case .open where context.output.hasSpace(for: length): return true
         case .none: finish(nil)
         case .open, .congested:

@@ -50,20 +50,26 @@ package final class DirectGets {
             groups[slot].nameBytes.isEqual(to: subject.stream)
                 ? groups[slot].configuration.stream.allowsDirectGet
                 : groups[slot].configuration.stream.copying.isMirrorDirect
-        else { return context.output.sendNoResponders(for: message) }
+        else { return context.output[groups[slot].account].sendNoResponders(for: message) }
         do {
             let request = try DirectGetRequest(
                 subject: subject.afterStream,
                 payload: message.payload
             )
             let id = groups[slot].id
-            let get = DirectGet(request, message, reply: Array(reply), group: id, in: self)
+            let get = DirectGet(
+                request,
+                message,
+                reply: Array(reply),
+                group: groups[slot],
+                in: self
+            )
             guard get.charge() else { return get.finish(.tooManyRequests) }
             let queue = queues[id] ?? DirectGetQueue(id, in: self)
             queues[id] = queue
             queue.add(get)
         } catch {
-            context.output.send(headers: error.headers, to: Array(reply))
+            context.output[groups[slot].account].send(headers: error.headers, to: Array(reply))
         }
     }
 

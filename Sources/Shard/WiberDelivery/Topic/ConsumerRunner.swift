@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 package import WiberConsumer
 import WiberJetStream
 import WiberPeerProtocol
@@ -16,6 +16,8 @@ package final class ConsumerRunner: Job {
     let number: UInt64
     /// The name in UTF-8.
     let nameBytes: [UInt8]
+    /// The account of the consumer's topic.
+    package var account: AccountName { topic.account }
     /// Whether the consumer is copied to the replicas' memory instead of being logged.
     package private(set) var isVolatile: Bool
 
@@ -108,8 +110,8 @@ package final class ConsumerRunner: Job {
         guard let reply else { return }
         if case .next(let request) = verdict { return pull(request, inbox: reply) }
         guard isKnown else { return }
-        if Mutant.ackConfirmedAtOnce.isOn { return context.output.send(to: reply) }
-        topic.whenCommitted([self]) { [output = context.output] isCommitted in
+        if Mutant.ackConfirmedAtOnce.isOn { return context.output[topic.account].send(to: reply) }
+        topic.whenCommitted([self]) { [output = context.output[topic.account]] isCommitted in
             if isCommitted { output.send(to: reply) }
         }
     }

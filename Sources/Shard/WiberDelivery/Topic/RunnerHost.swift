@@ -12,6 +12,7 @@ final class RunnerHost: DispatchHost {
     private let shard: ShardContext
     private let groups: GroupTable
     private let slot: GroupSlot
+    private let account: AccountName
     private let name: ByteString
     private let isVolatile: Bool
     private let ownSubject: [UInt8]
@@ -32,6 +33,7 @@ final class RunnerHost: DispatchHost {
         self.slot = slot
         shard = context.shard
         groups = context.lower.replicas.groups
+        account = groups[slot].account
         name = configuration.name
         isVolatile = configuration.isVolatile
         ownSubject = groups[slot].ownSubject
@@ -118,7 +120,7 @@ final class RunnerHost: DispatchHost {
     // MARK: The clients
 
     func reach(of subject: [UInt8], _ audience: Audience) -> Reach {
-        context.output.reach(of: subject, audience)
+        context.output[account].reach(of: subject, audience)
     }
 
     func hasSpace(forLarge message: Message) -> Bool {
@@ -137,7 +139,7 @@ final class RunnerHost: DispatchHost {
         to subject: [UInt8]
     ) -> Int {
         let size = withOutgoing(message, delivery, notes: notes) { outgoing in
-            context.output.outlet?.deliver(outgoing, to: subject)
+            context.output.outlet?.deliver(outgoing, to: subject, in: account)
         }
         sent = (sent.messages + 1, sent.again + (delivery.count > 1 ? 1 : 0), sent.bytes + size)
         return size
@@ -150,7 +152,7 @@ final class RunnerHost: DispatchHost {
             reply = FlowControlSubject.make(stream: stream, consumer: name, number: number)
         }
         let headers = status.headers(stream: stream, consumer: name)
-        context.output.send(headers: headers, reply: reply, to: subject)
+        context.output[account].send(headers: headers, reply: reply, to: subject)
         context.scheduler.charge(bytes: 512 + headers.count + subject.count)
     }
 
@@ -163,7 +165,7 @@ final class RunnerHost: DispatchHost {
             id: "\(shard.selfID)-\(String(shard.token(), radix: 36))",
             time: time
         )
-        context.output.publish(advisory.json, to: Array(advisory.subject.utf8))
+        context.output[account].publish(advisory.json, to: Array(advisory.subject.utf8))
     }
 
     /// Lends the NATS message for a delivery to `body`, and returns its size in bytes.

@@ -13,6 +13,7 @@ package final class TopicConsumers {
     let context: DeliveryContext
     private let groups: GroupTable
     let slot: GroupSlot
+    let account: AccountName
 
     private var consumers: [[UInt8]: ConsumerRunner] = [:]
     /// The consumers in the order of their arrival, including some that have ended.
@@ -47,6 +48,7 @@ package final class TopicConsumers {
     ) {
         self.context = context
         self.slot = slot
+        account = context.lower.replicas.groups[slot].account
         groups = context.lower.replicas.groups
         firstSequence = groups.withTopic(slot) { $0.firstSequence }
         let last = context.lower.broker.consumerLog.lastEntry(slot)

@@ -40,7 +40,9 @@ final class AccessReview {
                 case .inProcess:
                     identity.user.flatMap { old[$0.name] == policy[$0.name] ? $0 : nil }
                 }
-            guard user != nil || !policy.isEnabled else {
+            // A connection cannot take its subscriptions to another account.
+            guard user != nil || !policy.isEnabled, user?.account ?? .global == session.account
+            else {
                 revoke(session)
                 continue
             }
@@ -77,7 +79,7 @@ final class AccessReview {
         do {
             for group in topics.sorted() {
                 guard let slot = groups.slotOfGroup[group] else { continue }
-                try TopicAccess(permissions, groups)
+                try TopicAccess(permissions, groups, in: session.account)
                     .checkSubscription(to: groups[slot].configuration.name)
             }
         } catch {

@@ -66,19 +66,19 @@ final class BatchIntake {
     ) {
         let (group, inbox) = (groups[slot], reply.map { Array($0) } ?? [])
         guard group.configuration.stream.allowsAtomicBatches else {
-            return refuse(.atomicDisabled, to: inbox, group.id)
+            return refuse(.atomicDisabled, to: inbox, group.id, client)
         }
         let id = ByteString(bytes: NATSHeaders.bytes(of: "Nats-Batch-Id", in: body.headers) ?? [])
         let (key, batches) = (BatchKey(group: group.id, id: id), batches(of: client))
         switch batches.atomic.add(body, to: key, at: shard.now) {
-        case .staged: send([], to: inbox, group.id)
+        case .staged: send([], to: inbox, group.id, client)
         case .complete(let envelope):
             envelope.withPublish(of: envelope.count) {
                 submit($0, as: .atomic(key, reply: inbox), slot, client)
             }
         case .failed(let error, let detail, let reason):
             if let reason { announceAbandoned(key, reason: reason) }
-            refuse(error, detail, to: inbox, group.id)
+            refuse(error, detail, to: inbox, group.id, client)
         }
         router.hub.touch(client)
     }
@@ -95,7 +95,7 @@ final class BatchIntake {
             let (batch, subject) = try fastIngest(reply, body.headers, slot, batches)
             update(batch, client) { batch.receive(body, subject, reply: reply, at: shard.now) }
         } catch {
-            refuse(error, to: Array(reply), groups[slot].id)
+            refuse(error, to: Array(reply), groups[slot].id, client)
         }
     }
 
@@ -135,7 +135,7 @@ final class BatchIntake {
         change()
         batches.fastBytes += batch.byteCount - before
         if !batch.replies.isEmpty {
-            for reply in batch.replies { send(reply, to: batch.inbox, batch.key.group) }
+            for reply in batch.replies { send(reply, to: batch.inbox, batch.key.group, client) }
             batch.replies = []
         }
         guard !batch.hasEnded, let slot = groups.slotOfGroup[batch.key.group] else {
@@ -180,7 +180,8 @@ final class BatchIntake {
             case .fast(let batch): update(batch, client) { batch.complete(reply, at: shard.now) }
             case .atomic(let key, let inbox):
                 let json = json(of: reply, key)
-                if !json.isEmpty { send(json, to: inbox, key.group) }  // Unless it is unknown.
+                // An unknown outcome gets no reply.
+                if !json.isEmpty { send(json, to: inbox, key.group, client) }
             }
         }
     }
@@ -211,21 +212,23 @@ final class BatchIntake {
         _ error: FeatureError,
         _ detail: String = "",
         to inbox: [UInt8],
-        _ group: GroupID
+        _ group: GroupID,
+        _ client: NATSClient
     ) {
         let refusal = NATSWriter.Refusal(error, error.text(detail))
-        send(refusal.acknowledgement(name(of: group)), to: inbox, group)
+        send(refusal.acknowledgement(name(of: group)), to: inbox, group, client)
     }
 
-    private func send(_ payload: [UInt8], to inbox: [UInt8], _ group: GroupID) {
+    private func send(_ payload: [UInt8], to inbox: [UInt8], _ group: GroupID, _ client: NATSClient)
+    {
         let isSilent = groups.slotOfGroup[group].map { groups[$0].configuration.stream.sendsNoAcks }
-        if !inbox.isEmpty, isSilent != true { route(payload, to: inbox) }
+        if !inbox.isEmpty, isSilent != true { route(payload, to: inbox, in: client.space) }
     }
 
-    private func route(_ payload: [UInt8], to subject: [UInt8]) {
+    private func route(_ payload: [UInt8], to subject: [UInt8], in space: AccountSpace) {
         subject.withUnsafeBytes { subject in
             payload.withUnsafeBytes {
-                _ = router.routeOwn(NATSPublish(subject: subject, payload: $0))
+                _ = router.routeOwn(NATSPublish(subject: subject, payload: $0), in: space)
             }
         }
     }
@@ -250,6 +253,7 @@ final class BatchIntake {
     }
 
     private func announceAbandoned(_ key: BatchKey, reason: String) {
+        guard let slot = groups.slotOfGroup[key.group] else { return }
         let stream = name(of: key.group)
         let json = Advisory.json(
             type: "advisory.v1.stream_batch_abandoned",
@@ -262,6 +266,10 @@ final class BatchIntake {
             json.field("reason", reason)
         }
         guard !stream.isEmpty else { return }
-        route(json, to: Array("$JS.EVENT.ADVISORY.STREAM.BATCH_ABANDONED.".utf8) + stream.utf8)
+        route(
+            json,
+            to: Array("$JS.EVENT.ADVISORY.STREAM.BATCH_ABANDONED.".utf8) + stream.utf8,
+            in: router.hub.spaces[groups[slot].account]
+        )
     }
 }

@@ -125,14 +125,15 @@ package final class NATSMonitor {
 
     /// The JSON of `/subsz`, which describes the subscriptions and the match cache.
     package func subszJSON(_ query: MonitoringQuery) -> [UInt8] {
-        let fanout = router.hub.table.fanout
-        let lookups = router.hub.table.cacheHits &+ router.hub.table.cacheMisses
-        let hitRate = Double(router.hub.table.cacheHits) / Double(max(1, lookups))
+        let fanout = router.hub.spaces.global.table.fanout
+        let lookups =
+            router.hub.spaces.global.table.cacheHits &+ router.hub.spaces.global.table.cacheMisses
+        let hitRate = Double(router.hub.spaces.global.table.cacheHits) / Double(max(1, lookups))
         var json = JSONWriter()
         json.object { json in
             writeCommonFields(into: &json)
             json.field("num_subscriptions", UInt64(router.hub.subscriberCount))
-            json.field("num_cache", UInt64(router.hub.table.cacheCount))
+            json.field("num_cache", UInt64(router.hub.spaces.global.table.cacheCount))
             json.field("num_inserts", router.hub.inserted)
             json.field("num_removes", router.hub.removed)
             json.field("num_matches", lookups)
@@ -158,7 +159,7 @@ package final class NATSMonitor {
         guard let test = query.test else {
             return router.hub.clientSubscriptions(offset: query.offset, limit: query.limit)
         }
-        var table = router.hub.table
+        var table = router.hub.spaces.global.table
         let matches = test.withUnsafeBytes { table.match($0) }
         let all = (matches.plain + matches.queues.flatMap(\.members)).compactMap { id in
             router.hub[id].flatMap { $0.isOfClient ? $0 : nil }

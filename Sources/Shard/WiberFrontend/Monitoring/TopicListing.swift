@@ -31,13 +31,16 @@ package final class TopicListing {
         self.subscriptions = subscriptions
     }
 
-    /// The JSON of `/api/topics`: an array of all topics, sorted by name.
-    package func topicsJSON() -> [UInt8] { topicsPage(search: "", offset: 0, limit: .max).json }
+    /// The JSON of `/api/topics`: an array of an account's topics, sorted by name.
+    package func topicsJSON(in account: AccountName) -> [UInt8] {
+        topicsPage(in: account, search: "", offset: 0, limit: .max).json
+    }
 
     /// One page of the topics whose names contain `search`, as a JSON array sorted by name.
     ///
     /// The search is case-sensitive. `total` counts the matching topics on all pages.
     package func topicsPage(
+        in account: AccountName,
         search: String,
         offset: Int,
         limit: Int,
@@ -48,7 +51,8 @@ package final class TopicListing {
         for (slot, group) in zip(groups.indices, groups) where group.id != .meta && !group.isVacant
         {
             let name = group.nameBytes
-            guard name.indices.contains(where: { name[$0...].starts(with: wanted) }),
+            guard group.account == account,
+                name.indices.contains(where: { name[$0...].starts(with: wanted) }),
                 isVisible(slot)
             else {
                 continue
@@ -66,8 +70,8 @@ package final class TopicListing {
     }
 
     /// The topic that stores NATS publishes to a literal subject; `nil` if no topic captures it.
-    package func topicName(capturing subject: String) -> ByteString? {
-        let slot = meta.state.group(capturing: ByteString(subject))
+    package func topicName(capturing subject: String, in account: AccountName) -> ByteString? {
+        let slot = meta.state.group(capturing: ByteString(subject), in: account)
             .flatMap { groups.slotOfGroup[$0] }
         return slot.map { groups[$0].configuration.name }
     }
@@ -76,18 +80,18 @@ package final class TopicListing {
     ///
     /// - Returns: `nil` if the topic does not exist, or has only wildcard subjects that do not
     ///   match its name.
-    package func defaultSubject(ofTopic name: String) -> ByteString? {
-        guard let slot = groups.slotOfName[Array(name.utf8)] else { return nil }
+    package func defaultSubject(ofTopic name: TopicName) -> ByteString? {
+        guard let slot = groups.slotOfName[name] else { return nil }
         let topic = groups[slot].configuration
         // No group captures a subject with wildcards.
         return ([topic.ownSubject ?? topic.name] + topic.subjects).first {
-            meta.state.group(capturing: $0) == groups[slot].id
+            meta.state.group(capturing: $0, in: name.account) == groups[slot].id
         }
     }
 
     /// The JSON of `/api/topics/<name>`; `nil` if there is no such topic.
-    package func topicJSON(_ name: some UTF8Text) -> [UInt8]? {
-        guard let slot = groups.slotOfName[Array(name.utf8)] else { return nil }
+    package func topicJSON(_ name: TopicName) -> [UInt8]? {
+        guard let slot = groups.slotOfName[name] else { return nil }
         var json = JSONWriter()
         status(slot).write(into: &json)
         shard.work.charge(formatted: json.bytes.count)

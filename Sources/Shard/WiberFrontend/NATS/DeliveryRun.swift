@@ -57,14 +57,18 @@ struct DeliveryRun {
     }
 }
 
-/// Sends this node's own messages, and keeps a run open while they have the same receiver.
+/// Sends this node's own messages in one account, and keeps a run open for the same receiver.
 struct OwnSender {
     private let router: NATSRouter
+    let space: AccountSpace
     private var run: DeliveryRun?
     /// Whether a message was routed to a congested peer link.
     private(set) var hitCongestedLink = false
 
-    init(_ router: NATSRouter) { self.router = router }
+    init(_ router: NATSRouter, in space: AccountSpace) {
+        self.router = router
+        self.space = space
+    }
 
     /// The subscription of the open run.
     var receiver: SubscriptionID? { run?.id }
@@ -73,7 +77,7 @@ struct OwnSender {
     @inline(__always)
     mutating func reply(_ payload: UnsafeRawBufferPointer, to inbox: UnsafeRawBufferPointer) {
         let message = NATSPublish(subject: inbox, payload: payload)
-        send(message, by: nil, to: router.hub.table.onlyMatch(inbox))
+        send(message, by: nil, to: space.table.onlyMatch(inbox))
     }
 
     /// Sends a message that is routed by `target`, or by its subject if that is `nil`.
@@ -92,7 +96,9 @@ struct OwnSender {
             run = only.flatMap { DeliveryRun($0, from: nil, router) }
         }
         guard run != nil else {
-            if router.routeOwn(message, by: target).hitCongestedLink { hitCongestedLink = true }
+            if router.routeOwn(message, by: target, in: space).hitCongestedLink {
+                hitCongestedLink = true
+            }
             return
         }
         var fanOut = FanOut(message, by: target ?? message.subject)

@@ -1,7 +1,11 @@
-/// A subject, and the queue group if there is one.
+import WiberBase
+import WiberPeerProtocol
+
+/// A subject of an account, and the queue group if there is one.
 struct Interest: Hashable, Comparable {
     let subject: [UInt8]
     let queue: [UInt8]?
+    let account: AccountName
 
     /// An estimate of the memory that a client's subscription uses, in bytes.
     ///
@@ -13,7 +17,13 @@ struct Interest: Hashable, Comparable {
             + 128 * tokens
     }
 
+    /// The announcement of a new subscription, or of one that has ended, to the other nodes.
+    func change(isWanted: Bool) -> InterestChange {
+        InterestChange(isWanted: isWanted, subject: subject, queue: queue, in: account)
+    }
+
     static func < (one: Interest, other: Interest) -> Bool {
+        guard one.account == other.account else { return one.account < other.account }
         if one.subject != other.subject {
             return one.subject.lexicographicallyPrecedes(other.subject)
         }

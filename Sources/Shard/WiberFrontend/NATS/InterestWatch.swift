@@ -13,12 +13,13 @@ struct InterestWatch {
     private(set) var jetStreamCount = 0
 
     /// Records that a subscription was added (`step` 1) or removed (`step` -1).
-    mutating func record(_ subject: [UInt8], step: Int) {
+    mutating func record(_ subject: [UInt8], step: Int, in space: AccountSpace) {
         let first = subject.prefix { $0 != UInt8(ascii: ".") }
         if ["$JS", "*", ">"].contains(where: { first.elementsEqual($0.utf8) }) {
             jetStreamCount += step
         }
-        guard let count = changes?.count, count < Self.changesMax,
+        // An exporter knows an imported subject by another name.
+        guard !space.importsStreams, let count = changes?.count, count < Self.changesMax,
             subject.withUnsafeBytes({ Subject.isLiteral($0) })
         else {
             changes = nil

@@ -8,6 +8,8 @@ import WiberTransport
 final class NATSClient {
     let session: Session
     let connection: ConnectionID
+    /// The subjects of the client's account.
+    let space: AccountSpace
     let since: Instant
     /// The options from the client's `CONNECT`, or the defaults until then.
     var options = NATSConnect()
@@ -54,7 +56,8 @@ final class NATSClient {
     var bytesIn: UInt64 = 0
     var bytesOut: UInt64 = 0
 
-    init(_ session: Session, pingInterval: Instant.Span, now: Instant) {
+    init(_ session: Session, in space: AccountSpace, pingInterval: Instant.Span, now: Instant) {
+        self.space = space
         self.session = session
         connection = session.connection
         since = now
@@ -89,7 +92,7 @@ final class NATSClient {
         usage.shared = output.sharedBytes
         usage.subscriptions = isClosing ? 0 : subscriptionBytes + (session.permit?.byteCount ?? 0)
         usage.publishes = session.channel.replies.memoryBytes + acknowledgements.byteCount
-        memory.charge(session.account) {
+        memory.charge(session.ledger) {
             $0.update(usage, requestCount: messagesIn, isPaused: isHeld || isStalled, at: now)
         }
     }
@@ -100,7 +103,7 @@ final class NATSClient {
     func shed() -> Bool {
         guard !isClosing else { return false }
         output.removeAll()
-        NATSWriter.error("Client Memory Exceeded: \(session.account.cause)", into: &output.tail)
+        NATSWriter.error("Client Memory Exceeded: \(session.ledger.cause)", into: &output.tail)
         return true
     }
 }

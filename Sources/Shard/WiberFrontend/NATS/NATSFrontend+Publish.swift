@@ -48,8 +48,8 @@ extension NATSFrontend {
             guard router.admitTrace(of: first, from: client) else { return 0 }
             trace = router.tracer.begin(first, from: client)
         }
-        defer { if let trace { router.publish(trace) } }
-        guard let outcome = mapper.map(first.subject) else {
+        defer { if let trace { router.publish(trace, in: client.space) } }
+        guard let outcome = client.space.mapper.map(first.subject) else {
             return performRun(first, options, trace, following: following, client)
         }
         // A mapped publish is alone in its run, because the next one may go elsewhere.
@@ -88,7 +88,7 @@ extension NATSFrontend {
         var run = InputRun()
         swap(&run, &spareRun)
         run.append(first, options)
-        let capture = trace == nil ? router.soleCapture(of: first.subject) : nil
+        let capture = trace == nil ? router.soleCapture(of: first.subject, in: client.space) : nil
         let isAlone =
             following.isEmpty || isJetStream || !isOrdinary(first, options, client)
             || client.options.isVerbose
@@ -136,7 +136,7 @@ extension NATSFrontend {
         _ client: NATSClient
     ) -> Int {
         var subject = run.messages[0].subject
-        guard let sizeMax = capture == nil ? router.runPayloadMax(subject) : .max,
+        guard let sizeMax = capture == nil ? router.runPayloadMax(subject, in: client.space) : .max,
             run.messages[0].payload.count <= sizeMax
         else { return 0 }
         let (pending, payloadMax) = (
@@ -158,9 +158,10 @@ extension NATSFrontend {
             next.payload.count <= sizeMax
         {
             if !next.subject.isEqual(to: subject) {
-                guard capture != nil, router.hub.table.onlyMatch(next.subject) == capture,
+                guard capture != nil, client.space.table.onlyMatch(next.subject) == capture,
                     !JetStreamSubject.isJetStream(next.subject),
-                    !NATSReserved.isSubject(next.subject), !mapper.covers(next.subject),
+                    !NATSReserved.isSubject(next.subject),
+                    !client.space.mapper.covers(next.subject),
                     permit?.admitPublish(to: next.subject, at: shard.now) != false
                 else { break }
                 subject = next.subject
@@ -201,7 +202,7 @@ extension NATSFrontend {
     /// Delivers a run to the subscribers of its subject, and stores it if a topic captures that.
     private func route(_ run: InputRun, _ client: NATSClient, _ trace: MessageTrace?) {
         let outcome = run.messages.withUnsafeBufferPointer {
-            router.route($0, from: client, trace: trace)
+            router.route($0, in: client.space, from: client, storedHops: 0, trace: trace)
         }
         if let group = outcome.topic, let trace {
             return store(run.messages[0], trace, in: group, from: client)
@@ -210,7 +211,10 @@ extension NATSFrontend {
         guard !outcome.hasReceiver || topicSync.unconfirmedTopics != nil else { return }
         for publish in run.messages {
             if !outcome.hasReceiver, JetStreamSubject.isJetStream(publish.subject),
-                trace?.isTraceOnly != true, jetStream?.refuseUnknown(publish) == true
+                trace?.isTraceOnly != true,
+                JetStreamSubject(publish.subject) == nil
+                    || !client.space.importsServices && client.space.hasJetStream,
+                jetStream?.refuseUnknown(publish, in: client.space.name) == true
             {
                 continue
             }
@@ -224,7 +228,16 @@ extension NATSFrontend {
 
     /// Passes a request to the JetStream API, or returns `false` if it addresses no endpoint.
     private func performJetStream(_ publish: NATSPublish, _ client: NATSClient) -> Bool {
-        let endpoint = jetStream?.route(publish, with: client.session.permit?.permissions) {
+        let space = client.space
+        guard let jetStream, router.isOwnRequest(publish.subject, in: space, jetStream) else {
+            return false
+        }
+        guard space.hasJetStream else { return jetStream.refuseDisabled(publish, in: space.name) }
+        let endpoint = jetStream.route(
+            publish,
+            in: space.name,
+            with: client.session.permit?.permissions
+        ) {
             publish.reply.flatMap { router.subscription(of: client, to: $0)?.rawValue }
         } isPrivate: {
             router.isPrivateInbox($0, of: client)
@@ -236,7 +249,7 @@ extension NATSFrontend {
             sessions.accessLog.audit(client.session, "publish \(subject)", outcome: "requested")
         }
         // Subscribers can watch the API's traffic, as on nats-server.
-        if router.hub.watch.jetStreamCount > 0 { router.route(publish, from: client) }
+        if router.hub.watch.jetStreamCount > 0 { router.route(publish, in: space, from: client) }
         return true
     }
 

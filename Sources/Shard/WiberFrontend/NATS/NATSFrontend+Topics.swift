@@ -16,10 +16,8 @@ extension NATSFrontend {
         var first = run.messages[0]
         if let headers = first.headers, NATSHeaders.hasStatus(headers) {
             return NATSHeaders.withoutStatus(headers).withUnsafeBytes { headers in
-                var plain = InputRun()
                 first.headers = headers
-                plain.append(first, PublishOptions(headers))
-                store(plain, in: id, from: client)
+                store(first, in: id, from: client)
             }
         }
         guard let slot = groups.slotOfGroup[id] else { return }
@@ -28,6 +26,7 @@ extension NATSFrontend {
         let ownSubject = group.configuration.stream.storesSubjects ? nil : group.ownSubject
         let refusal = first.headers.flatMap {
             Self.refusal(options, in: $0) ?? Self.refusal(ofSchedule: options, in: $0, client)
+                ?? Self.refusal(ofImported: options, into: group.account, client)
         }
         if refusal == nil, let reply = first.reply, FastIngestSubject.matches(reply) {
             batches.addFast(Self.body(first, options, ownSubject), reply: reply, slot, from: client)
@@ -49,6 +48,13 @@ extension NATSFrontend {
             }
         }
         if hasMuchPending(client) { hold(client) }
+    }
+
+    /// Passes one publish to the topic that captures it.
+    func store(_ message: NATSPublish, in id: GroupID, from client: NATSClient) {
+        var run = InputRun()
+        run.append(message, PublishOptions(message.headers))
+        store(run, in: id, from: client)
     }
 
     /// Returns the body of a publish, which leaves out the subject if it is `ownSubject`.
@@ -81,7 +87,7 @@ extension NATSFrontend {
             let text = "Wiber-Replaces needs the permission to publish to \(request)."
             return clients.refuse(client.connection, .forbidden, text)
         }
-        let queue = groups.slotOfName[name.utf8]
+        let queue = groups.slot(named: name.utf8, in: topic.account)
         if let queue, groups[queue].configuration.stream.isDelayQueue {
             return publisher.publish(to: queue, from: client.connection) {
                 $0.append(body, options)
@@ -98,7 +104,7 @@ extension NATSFrontend {
         )
         let settings = DelayQueue.configuration(for: topic)
         autoCreation.waitForTopic(
-            name.utf8,
+            settings.qualifiedName,
             client.connection,
             body,
             at: ticket,
@@ -137,6 +143,18 @@ extension NATSFrontend {
         return (.forbidden, "This user may not subscribe to the subject in Nats-Schedule-Source.")
     }
 
+    /// Refuses the headers with which an importer could reach beyond the exported subject.
+    private static func refusal(
+        ofImported options: PublishOptions,
+        into account: AccountName,
+        _ client: NATSClient
+    ) -> (code: ErrorCode, text: String)? {
+        guard options.has(.schedule) || options.has(.scheduler) || options.has(.replaces),
+            account != client.space.name
+        else { return nil }
+        return (.forbidden, "Another account's topic accepts no schedules and no Wiber-Replaces.")
+    }
+
     /// Returns the error for a header block that no topic stores, or `nil` if there is none.
     static func refusal(
         _ options: PublishOptions,
@@ -166,6 +184,7 @@ extension NATSFrontend {
         guard let reply = publish.reply,
             let name = topicSync.unconfirmedTopics?.name(
                 capturing: publish.subject,
+                in: client.space.name,
                 isHeard: hasReceiver
             )
         else { return false }
@@ -173,7 +192,7 @@ extension NATSFrontend {
         var json: [UInt8] = []
         NATSWriter.refusal(name, .noLeader, UnconfirmedTopics.refusal, into: &json)
         let routing = json.withUnsafeBytes {
-            router.routeOwn(NATSPublish(subject: reply, payload: $0))
+            router.routeOwn(NATSPublish(subject: reply, payload: $0), in: client.space)
         }
         if routing.hitCongestedLink { router.stall(client) }
         return true
@@ -183,7 +202,7 @@ extension NATSFrontend {
     ///
     /// Publishes to one topic do not wait for those to another.
     func acknowledgeStored(_ client: NATSClient) {
-        var sender = OwnSender(router)
+        var sender = OwnSender(router, in: client.space)
         while let (before, replies) = client.session.channel.replies.nextPublishes() {
             var next = before
             for reply in replies where reply.count > 0 {

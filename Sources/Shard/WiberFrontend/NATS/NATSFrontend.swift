@@ -20,7 +20,7 @@ final class NATSFrontend {
     let batches: BatchIntake
     let sessions: SessionTable
     let router: NATSRouter
-    let mapper: PublishMapper
+
     private let announcer: InfoAnnouncer
     /// The router of JetStream requests; `nil` if the API is disabled.
     let jetStream: RequestRouter?
@@ -56,7 +56,7 @@ final class NATSFrontend {
         jetStream = shard.configuration.jetStream.isEnabled ? lower.jetStream.router : nil
         self.sessions = sessions
         self.router = router
-        mapper = sessions.mapper
+
         self.announcer = announcer
     }
 
@@ -69,6 +69,7 @@ final class NATSFrontend {
         session.channel.replies.isUnordered = true
         let client = NATSClient(
             session,
+            in: sessions.spaces[session.account],
             pingInterval: pingInterval(of: session),
             now: shard.now
         )
@@ -263,7 +264,8 @@ final class NATSFrontend {
         }
         let interest = Interest(
             subject: Array(request.subject),
-            queue: request.queue.map { Array($0) }
+            queue: request.queue.map { Array($0) },
+            account: client.space.name
         )
         guard router.admit(interest, of: client) else { return }
         guard router.hub.add(.client(client, sid: sid), interest) != nil else {

@@ -16,7 +16,7 @@ struct NATSHub {
     var stalledSessions: [ConnectionID] = []
 
     private let work: WorkMeter
-    var table: SubjectTable
+    let spaces: AccountSpaces
     /// Indexed by `SubscriptionID`; unused entries are `nil`.
     private var subscriptions: ContiguousArray<NATSSubscription?> = []
     private var freeIndices: [Int] = []
@@ -77,9 +77,9 @@ struct NATSHub {
     /// Creates an empty hub.
     ///
     /// If `isAlone`, the node can have no peers and tracks no interest changes.
-    init(seed: UInt64, isAlone: Bool, work: WorkMeter) {
+    init(_ spaces: AccountSpaces, isAlone: Bool, work: WorkMeter) {
         self.work = work
-        table = SubjectTable(seed: seed)
+        self.spaces = spaces
         self.isAlone = isAlone
     }
 
@@ -107,13 +107,6 @@ struct NATSHub {
         return found
     }
 
-    /// Returns the subscriptions that match a subject, and charges the search to the turn.
-    mutating func match(_ subject: UnsafeRawBufferPointer) -> SubjectMatches {
-        let matches = table.match(subject)
-        work.charge(steps: table.takeSteps() + matches.plain.count + matches.queues.count)
-        return matches
-    }
-
     /// The number of subscriptions of clients and other nodes, without those of topics.
     var subscriberCount: Int { subscriptions.count - freeIndices.count - topicCount }
 
@@ -134,16 +127,17 @@ struct NATSHub {
     mutating func add(_ target: NATSSubscription.Target, _ interest: Interest) -> SubscriptionID? {
         let index = freeIndices.last ?? subscriptions.count
         let id = SubscriptionID(rawValue: UInt64(index))
+        let space = spaces[interest.account]
         let isValid = interest.subject.withUnsafeBytes {
-            table.insert(id, $0, queue: interest.queue)
+            space.table.insert(id, $0, queue: interest.queue)
         }
-        chargeChange(interest)
+        chargeChange(interest, in: space)
         guard isValid else { return nil }
         var epoch: UInt32 = 0
         if case .node(let peer) = target { epoch = epochs[peer] }
         let subscription = NATSSubscription(target: target, interest: interest, epoch: epoch)
         inserted &+= 1
-        watch.record(interest.subject, step: 1)
+        watch.record(interest.subject, step: 1, in: space)
         if freeIndices.popLast() == nil {
             subscriptions.append(subscription)
         } else {
@@ -154,7 +148,8 @@ struct NATSHub {
             client.subscriptions[sid] = id
             client.subscriptionBytes += interest.memoryBytes(sid: sid)
             recordChange(interest, isWanted: true)
-        case .node: break
+        case .handler: recordChange(interest, isWanted: true)
+        case .node, .link: break
         case .topic: topicCount += 1
         }
         return id
@@ -163,13 +158,14 @@ struct NATSHub {
     mutating func remove(_ id: SubscriptionID) {
         guard let subscription = subscriptions[Int(id.rawValue)] else { return }
         let interest = subscription.interest
+        let space = spaces[interest.account]
         let wasPresent = interest.subject.withUnsafeBytes {
-            table.remove(id, $0, queue: interest.queue)
+            space.table.remove(id, $0, queue: interest.queue)
         }
         invariant(wasPresent, "subscription \(id.rawValue) is in the table")
-        chargeChange(interest)
+        chargeChange(interest, in: space)
         removed &+= 1
-        watch.record(interest.subject, step: -1)
+        watch.record(interest.subject, step: -1, in: space)
         subscriptions[Int(id.rawValue)] = nil
         freeIndices.append(Int(id.rawValue))
         switch subscription.target {
@@ -178,7 +174,8 @@ struct NATSHub {
             if client.subscriptions[sid] == id { client.subscriptions[sid] = nil }
             client.subscriptionBytes -= interest.memoryBytes(sid: sid)
             recordChange(interest, isWanted: false)
-        case .node: break
+        case .handler: recordChange(interest, isWanted: false)
+        case .node, .link: break
         case .topic: topicCount -= 1
         }
     }
@@ -201,10 +198,10 @@ struct NATSHub {
     /// The least work of adding or removing a subscription.
     private static let changeCost = 16 * WorkMeter.step
 
-    private mutating func chargeChange(_ interest: Interest) {
+    private func chargeChange(_ interest: Interest, in space: AccountSpace) {
         let length = interest.subject.count + (interest.queue?.count ?? 0)
         work.charge(bytes: Self.changeCost + 32 * length)
-        work.charge(steps: table.takeSteps())
+        work.charge(steps: space.table.takeSteps())
     }
 
     /// Counts a delivery, and removes the subscription if it has reached its limit.
@@ -233,7 +230,7 @@ struct NATSHub {
                 switch subscription.target {
                 case .client: subscription.hasEnded
                 case .node(let peer): subscription.epoch != epochs[peer]
-                case .topic: false
+                case .topic, .link, .handler: false
                 }
             if isStale { remove(SubscriptionID(rawValue: UInt64(staleBelow))) }
         }
@@ -300,7 +297,11 @@ struct NATSHub {
 
     /// Applies a change of another node's interest.
     mutating func change(_ change: InterestChange, ofPeer peer: PeerIndex) {
-        let interest = Interest(subject: change.subject, queue: change.queue)
+        let interest = Interest(
+            subject: change.subject,
+            queue: change.queue,
+            account: change.account
+        )
         if !change.isWanted {
             if let id = remote[peer].remove(interest) { remove(id) }
         } else if remote[peer].accepts(interest), let id = add(.node(peer), interest) {
@@ -324,11 +325,11 @@ struct NATSHub {
     var localInterest: [InterestChange] {
         var listed: Set<Interest> = []
         var wanted: [InterestChange] = []
-        for case let subscription? in subscriptions where subscription.isOfClient {
+        for case let subscription? in subscriptions where subscription.isAnnounced {
             let interest = subscription.interest
             guard interest.queue != nil || listed.insert(interest).inserted else { continue }
             wanted.append(
-                InterestChange(isWanted: true, subject: interest.subject, queue: interest.queue)
+                interest.change(isWanted: true)
             )
         }
         return wanted
@@ -347,7 +348,7 @@ struct NATSHub {
             guard before == 0 || after == 0 else { return }
         }
         changes.append(
-            InterestChange(isWanted: isWanted, subject: interest.subject, queue: interest.queue)
+            interest.change(isWanted: isWanted)
         )
     }
 }

@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 import WiberBroker
 import WiberClientProtocols
@@ -10,8 +11,6 @@ import WiberTransport
 
 /// Gives consumers and the JetStream API their way to clients.
 final class NATSOutlet: MessageOutlet {
-    private let groups: GroupTable
-    private let publisher: Publisher
     private let sessions: SessionTable
     private let router: NATSRouter
     private var sender: OwnSender
@@ -21,18 +20,27 @@ final class NATSOutlet: MessageOutlet {
     /// The output of a turn at which a client counts as congested, in bytes.
     private static let clientBytesMax = 1 << 20
 
-    init(_ lower: FrontendDependencies, _ sessions: SessionTable, _ router: NATSRouter) {
-        groups = lower.replicas.groups
-        publisher = lower.broker.publisher
+    init(_ sessions: SessionTable, _ router: NATSRouter) {
         self.sessions = sessions
         self.router = router
-        sender = OwnSender(router)
+        sender = OwnSender(router, in: sessions.spaces.global)
+    }
+
+    func reach(of subject: [UInt8], _ audience: Audience, in account: AccountName) -> Reach {
+        reach(of: subject, audience, in: sessions.spaces[account], followsLinks: true)
     }
 
     /// Returns the best reach among the matching subscriptions.
-    func reach(of subject: [UInt8], _ audience: Audience) -> Reach {
-        guard !subject.withUnsafeBytes(router.mustPostpone) else { return .congested }
-        let matches = subject.withUnsafeBytes { router.hub.match($0) }
+    func reach(
+        of subject: [UInt8],
+        _ audience: Audience,
+        in space: AccountSpace,
+        followsLinks: Bool
+    ) -> Reach {
+        guard !subject.withUnsafeBytes({ router.mustPostpone($0, in: space) }) else {
+            return .congested
+        }
+        let matches = subject.withUnsafeBytes(space.match)
         let ids =
             switch audience {
             case .anyone: matches.queues.reduce(into: matches.plain) { $0 += $1.members }
@@ -44,7 +52,18 @@ final class NATSOutlet: MessageOutlet {
         // As in nats-server, a wildcard subscriber does not start a push consumer. Otherwise a
         // client that watches all subjects would use up its messages.
         for id in ids where audience == .anyone || router.hub[id]?.interest.subject == subject {
-            switch reach(of: id, subject) {
+            switch reach(of: id, subject, in: space) {
+            case .open: return .open
+            case .congested: best = .congested
+            case .none: continue
+            }
+        }
+        guard followsLinks else { return best }
+        for id in matches.plain {
+            guard case .link(let link)? = router.hub[id]?.target, link.value.rule.kind == .stream,
+                let mapped = subject.withUnsafeBytes({ link.value.transform.apply(to: $0) })
+            else { continue }
+            switch reach(of: mapped, audience, in: link.destination, followsLinks: false) {
             case .open: return .open
             case .congested: best = .congested
             case .none: continue
@@ -55,15 +74,19 @@ final class NATSOutlet: MessageOutlet {
 
     func hasSpace(forLarge length: Int) -> Bool { sessions.large.hasSpace(forOutput: length) }
 
-    func send(_ message: NATSPublish, to target: UnsafeRawBufferPointer) {
-        router.routeOwn(message, by: target)
+    func send(_ message: NATSPublish, to target: UnsafeRawBufferPointer, in account: AccountName) {
+        router.routeOwn(message, by: target, in: sessions.spaces[account])
     }
 
-    func deliver(_ message: NATSPublish, to target: [UInt8]) {
+    func deliver(_ message: NATSPublish, to target: [UInt8], in account: AccountName) {
+        if sender.space.name != account {
+            sender.endRun()
+            sender = OwnSender(router, in: sessions.spaces[account])
+        }
         var only = target == lastTarget ? sender.receiver : nil
         target.withUnsafeBytes { bytes in
-            if only == nil, !router.mustPostpone(bytes) {
-                let matches = router.hub.match(bytes)
+            if only == nil, !router.mustPostpone(bytes, in: sender.space) {
+                let matches = sender.space.match(bytes)
                 if matches.queues.isEmpty, matches.plain.count == 1 { only = matches.plain[0] }
                 lastTarget = target
             }
@@ -73,8 +96,9 @@ final class NATSOutlet: MessageOutlet {
 
     func endDeliveries() { sender.endRun() }
 
-    func publish(_ message: NATSPublish, hops: UInt8) {
-        store(message, hops: hops, router.routeOwn(message, storedHops: hops))
+    func publish(_ message: NATSPublish, hops: UInt8, in account: AccountName) {
+        let routing = router.routeOwn(message, in: sessions.spaces[account], storedHops: hops)
+        if let topic = routing.topic { router.store(message, in: topic, hops: hops) }
     }
 
     /// Sends postponed messages as far as the budget allows, and returns whether that was the last.
@@ -83,30 +107,28 @@ final class NATSOutlet: MessageOutlet {
         let work = router.shard.work
         work.perform(.replies) {
             while !router.postponed.isEmpty, !work.isExhausted, !router.hub.hasPostponedOutput {
-                router.postponed.popFirst { message, target, hops in
-                    let routing = router.route(message, by: target, from: nil)
-                    if let hops { store(message, hops: hops, routing) }
+                router.postponed.popFirst { message, target, account, hops in
+                    let routing = router.route(
+                        message,
+                        by: target,
+                        in: sessions.spaces[account],
+                        from: nil,
+                        storedHops: hops
+                    )
+                    if let hops, let topic = routing.topic {
+                        router.store(message, in: topic, hops: hops)
+                    }
                 }
             }
         }
         return router.postponed.isEmpty
     }
 
-    private func store(_ message: NATSPublish, hops: UInt8, _ routing: NATSRouter.Routing) {
-        guard let slot = routing.topic.flatMap({ groups.slotOfGroup[$0] }) else { return }
-        var body = MessageBody(payload: message.payload)
-        if groups[slot].stores(message.subject) { body.subject = message.subject }
-        (body.headers, body.hops) = (message.headers, hops)
-        body.id = message.headers.flatMap { NATSHeaders.value(of: "Nats-Msg-Id", in: $0) }
-        guard body.id?.count ?? 0 <= LineLimits.idLengthMax else { return }
-        publisher.publishUntracked(body, slot)
-    }
-
     func takeInterestChanges() -> [[UInt8]]? { router.hub.watch.takeChanges() }
 
     func flushInterest() { router.flushChanges() }
 
-    private func reach(of id: SubscriptionID, _ subject: [UInt8]) -> Reach {
+    private func reach(of id: SubscriptionID, _ subject: [UInt8], in space: AccountSpace) -> Reach {
         switch router.hub[id]?.target {
         case .client(let client, _):
             guard !client.isClosing else { return .none }
@@ -118,7 +140,8 @@ final class NATSOutlet: MessageOutlet {
             let reach = router.reach(ofPeer: peerIndex)
             let isHeld = router.peers[peerIndex].holds(subject.withUnsafeBytes(FrameFlow.init))
             return reach == .good && !isHeld ? .open : reach == .none ? .none : .congested
-        case .topic, nil: return .none
+        case .handler(let handler): return handler.reach(of: subject, in: space)
+        case .topic, .link, nil: return .none
         }
     }
 }

@@ -96,6 +96,7 @@ extension NATSRouter {
     func send(
         _ run: UnsafeBufferPointer<NATSPublish>,
         by target: UnsafeRawBufferPointer?,
+        in account: AccountName,
         from sender: NATSClient?,
         _ trace: MessageTrace?
     ) -> Bool {
@@ -103,10 +104,12 @@ extension NATSRouter {
         for peerIndex in hub.routes.indices where hub.routes[peerIndex].isWanted {
             if let hop = trace?.addHop(to: peers[peerIndex]) {
                 hop.withUnsafeBytes {
-                    send(run[0], by: target, hop: $0, to: peerIndex, from: sender)
+                    send(run[0], by: target, in: account, hop: $0, to: peerIndex, from: sender)
                 }
             } else {
-                for message in run { send(message, by: target, to: peerIndex, from: sender) }
+                for message in run {
+                    send(message, by: target, in: account, to: peerIndex, from: sender)
+                }
             }
             hub.routes[peerIndex].isPlain = false
             hub.routes[peerIndex].queues.removeAll()
@@ -121,12 +124,13 @@ extension NATSRouter {
     private func send(
         _ message: NATSPublish,
         by target: UnsafeRawBufferPointer?,
+        in account: AccountName,
         hop: UnsafeRawBufferPointer? = nil,
         to peerIndex: PeerIndex,
         from sender: NATSClient?
     ) {
         let isPlain = hub.routes[peerIndex].isPlain
-        var routed = RoutedMessage(message: message, isPlain: isPlain, queues: [])
+        var routed = RoutedMessage(message: message, in: account, isPlain: isPlain, queues: [])
         (routed.target, routed.hop) = (target, hop)
         var length = 0
         for queue in hub.routes[peerIndex].queues {

@@ -27,11 +27,14 @@ extension NATSRouter {
     func admitsReply(of publish: NATSPublish, from client: NATSClient, _ permit: Permit) -> Bool {
         // A reply from the node counts as the client's own publish. With `allow_responses`, a user
         // could also grant itself any subject by sending itself a request.
-        guard let reply = publish.reply, !isPermitted(reply: reply, by: permit.permissions) else {
+        guard let reply = publish.reply,
+            !isPermitted(reply: reply, by: permit.permissions, in: client.space)
+        else {
             return true
         }
         guard permit.permissions.responses == nil else { return false }
-        return !JetStreamSubject.isJetStream(publish.subject) && !isCaptured(publish.subject)
+        return !JetStreamSubject.isJetStream(publish.subject)
+            && !isCaptured(publish.subject, in: client.space)
             || isPrivateInbox(reply, of: client)
     }
 
@@ -97,7 +100,7 @@ extension NATSRouter {
         guard client.session.permit?.permissions.deniesPublish(to: subject) != true else {
             return false
         }
-        let matches = hub.match(subject)
+        let matches = client.space.match(subject)
         return !matches.plain.isEmpty && matches.queues.isEmpty
             && matches.plain.allSatisfy { id in
                 if case .client(let owner, _)? = hub[id]?.target { owner === client } else { false }
@@ -119,21 +122,31 @@ extension NATSRouter {
             !permissions.deniesPublish(to: subject),
             isPrivateInbox(reply, of: client)
         else { return false }
-        let matches = hub.match(subject)
+        let matches = client.space.match(subject)
         return matches.plain.isEmpty && matches.queues.isEmpty
     }
 
-    private func isPermitted(reply: UnsafeRawBufferPointer, by permissions: Permissions) -> Bool {
+    private func isPermitted(
+        reply: UnsafeRawBufferPointer,
+        by permissions: Permissions,
+        in space: AccountSpace
+    ) -> Bool {
         // A topic stores none of the node's replies, but it would store those of a responder.
-        if permissions.responses != nil, permissions.isOwnInbox(reply), isCaptured(reply) {
+        if permissions.responses != nil, permissions.isOwnInbox(reply), isCaptured(reply, in: space)
+        {
             return permissions.mayPublish(to: reply)
         }
         return permissions.mayDirectReplies(to: reply)
     }
 
-    private func isCaptured(_ subject: UnsafeRawBufferPointer) -> Bool {
-        hub.match(subject).plain.contains {
-            if case .topic? = hub[$0]?.target { true } else { false }
+    /// Whether a node may answer a message, because a topic captures it or a service imports it.
+    private func isCaptured(_ subject: UnsafeRawBufferPointer, in space: AccountSpace) -> Bool {
+        space.match(subject).plain.contains {
+            switch hub[$0]?.target {
+            case .topic: true
+            case .link(let link): link.value.rule.kind == .service
+            case .client, .node, .handler, nil: false
+            }
         }
     }
 }

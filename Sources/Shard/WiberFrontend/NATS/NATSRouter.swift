@@ -1,6 +1,8 @@
 package import WiberBase
+import WiberBroker
 import WiberClientProtocols
 import WiberPeerProtocol
+import WiberReplica
 import WiberShardContext
 import WiberSubject
 import WiberTransport
@@ -17,6 +19,10 @@ package final class NATSRouter {
     var hub: NATSHub
     let postponed: PostponedMessages
     let tracer: MessageTracer
+    /// Follows the imports; it is set before any event.
+    unowned var bridge: AccountBridge?
+    private let groups: GroupTable
+    private let publisher: Publisher
 
     /// The steps up to which a message of this node is sent even in a turn that is full.
     private static let narrowSteps = 64
@@ -34,13 +40,15 @@ package final class NATSRouter {
         var hitCongestedLink = false
     }
 
-    init(_ lower: FrontendDependencies, _ sessions: SessionTable, seed: UInt64) {
+    init(_ lower: FrontendDependencies, _ sessions: SessionTable) {
+        groups = lower.replicas.groups
+        publisher = lower.broker.publisher
         shard = lower.shard
         peers = lower.transport.peers
         links = lower.transport.links
         clients = lower.transport.clients
         self.sessions = sessions
-        hub = NATSHub(seed: seed, isAlone: shard.ownAddress?.rpcPort == nil, work: shard.work)
+        hub = NATSHub(sessions.spaces, isAlone: shard.ownAddress?.rpcPort == nil, work: shard.work)
         postponed = PostponedMessages(shard, sessions.clientMemory)
         tracer = MessageTracer(lower)
     }
@@ -48,9 +56,10 @@ package final class NATSRouter {
     // MARK: Routing
 
     /// Whether a message of this node that is routed by `target` must wait for a later turn.
-    func mustPostpone(_ target: UnsafeRawBufferPointer) -> Bool {
+    func mustPostpone(_ target: UnsafeRawBufferPointer, in space: AccountSpace) -> Bool {
         guard shard.work.isExhausted || !postponed.isEmpty else { return false }
-        return postponed.contains(target) || !hub.table.isNarrow(target, most: Self.narrowSteps)
+        return postponed.contains(target, in: space.name)
+            || !space.table.isNarrow(target, most: Self.narrowSteps)
     }
 
     /// Routes a message of this node, unless it is postponed.
@@ -60,12 +69,18 @@ package final class NATSRouter {
     func routeOwn(
         _ message: NATSPublish,
         by target: UnsafeRawBufferPointer? = nil,
+        in space: AccountSpace,
         storedHops: UInt8? = nil
     ) -> Routing {
-        guard mustPostpone(target ?? message.subject) else {
-            return route(message, by: target, from: nil)
+        guard mustPostpone(target ?? message.subject, in: space) else {
+            return route(message, by: target, in: space, from: nil, storedHops: storedHops)
         }
-        postponed.append(message, by: target ?? message.subject, storedHops: storedHops)
+        postponed.append(
+            message,
+            by: target ?? message.subject,
+            in: space.name,
+            storedHops: storedHops
+        )
         return Routing()
     }
 
@@ -77,23 +92,36 @@ package final class NATSRouter {
     func route(
         _ message: NATSPublish,
         by target: UnsafeRawBufferPointer? = nil,
-        from sender: NATSClient?
+        in space: AccountSpace,
+        from sender: NATSClient?,
+        followsLinks: Bool = true,
+        storedHops: UInt8? = nil
     ) -> Routing {
         withUnsafePointer(to: message) {
-            route(UnsafeBufferPointer(start: $0, count: 1), by: target, from: sender)
+            route(
+                UnsafeBufferPointer(start: $0, count: 1),
+                by: target,
+                in: space,
+                from: sender,
+                followsLinks: followsLinks,
+                storedHops: storedHops
+            )
         }
     }
 
-    /// Delivers messages with the same subject, which ``runPayloadMax(_:)`` allows to form a run.
+    /// Delivers messages with the same subject, which ``runPayloadMax(_:in:)`` allows to form a run.
     func route(
         _ run: UnsafeBufferPointer<NATSPublish>,
         by target: UnsafeRawBufferPointer? = nil,
+        in space: AccountSpace,
         from sender: NATSClient?,
+        followsLinks: Bool = true,
+        storedHops: UInt8? = nil,
         trace: MessageTrace? = nil
     ) -> Routing {
         let subject = target ?? run[0].subject
-        let matches = hub.match(subject)
-        var (routing, isRemote) = (Routing(), false)
+        let matches = space.match(subject)
+        var (routing, isRemote, hasOthers) = (Routing(), false, false)
         var fanOut = fanOut(run[0], by: subject, matches)
         let rest = UnsafeBufferPointer(rebasing: run[1...])
         for id in matches.plain {
@@ -106,6 +134,7 @@ package final class NATSRouter {
                 for _ in run { dropRouted(for: peerIndex) }
             case .node(let peerIndex): (hub.routes[peerIndex].isPlain, isRemote) = (true, true)
             case .topic(let group): routing.topic = min(routing.topic ?? group, group)
+            case .link, .handler: hasOthers = true
             case nil: continue
             }
         }
@@ -124,20 +153,34 @@ package final class NATSRouter {
         }
         if isRemote {
             routing.hasReceiver = true
-            routing.hitCongestedLink = send(run, by: target, from: sender, trace)
+            routing.hitCongestedLink = send(run, by: target, in: space.name, from: sender, trace)
         }
+        // Links and handlers route messages themselves, so they wait until `hub.routes` is clear.
+        guard hasOthers, trace?.isTraceOnly != true else { return routing }
+        for message in run
+        where pass(
+            message,
+            by: subject,
+            to: matches,
+            in: space,
+            from: sender,
+            followsLinks,
+            storedHops
+        ) { routing.hasReceiver = true }
         return routing
     }
 
     /// The largest payload with which messages to `subject` can form a run, or `nil` if none can.
     ///
     /// A run is delivered subscription by subscription, which no client must be able to notice.
-    func runPayloadMax(_ subject: UnsafeRawBufferPointer) -> Int? {
-        let matches = hub.match(subject)
+    func runPayloadMax(_ subject: UnsafeRawBufferPointer, in space: AccountSpace) -> Int? {
+        let matches = space.match(subject)
         guard matches.queues.isEmpty, matches.plain.count <= Self.runReceiversMax else {
             return nil
         }
         for (position, id) in matches.plain.enumerated() {
+            if case .link? = hub[id]?.target { return nil }
+            if case .handler? = hub[id]?.target { return nil }
             guard let subscription = hub[id], case .client(let client, _) = subscription.target
             else { continue }
             // A client with two subscriptions must get both copies of a message before the next.
@@ -154,8 +197,11 @@ package final class NATSRouter {
     /// Returns the topic that captures a subject, if nothing else matches it.
     ///
     /// It does not use the cache, which the many subjects of a topic would only churn.
-    func soleCapture(of subject: UnsafeRawBufferPointer) -> (id: SubscriptionID, topic: GroupID)? {
-        guard hub.topicCount > 0, let id = hub.table.onlyMatch(subject),
+    func soleCapture(
+        of subject: UnsafeRawBufferPointer,
+        in space: AccountSpace
+    ) -> (id: SubscriptionID, topic: GroupID)? {
+        guard hub.topicCount > 0, let id = space.table.onlyMatch(subject),
             case .topic(let group)? = hub[id]?.target
         else { return nil }
         return (id, group)
@@ -163,13 +209,20 @@ package final class NATSRouter {
 
     /// Delivers a message from another node to the local subscribers that it is addressed to.
     func deliver(_ routed: RoutedMessage, from peerIndex: PeerIndex) {
+        guard let space = hub.spaces.existing(routed.account) else { return }
         let trace = routed.hop.map { tracer.begin(routed.message, hop: $0, from: peerIndex) }
-        defer { if let trace { publish(trace) } }
+        defer { if let trace { publish(trace, in: space) } }
         let subject = routed.target ?? routed.message.subject
-        let matches = hub.match(subject)
+        let matches = space.match(subject)
         var fanOut = fanOut(routed.message, by: subject, matches)
         if routed.isPlain {
-            for id in matches.plain { _ = deliver(&fanOut, to: id, from: nil, trace) }
+            var hasOthers = false
+            for id in matches.plain where !deliver(&fanOut, to: id, from: nil, trace) {
+                hasOthers = true
+            }
+            if hasOthers, trace?.isTraceOnly != true {
+                _ = pass(routed.message, by: subject, to: matches, in: space, from: nil, false, nil)
+            }
         }
         var isRemote = false
         for name in routed.queues {
@@ -194,15 +247,27 @@ package final class NATSRouter {
         }
         guard isRemote else { return }
         withUnsafePointer(to: routed.message) {
-            _ = send(UnsafeBufferPointer(start: $0, count: 1), by: routed.target, from: nil, trace)
+            _ = send(
+                UnsafeBufferPointer(start: $0, count: 1),
+                by: routed.target,
+                in: space.name,
+                from: nil,
+                trace
+            )
         }
     }
 
     /// Delivers a text-protocol publish to the matching NATS subscribers.
-    func routeTextPublish(_ publish: PublishRequest, _ connection: ConnectionID) {
+    func routeTextPublish(
+        _ publish: PublishRequest,
+        in space: AccountSpace,
+        _ connection: ConnectionID
+    ) {
         guard hub.subscriberCount > 0 else { return }
         let message = NATSPublish(subject: publish.topic, payload: publish.payload)
-        if route(message, from: nil).hitCongestedLink { stall(connection) }
+        if route(message, in: space, from: nil, storedHops: 0).hitCongestedLink {
+            stall(connection)
+        }
     }
 
     /// Sends the "no responders" status to a requester, if it subscribes to its reply subject.
@@ -221,7 +286,7 @@ package final class NATSRouter {
     /// Returns the first of a client's plain subscriptions that matches `subject`.
     func subscription(of client: NATSClient, to subject: UnsafeRawBufferPointer) -> SubscriptionID?
     {
-        hub.match(subject).plain.first { id in
+        client.space.match(subject).plain.first { id in
             if case .client(let owner, _)? = hub[id]?.target { owner === client } else { false }
         }
     }
@@ -268,7 +333,7 @@ package final class NATSRouter {
     func limitBacklog(of client: NATSClient, from sender: NATSClient?) {
         if client.isOutputPostponed, let sender { stall(sender) }
         if client.unwritableSince != nil, let sender,
-            sessions.clientMemory.beginsPause(for: client.session.account, at: shard.now)
+            sessions.clientMemory.beginsPause(for: client.session.ledger, at: shard.now)
         {
             stall(sender)
         }
@@ -313,7 +378,7 @@ package final class NATSRouter {
         guard hub.pendingBytes > shard.work.budget else { return }
         let memory = sessions.clientMemory
         client.charge(memory, at: shard.now)
-        guard memory.shedsAtOnce(client.session.account, among: sessions.count) else { return }
+        guard memory.shedsAtOnce(client.session.ledger, among: sessions.count) else { return }
         for event in memory.report([client.session], label: { _ in client.label }) {
             shard.emit(.trace(event))
         }
@@ -357,74 +422,30 @@ package final class NATSRouter {
 
     // MARK: Topics
 
-    /// Makes a topic capture the messages that are published to `subjects`.
-    package func capture(_ group: GroupID, _ subjects: [ByteString]) {
-        let ids = subjects.compactMap { subject in
-            hub.add(.topic(group), Interest(subject: Array(subject.utf8), queue: nil))
+    /// Makes a topic capture the messages that are published to its subjects.
+    package func capture(_ group: GroupID, _ topic: TopicConfiguration) {
+        let ids = topic.subjects.compactMap { subject in
+            hub.add(
+                .topic(group),
+                Interest(subject: Array(subject.utf8), queue: nil, account: topic.account)
+            )
         }
         hub.subscriptionsOfTopic[group] = ids
+    }
+
+    /// Stores a message that no client waits for, unless the topic's outbox is full.
+    func store(_ message: NATSPublish, in topic: GroupID, hops: UInt8) {
+        guard let slot = groups.slotOfGroup[topic] else { return }
+        var body = MessageBody(payload: message.payload)
+        if groups[slot].stores(message.subject) { body.subject = message.subject }
+        (body.headers, body.hops) = (message.headers, hops)
+        body.id = message.headers.flatMap { NATSHeaders.value(of: "Nats-Msg-Id", in: $0) }
+        guard body.id?.count ?? 0 <= LineLimits.idLengthMax else { return }
+        publisher.publishUntracked(body, slot)
     }
 
     /// Stops a topic from capturing messages.
     package func endCapture(_ group: GroupID) {
         for id in hub.subscriptionsOfTopic.removeValue(forKey: group) ?? [] { hub.remove(id) }
-    }
-
-    // MARK: Metrics
-
-    var metrics: [Metric] {
-        [
-            .gauge("wiber_nats_connections", "Open NATS client connections.", hub.clients.count),
-            .gauge(
-                "wiber_nats_subscriptions",
-                "NATS subscriptions, including those registered by other nodes.",
-                hub.subscriberCount
-            ),
-            .counter(
-                "wiber_nats_messages_received_total",
-                "Messages received from NATS clients.",
-                sessions.counters.natsMessagesIn
-            ),
-            .counter(
-                "wiber_nats_bytes_received_total",
-                "Message bytes received from NATS clients.",
-                sessions.counters.natsBytesIn
-            ),
-            .counter(
-                "wiber_nats_messages_sent_total",
-                "Messages sent to NATS clients.",
-                sessions.counters.natsMessagesOut
-            ),
-            .counter(
-                "wiber_nats_bytes_sent_total",
-                "Message bytes sent to NATS clients.",
-                sessions.counters.natsBytesOut
-            ),
-            .counter(
-                "wiber_nats_messages_routed_total",
-                "Core NATS messages routed to other nodes.",
-                sessions.counters.natsRouted
-            ),
-            .counter(
-                "wiber_nats_messages_unrouted_total",
-                "Core NATS messages dropped because the destination node was unreachable or overloaded.",
-                sessions.counters.natsRoutedDropped
-            ),
-            .counter(
-                "wiber_nats_replies_dropped_total",
-                "Messages of this node dropped because their subscribers could not be served in time.",
-                postponed.droppedCount
-            ),
-            .counter(
-                "wiber_nats_match_hits_total",
-                "Subject match cache hits.",
-                hub.table.cacheHits
-            ),
-            .counter(
-                "wiber_nats_match_misses_total",
-                "Subject match cache misses.",
-                hub.table.cacheMisses
-            ),
-        ]
     }
 }

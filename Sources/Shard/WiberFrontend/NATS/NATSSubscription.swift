@@ -1,6 +1,7 @@
+import WiberAuth
 import WiberBase
 
-/// An entry of the subject table: the interest of a client, of another node or of a topic.
+/// An entry of the subject table: the interest of a client, a node, a topic or an import.
 ///
 /// It is a class so that a delivery does not copy it.
 final class NATSSubscription {
@@ -12,6 +13,21 @@ final class NATSSubscription {
         case node(PeerIndex)
         /// A topic that captures the subject.
         case topic(GroupID)
+        /// An import, which passes the messages to another account.
+        case link(Link)
+        /// A part of this node.
+        case handler(any MessageHandler)
+    }
+
+    /// An import, and the subjects of the account to which it leads.
+    final class Link {
+        let value: AccountLink
+        let destination: AccountSpace
+
+        init(_ value: AccountLink, to destination: AccountSpace) {
+            self.value = value
+            self.destination = destination
+        }
     }
 
     let target: Target
@@ -19,6 +35,14 @@ final class NATSSubscription {
     var isOfClient: Bool {
         if case .client = target { true } else { false }
     }
+    /// Whether the other nodes must send the matching messages to this one.
+    var isAnnounced: Bool {
+        switch target {
+        case .client, .handler: true
+        case .node, .topic, .link: false
+        }
+    }
+
     let interest: Interest
     /// For another node, its epoch when it subscribed.
     ///

@@ -16,7 +16,7 @@ final class PostponedMessages {
     private let memory: ClientMemory
     private var waiting = RingBuffer<(encoded: [UInt8], storedHops: UInt8?, deadline: Instant)>()
     /// The number of waiting messages for each subject, whose later messages must not overtake them.
-    private var counts: [[UInt8]: Int] = [:]
+    private var counts: [Interest: Int] = [:]
     private var byteCount = 0
     private(set) var droppedCount: UInt64 = 0
 
@@ -28,26 +28,32 @@ final class PostponedMessages {
     var isEmpty: Bool { waiting.isEmpty }
 
     /// Whether a message that is routed by `target` waits.
-    func contains(_ target: UnsafeRawBufferPointer) -> Bool {
-        !isEmpty && counts[Array(target)] != nil
+    func contains(_ target: UnsafeRawBufferPointer, in account: AccountName) -> Bool {
+        !isEmpty && counts[Interest(subject: Array(target), queue: nil, account: account)] != nil
     }
 
     /// Keeps a copy of a message, within an eighth of `client_memory`.
-    func append(_ message: NATSPublish, by target: UnsafeRawBufferPointer, storedHops: UInt8?) {
-        var routed = RoutedMessage(message: message, isPlain: true, queues: [])
+    func append(
+        _ message: NATSPublish,
+        by target: UnsafeRawBufferPointer,
+        in account: AccountName,
+        storedHops: UInt8?
+    ) {
+        var routed = RoutedMessage(message: message, in: account, isPlain: true, queues: [])
         routed.target = target
         guard isEmpty || byteCount + routed.encodedLength <= memory.limit / 8 else { return drop() }
         var encoded: [UInt8] = []
         routed.encode(into: &encoded)
         shard.work.charge(bytes: encoded.count + 4 * WorkMeter.step)
         waiting.append((encoded, storedHops, shard.now + Self.waitMax))
-        counts[Array(target), default: 0] += 1
+        counts[Interest(subject: Array(target), queue: nil, account: account), default: 0] += 1
         charge(encoded.count + Self.overhead)
     }
 
     /// Passes the oldest message to `send`, unless it has waited too long.
     func popFirst(
-        _ send: (NATSPublish, _ target: UnsafeRawBufferPointer, _ storedHops: UInt8?) -> Void
+        _ send: (NATSPublish, _ target: UnsafeRawBufferPointer, AccountName, _ storedHops: UInt8?)
+            -> Void
     ) {
         guard let (encoded, storedHops, deadline) = waiting.popFirst() else { return }
         charge(-encoded.count - Self.overhead)
@@ -56,9 +62,13 @@ final class PostponedMessages {
             var reader = ByteReader(bytes)
             guard let routed = try? RoutedMessage.decode(&reader), let target = routed.target
             else { return }
-            let key = Array(target)
+            let key = Interest(subject: Array(target), queue: nil, account: routed.account)
             counts[key] = counts[key].flatMap { $0 > 1 ? $0 - 1 : nil }
-            if shard.now < deadline { send(routed.message, target, storedHops) } else { drop() }
+            if shard.now < deadline {
+                send(routed.message, target, routed.account, storedHops)
+            } else {
+                drop()
+            }
         }
     }
 

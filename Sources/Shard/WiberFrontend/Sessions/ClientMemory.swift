@@ -62,7 +62,7 @@ package final class ClientMemory {
     ///
     /// It must if half of the budget is used and the subscriber still reads. Otherwise a burst
     /// would disconnect subscribers that are only slower than the publisher.
-    func beginsPause(for subscriber: ClientAccount, at now: Instant) -> Bool {
+    func beginsPause(for subscriber: MemoryLedger, at now: Instant) -> Bool {
         guard used > limit / 2, subscriber.isReading(at: now) else { return false }
         pauseEnd = now + .milliseconds(100)
         return true
@@ -73,21 +73,21 @@ package final class ClientMemory {
 
     // MARK: Accounting
 
-    /// Applies `change` to an account, and adjusts the totals.
-    func charge(_ account: ClientAccount, _ change: (ClientAccount) -> Void) {
-        add(account, times: -1)
-        change(account)
-        add(account, times: 1)
+    /// Applies `change` to an ledger, and adjusts the totals.
+    func charge(_ ledger: MemoryLedger, _ change: (MemoryLedger) -> Void) {
+        add(ledger, times: -1)
+        change(ledger)
+        add(ledger, times: 1)
         recentPeak = max(recentPeak, used)
     }
 
-    /// Removes the account of a connection that has ended.
-    func close(_ account: ClientAccount) { add(account, times: -1) }
+    /// Removes the ledger of a connection that has ended.
+    func close(_ ledger: MemoryLedger) { add(ledger, times: -1) }
 
-    private func add(_ account: ClientAccount, times sign: Int) {
-        ownBytes += sign * account.ownBytes
-        historyBytes += sign * account.usage.history
-        publishBytes += sign * account.usage.publishes
+    private func add(_ ledger: MemoryLedger, times sign: Int) {
+        ownBytes += sign * ledger.ownBytes
+        historyBytes += sign * ledger.usage.history
+        publishBytes += sign * ledger.usage.publishes
     }
 
     /// Counts a new shared payload, or a released one if `bytes` is negative.
@@ -97,7 +97,7 @@ package final class ClientMemory {
     func charge(_ backlog: WriteBacklog, to session: Session?, at now: Instant) {
         hostSharedBytes = backlog.sharedByAll
         guard let session else { return }
-        charge(session.account) { $0.update(backlog: backlog.own, shared: backlog.shared, at: now) }
+        charge(session.ledger) { $0.update(backlog: backlog.own, shared: backlog.shared, at: now) }
     }
 
     /// Reserves memory for an HTTP request or response, unless others use a quarter of the budget.
@@ -120,8 +120,8 @@ package final class ClientMemory {
     ///
     /// They free an eighth of the budget beyond the excess, so that the next search is far off.
     func victims(among sessions: [ConnectionID: Session], at now: Instant) -> [Session] {
-        let ranked = sessions.values.filter { $0.account.byteCount > 0 }
-            .map { (badness: $0.account.badness(at: now), session: $0) }
+        let ranked = sessions.values.filter { $0.ledger.byteCount > 0 }
+            .map { (badness: $0.ledger.badness(at: now), session: $0) }
             .sorted { one, other in
                 guard one.badness == other.badness else { return one.badness > other.badness }
                 return one.session.connection.rawValue > other.session.connection.rawValue
@@ -134,8 +134,8 @@ package final class ClientMemory {
             // margin.
             guard excess > 0 || margin > 0 && badness * 4 >= ranked[0].badness else { break }
             victims.append(session)
-            margin -= max(0, session.account.byteCount - max(0, excess))
-            excess -= session.account.byteCount
+            margin -= max(0, session.ledger.byteCount - max(0, excess))
+            excess -= session.ledger.byteCount
         }
         shedCount += UInt64(victims.count)
         budgets.noteRefusal(by: .clientMemory)
@@ -146,15 +146,15 @@ package final class ClientMemory {
     ///
     /// It must if the budget is exceeded by a quarter, and the client uses more than an equal share.
     /// A smaller excess waits for the end of the turn, when the worst clients can be chosen.
-    func shedsAtOnce(_ account: ClientAccount, among clients: Int) -> Bool {
+    func shedsAtOnce(_ ledger: MemoryLedger, among clients: Int) -> Bool {
         guard used + discardedBytes > limit + limit / 4,
-            account.usage.output > limit / max(1, clients)
+            ledger.usage.output > limit / max(1, clients)
         else {
             return false
         }
         shedCount += 1
         budgets.noteRefusal(by: .clientMemory)
-        discardedBytes += account.usage.output
+        discardedBytes += ledger.usage.output
         return true
     }
 
@@ -165,8 +165,8 @@ package final class ClientMemory {
                 level: .warning,
                 message: "client disconnected: client_memory is full",
                 metadata: [
-                    ("client", label(session)), ("bytes", "\(session.account.byteCount)"),
-                    ("cause", session.account.cause), ("client_memory", "\(limit)"),
+                    ("client", label(session)), ("bytes", "\(session.ledger.byteCount)"),
+                    ("cause", session.ledger.cause), ("client_memory", "\(limit)"),
                 ]
             )
         }

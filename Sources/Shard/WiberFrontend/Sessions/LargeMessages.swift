@@ -16,7 +16,7 @@ final class LargeMessages {
         var since: Instant
 
         var isOver: Bool {
-            session.account.requestCount != requestCount || session.account.usage.input == 0
+            session.ledger.requestCount != requestCount || session.ledger.usage.input == 0
         }
     }
 
@@ -46,11 +46,11 @@ final class LargeMessages {
 
     /// Reserves memory for a client's incomplete publish, or pauses the client.
     ///
-    /// The client's account must be up to date.
+    /// The client's ledger must be up to date.
     func expect(_ length: Int, from session: Session) {
         reading.removeAll(where: \.isOver)
         guard !reading.contains(where: { $0.session === session }) else { return }
-        let count = session.account.requestCount
+        let count = session.ledger.requestCount
         let input = Input(session: session, length: length, requestCount: count, since: shard.now)
         if waiting.isEmpty, hasSpace(for: input) { return reading.append(input) }
         if !waiting.contains(where: { $0.session === session }) { waiting.append(input) }
@@ -85,7 +85,7 @@ final class LargeMessages {
 
     /// The memory that the publishes being read will still take.
     private var reservedBytes: Int {
-        reading.reduce(0) { $0 + max(0, $1.length - $1.session.account.usage.input) }
+        reading.reduce(0) { $0 + max(0, $1.length - $1.session.ledger.usage.input) }
     }
 
     /// Publishes share half of the budget, but one at a time may use what deliveries leave free.

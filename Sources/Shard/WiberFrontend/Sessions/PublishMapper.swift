@@ -1,21 +1,18 @@
 import WiberBase
 import WiberShardContext
-package import WiberSubject
+import WiberSubject
 
-/// Applies the configuration's `mappings` to the publishes of this node's clients.
+/// Applies the `mappings` of one account to the publishes of its clients on this node.
 ///
 /// The first rule that matches decides, and its result is not mapped again.
-package final class PublishMapper {
+final class PublishMapper {
     private let shard: ShardContext
     @exclusivity(unchecked) private var rules: [SubjectMapping] = []
 
-    init(_ shard: ShardContext) {
-        self.shard = shard
-        reload(shard.configuration.mappings)
-    }
+    init(_ shard: ShardContext) { self.shard = shard }
 
     /// Replaces all rules.
-    package func reload(_ mappings: [SubjectMapping]) {
+    func reload(_ mappings: [SubjectMapping]) {
         rules = mappings.map { $0.resolved(for: shard.configuration.cluster) }
     }
 

@@ -37,10 +37,12 @@ final class Session {
     let address: String
     let port: ClientPort
     let channel: ReplyChannel
-    let account = ClientAccount()
+    let ledger = MemoryLedger()
     let since: Instant
     /// `nil` for a read that another node has authorized and relays.
     var identity: ClientIdentity?
+    /// The account of the user, or the one that a relayed read names.
+    var account = AccountName.global
     /// `nil` if the client may use every subject.
     private(set) var permit: Permit?
     /// The topics of the text subscriptions, including the proxied ones.
@@ -107,6 +109,7 @@ final class Session {
     /// Gives the connection a user, or none, and that user's permissions.
     func assign(_ user: User?) {
         identity?.user = user
+        account = user?.account ?? .global
         guard let permissions = user?.permissions, !permissions.isUnrestricted else {
             permit = nil
             return
@@ -140,7 +143,7 @@ final class Session {
         usage.history = historyBytes
         usage.publishes = channel.replies.memoryBytes
         let isPaused = !isReading || channel.replies.requestCount > 0
-        memory.charge(account) {
+        memory.charge(ledger) {
             $0.update(usage, requestCount: requestCount, isPaused: isPaused, at: now)
         }
     }
@@ -149,7 +152,7 @@ final class Session {
     func shed() -> [UInt8] {
         let text =
             "The node's client_memory is full, and this connection held too much of it"
-            + " (\(account.cause)). Reconnect, or raise client_memory."
+            + " (\(ledger.cause)). Reconnect, or raise client_memory."
         return lastOutput(.limit, text)
     }
 

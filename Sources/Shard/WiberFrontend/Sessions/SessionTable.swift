@@ -16,16 +16,16 @@ package final class SessionTable {
     let counters = ClientCounters()
     let accessLog: AccessLog
     let input: InputScheduler
-    package let mapper: PublishMapper
+    let spaces: AccountSpaces
     /// The users that are in force.
     var policy: AccessPolicy
 
-    init(_ lower: FrontendDependencies) {
+    init(_ lower: FrontendDependencies, seed: UInt64) {
         shard = lower.shard
         clients = lower.transport.clients
         accessLog = AccessLog(shard)
         input = InputScheduler(shard.work)
-        mapper = PublishMapper(shard)
+        spaces = AccountSpaces(shard, seed: seed)
         policy = shard.configuration.access
         clientMemory = ClientMemory(limit: shard.limits.clients.memoryBytes, shard.budgets)
         large = LargeMessages(shard, lower.transport.peers, clientMemory)
@@ -75,8 +75,8 @@ package final class SessionTable {
 
     /// Charges a relayed read for the output that waits in its tunnel.
     package func chargeRelayed(_ connection: ConnectionID, backlog: Int) {
-        guard let account = sessions[connection]?.account else { return }
-        clientMemory.charge(account) { $0.update(backlog: backlog, shared: 0, at: shard.now) }
+        guard let ledger = sessions[connection]?.ledger else { return }
+        clientMemory.charge(ledger) { $0.update(backlog: backlog, shared: 0, at: shard.now) }
     }
 
     func remove(_ connection: ConnectionID) {

@@ -61,9 +61,16 @@ final class LineRequests {
 
     /// Performs a request, whose reply follows those to the earlier requests of the connection.
     func handle(_ request: LineRequest, _ connection: ConnectionID) {
-        sessions[connection]?.requestCount += 1
+        guard let session = sessions[connection] else { return }
+        session.requestCount += 1
         sessions.counters.requests += 1
         switch request {
+        case .authenticate(let login) where sessions[connection]?.isProxied == true:
+            // The node that relays a read names the account of its client, and expects no reply.
+            guard let account = login.user.flatMap({ AccountName($0) }) else {
+                return handle(.quit, connection)
+            }
+            sessions[connection]?.account = account
         case .authenticate where sessions[connection]?.identity?.user != nil:
             let text = "AUTH must be the first command. Open a new connection to change the user."
             sessions.reply(connection, error: .unsupported, text)
@@ -99,7 +106,7 @@ final class LineRequests {
 
     private func handle(_ publish: PublishRequest, _ connection: ConnectionID) {
         sessions.counters.textPublishes &+= 1
-        switch sessions.mapper.map(publish.topic) {
+        switch space(of: connection).mapper.map(publish.topic) {
         case nil, .unchanged?: store(publish, connection)
         case .changed(let subject)?:
             subject.withUnsafeBytes { subject in
@@ -120,14 +127,18 @@ final class LineRequests {
         body.id = publish.id
         body.eventTime = publish.eventTime
         if let slot = cachedSlot(publish.topic, connection) {
-            router.routeTextPublish(publish, connection)
+            router.routeTextPublish(publish, in: space(of: connection), connection)
             if groups[slot].stores(publish.topic) { body.subject = publish.topic }
             return publisher.publish(to: slot, from: connection) {
                 $0.append(body, PublishOptions(nil))
             }
         }
         guard !publish.topicIsSubject else {
-            if topicSync.unconfirmedTopics?.name(capturing: publish.topic, isHeard: false) != nil {
+            if topicSync.unconfirmedTopics?.name(
+                capturing: publish.topic,
+                in: account(of: connection),
+                isHeard: false
+            ) != nil {
                 return sessions.reply(connection, error: .noLeader, UnconfirmedTopics.refusal)
             }
             return sessions.reply(
@@ -141,7 +152,7 @@ final class LineRequests {
         guard TopicConfiguration.isPlainName(publish.topic) else {
             return sessions.reply(connection, error: .noTopic, noTopicText(Array(publish.topic)))
         }
-        router.routeTextPublish(publish, connection)
+        router.routeTextPublish(publish, in: space(of: connection), connection)
         if let session = sessions[connection], shard.configuration.autoCreateTopics,
             !session.lastCreatedTopic.elementsEqual(publish.topic)
         {
@@ -153,10 +164,15 @@ final class LineRequests {
             )
         }
         let ticket = clients.reservePublishReply(to: connection, byteCount: publish.payload.count)
-        autoCreation.waitForTopic(Array(publish.topic), connection, body, at: ticket)
+        autoCreation.waitForTopic(
+            TopicName(bytes: publish.topic, in: account(of: connection)),
+            connection,
+            body,
+            at: ticket
+        )
     }
 
-    /// Like ``slot(named:)``, but without a lookup if the connection repeats its last name.
+    /// Like ``slot(named:for:)``, but without a lookup if the connection repeats its last name.
     private func cachedSlot(
         _ name: UnsafeRawBufferPointer,
         _ connection: ConnectionID
@@ -167,7 +183,7 @@ final class LineRequests {
         {
             return session.lastTopicSlot
         }
-        guard let slot = slot(named: name) else { return nil }
+        guard let slot = slot(named: name, for: connection) else { return nil }
         sessions[connection]?.lastTopicName = Array(name)
         sessions[connection]?.lastTopicSlot = slot
         sessions[connection]?.lastTopicVersion = groups.topicsVersion
@@ -181,7 +197,7 @@ final class LineRequests {
         _ options: SubscribeOptions,
         _ connection: ConnectionID
     ) {
-        guard let slot = slot(named: topic) else {
+        guard let slot = slot(named: topic, for: connection) else {
             return lookUp(topic, .subscribe(options), connection)
         }
         let ticket = clients.reserveReply(for: connection)
@@ -218,7 +234,11 @@ final class LineRequests {
     ) {
         guard admitSubscription(connection, at: ticket) else { return }
         subscriptions.confirmSubscription(topic, connection, at: ticket)
-        subscriptions.waiting.add(topic, options, for: connection)
+        subscriptions.waiting.add(
+            TopicName(bytes: topic, in: account(of: connection)),
+            options,
+            for: connection
+        )
     }
 
     /// Checks the connection's subscription limit, and fails the request if it is reached.
@@ -237,12 +257,15 @@ final class LineRequests {
     }
 
     private func handleUnsubscribe(_ topic: UnsafeRawBufferPointer, _ connection: ConnectionID) {
-        let slot = slot(named: topic)
+        let slot = slot(named: topic, for: connection)
         if let slot { sessions[connection]?.subscribedTopics.remove(groups[slot].id) }
         let wasLocal = slot.map { subscriptions.unsubscribe(connection, $0) } ?? false
         let wasProxied =
             slot.map { proxy.cancelReads(of: connection, topic: groups[$0].id) } ?? false
-        let wasWaiting = subscriptions.waiting.remove(Array(topic), of: connection)
+        let wasWaiting = subscriptions.waiting.remove(
+            TopicName(bytes: topic, in: account(of: connection)),
+            of: connection
+        )
         guard wasLocal || wasProxied || wasWaiting else {
             return sessions.reply(
                 connection,
@@ -261,7 +284,7 @@ final class LineRequests {
         _ limit: UInt64?,
         _ connection: ConnectionID
     ) {
-        guard let slot = slot(named: topic) else {
+        guard let slot = slot(named: topic, for: connection) else {
             return lookUp(topic, .history(from: from, limit: limit), connection)
         }
         let ticket = clients.reserveReply(for: connection)
@@ -295,7 +318,7 @@ final class LineRequests {
 
     private func handleStats(_ topic: UnsafeRawBufferPointer?, _ connection: ConnectionID) {
         guard let topic else { return listTopics(connection) }
-        guard let slot = slot(named: topic) else {
+        guard let slot = slot(named: topic, for: connection) else {
             return lookUp(topic, .stats, connection)
         }
         answerStats(slot, connection, at: clients.reserveReply(for: connection))
@@ -312,12 +335,23 @@ final class LineRequests {
         guard !groups[slot].proxiesReads || groups[slot].isLost else {
             return proxy.forward(.request("STATS \(name)"), slot, for: connection, at: ticket)
         }
-        clients.complete(connection, ticket, Self.line(listing.topicJSON(name) ?? []))
+        clients.complete(
+            connection,
+            ticket,
+            Self.line(listing.topicJSON(groups[slot].qualifiedName) ?? [])
+        )
     }
 
     private func listTopics(_ connection: ConnectionID) {
-        let access = sessions[connection]?.permit.map { TopicAccess($0.permissions, groups) }
-        let page = listing.topicsPage(search: "", offset: 0, limit: .max) {
+        let access = sessions[connection]?.permit.map {
+            TopicAccess($0.permissions, groups, in: account(of: connection))
+        }
+        let page = listing.topicsPage(
+            in: account(of: connection),
+            search: "",
+            offset: 0,
+            limit: .max
+        ) {
             access?.maySee(groups[$0].configuration) != false
         }
         replyJSON(connection, page.json)
@@ -332,7 +366,7 @@ final class LineRequests {
         _ check: (TopicAccess) throws(Forbidden) -> Void
     ) -> Bool {
         guard let session = sessions[connection], let permit = session.permit else { return true }
-        do { try check(TopicAccess(permit.permissions, groups)) } catch {
+        do { try check(TopicAccess(permit.permissions, groups, in: session.account)) } catch {
             sessions.accessLog.denied(session, error.text)
             clients.fail(
                 connection,
@@ -357,7 +391,7 @@ final class LineRequests {
             let name = text(publish.topic)
             try access.checkPublish(to: name)
             guard !publish.topicIsSubject else { return }
-            guard let slot = slot(named: publish.topic) else {
+            guard let slot = slot(named: publish.topic, for: connection) else {
                 return try access.checkCreation(of: name)
             }
             if !groups[slot].configuration.subjects.contains(name) {
@@ -369,9 +403,26 @@ final class LineRequests {
     // MARK: Finding topics
 
     /// The slot of the topic with this name, or else of the topic that captures it as a subject.
-    private func slot(named name: UnsafeRawBufferPointer) -> GroupSlot? {
-        if let slot = groups.slotOfName[Array(name)] { return slot }
-        return meta.state.group(capturing: text(name)).flatMap { groups.slotOfGroup[$0] }
+    private func slot(
+        named name: UnsafeRawBufferPointer,
+        for connection: ConnectionID
+    ) -> GroupSlot? {
+        guard let account = sessions[connection]?.account else { return nil }
+        if let slot = groups.slot(named: name, in: account) { return slot }
+        return meta.state.group(capturing: text(name), in: account).flatMap {
+            groups.slotOfGroup[$0]
+        }
+    }
+
+    private func account(of connection: ConnectionID) -> AccountName {
+        guard let session = sessions[connection] else {
+            preconditionFailure("a request has a session")
+        }
+        return session.account
+    }
+
+    private func space(of connection: ConnectionID) -> AccountSpace {
+        sessions.spaces[account(of: connection)]
     }
 
     /// Checks that the topic list is current before it treats a topic as missing.
@@ -401,7 +452,8 @@ final class LineRequests {
         _ connection: ConnectionID,
         at ticket: UInt64
     ) {
-        guard let slot = topic.withUnsafeBytes({ slot(named: $0) }) else {
+        guard sessions[connection] != nil else { return }
+        guard let slot = topic.withUnsafeBytes({ slot(named: $0, for: connection) }) else {
             if case .subscribe(let options) = request, TopicConfiguration.isPlainName(topic) {
                 return subscribeLater(topic, options, connection, at: ticket)
             }

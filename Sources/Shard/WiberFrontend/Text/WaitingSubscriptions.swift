@@ -1,3 +1,4 @@
+import WiberBase
 import WiberClientProtocols
 import WiberShardContext
 
@@ -6,21 +7,22 @@ import WiberShardContext
 /// Reading never creates a topic (docs/decisions/0022-reading-never-creates-a-topic.md). The client
 /// has already received `OK`, and its subscription starts when the topic appears on this node.
 struct WaitingSubscriptions {
-    private var byTopic: [[UInt8]: [ConnectionID: SubscribeOptions]] = [:]
-    private var byConnection: [ConnectionID: Set<[UInt8]>] = [:]
+    private var byTopic: [TopicName: [ConnectionID: SubscribeOptions]] = [:]
+    private var byConnection: [ConnectionID: Set<TopicName>] = [:]
 
     /// The number of topics that a connection waits for.
     func count(of connection: ConnectionID) -> Int { byConnection[connection]?.count ?? 0 }
 
     /// Adds a subscription, replacing the connection's earlier one to the same topic.
-    mutating func add(_ topic: [UInt8], _ options: SubscribeOptions, for connection: ConnectionID) {
+    mutating func add(_ topic: TopicName, _ options: SubscribeOptions, for connection: ConnectionID)
+    {
         byTopic[topic, default: [:]][connection] = options
         byConnection[connection, default: []].insert(topic)
     }
 
     /// Removes a subscription, and returns whether the connection was waiting for the topic.
     @discardableResult
-    mutating func remove(_ topic: [UInt8], of connection: ConnectionID) -> Bool {
+    mutating func remove(_ topic: TopicName, of connection: ConnectionID) -> Bool {
         guard byTopic[topic]?.removeValue(forKey: connection) != nil else { return false }
         if byTopic[topic]?.isEmpty == true { byTopic[topic] = nil }
         byConnection[connection]?.remove(topic)
@@ -33,7 +35,7 @@ struct WaitingSubscriptions {
     }
 
     /// Removes and returns the subscriptions to a topic, oldest connection first.
-    mutating func take(_ topic: [UInt8]) -> [(ConnectionID, SubscribeOptions)] {
+    mutating func take(_ topic: TopicName) -> [(ConnectionID, SubscribeOptions)] {
         let waiting = (byTopic[topic] ?? [:]).sorted { $0.key.rawValue < $1.key.rawValue }
         for (connection, _) in waiting { remove(topic, of: connection) }
         return waiting.map { ($0.key, $0.value) }

@@ -27,10 +27,9 @@ extension NATSFrontend {
             adding: [(name, Array("trace disabled".utf8))]
         )
         headers.withUnsafeBytes { headers in
-            var (run, stored) = (InputRun(), message)
+            var stored = message
             stored.headers = headers
-            run.append(stored, PublishOptions(headers))
-            store(run, in: id, from: client)
+            store(stored, in: id, from: client)
         }
     }
 }

@@ -21,10 +21,10 @@ extension NATSRouter {
     }
 
     /// Sends this node's event for a trace that has ended.
-    func publish(_ trace: MessageTrace) {
+    func publish(_ trace: MessageTrace, in space: AccountSpace) {
         guard let destination = MessageTracer.destination(of: trace.message) else { return }
         tracer.event(of: trace).withUnsafeBytes {
-            _ = routeOwn(NATSPublish(subject: destination, payload: $0))
+            _ = routeOwn(NATSPublish(subject: destination, payload: $0), in: space)
         }
     }
 }

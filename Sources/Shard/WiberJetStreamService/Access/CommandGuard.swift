@@ -1,3 +1,4 @@
+package import WiberBase
 import WiberBroker
 import WiberCluster
 import WiberReplica
@@ -20,20 +21,27 @@ package final class CommandGuard {
     }
 
     /// Starts a command; `isCurrent` tells that the metadata was confirmed for it.
-    package func submit(_ token: UInt64, _ command: AdminCommand, isCurrent: Bool = false) {
+    package func submit(
+        _ token: UInt64,
+        _ command: AdminCommand,
+        in account: AccountName,
+        isCurrent: Bool = false
+    ) {
         if case .jetStream(let subject, let payload) = command {
-            return router.submit(token, subject: subject, payload: payload)
+            return router.submit(token, subject: subject, payload: payload, in: account)
         }
         guard case .restricted(let permissions, let inner) = command else {
-            return admin.submit(token, command)
+            return admin.submit(token, command, in: account)
         }
         do {
-            try TopicAccess(permissions, groups).check(inner)
-            submit(token, inner)
+            try TopicAccess(permissions, groups, in: account).check(inner)
+            submit(token, inner, in: account)
         } catch {
             guard !isCurrent else { return shard.finishCommand(token, .forbidden(error.text)) }
             // A topic that this node does not know yet counts as storing every subject.
-            lookups.lookUp { [unowned self] _ in submit(token, command, isCurrent: true) }
+            lookups.lookUp { [unowned self] _ in
+                submit(token, command, in: account, isCurrent: true)
+            }
         }
     }
 }

@@ -12,7 +12,7 @@ extension TopicAccess {
     /// A payload that cannot be parsed passes, because its performer rejects it in the same way.
     func check(_ message: NATSPublish, _ subject: JetStreamSubject) throws(Forbidden) {
         guard !subject.endpoint.isDataPath else { return }
-        let request = APIRequest(subject, message)
+        let request = APIRequest(subject, message, in: account)
         let (topic, payload) = (request.stream, request.payload)
         switch request.endpoint {
         case .streamCreate, .streamUpdate:

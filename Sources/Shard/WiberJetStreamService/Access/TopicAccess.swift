@@ -32,11 +32,13 @@ package struct Forbidden: Error {
 /// Applies a user's permissions to whole topics, from this node's metadata (decision 42).
 package struct TopicAccess {
     let permissions: Permissions
+    let account: AccountName
     private let groups: GroupTable
     /// A deliver subject that needs no permission, because only the requester subscribes to it.
     var privateInbox: ByteString?
 
-    package init(_ permissions: Permissions, _ groups: GroupTable) {
+    package init(_ permissions: Permissions, _ groups: GroupTable, in account: AccountName) {
+        self.account = account
         self.permissions = permissions
         self.groups = groups
     }
@@ -50,7 +52,7 @@ package struct TopicAccess {
     private var denied: [[UInt8]] {
         var patterns = permissions.unreadable
         guard !patterns.isEmpty else { return [] }
-        var republishers = groups.compactMap { group in
+        var republishers = groups.filter { $0.account == account }.compactMap { group in
             group.configuration.stream.copying.republish.map {
                 (group.configuration.name, $0.transform)
             }
@@ -211,7 +213,8 @@ package struct TopicAccess {
         for origin in copying.origins {
             // The node reads a remote with its own credentials, which not every user may borrow.
             if origin.isRemote {
-                try checkPublish(to: "$JS.\(origin.remote).API.STREAM.MSG.GET.\(origin.name)")
+                let endpoint = origin.remote.isEmpty ? "CONSUMER.CREATE" : "STREAM.MSG.GET"
+                try checkPublish(to: "\(origin.apiPrefix).\(endpoint).\(origin.name)")
             }
             // The copy acknowledges the messages of the consumer that it names.
             if let name = origin.consumer?.name {
@@ -237,5 +240,7 @@ package struct TopicAccess {
         slot(topic).map { groups[$0].configuration }
     }
 
-    private func slot(_ topic: ByteString) -> GroupSlot? { groups.slotOfName[Array(topic.utf8)] }
+    private func slot(_ topic: ByteString) -> GroupSlot? {
+        groups.slot(named: topic.utf8, in: account)
+    }
 }

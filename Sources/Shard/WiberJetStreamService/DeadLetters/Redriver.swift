@@ -128,7 +128,7 @@ final class Redriver {
 
     private func sendBack(_ letter: Message, subject: [UInt8], _ page: Page) {
         let (query, sequence) = (page.query, letter.sequence)
-        guard let origin = groups.slotOfName[Array(query.topic.utf8)] else {
+        guard let origin = groups.slot(named: query.topic.utf8, in: page.request.account) else {
             return page.fail("Topic \(query.topic) does not exist.")
         }
         page.used.letters += 1

@@ -75,7 +75,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         guard let subject = JetStreamSubject(request.subject) else { return }
         if subject.endpoint == .directGet { return consumers.directGets.perform(request, slot) }
         if subject.endpoint == .snapshotAck {
-            _ = streamAPI.snapshots.acknowledge(subject)
+            _ = streamAPI.snapshots.acknowledge(subject, in: groups[slot].account)
             return
         }
         if subject.endpoint.isDataPath, let topic = consumers[slot] {
@@ -87,6 +87,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
             return responder.refuse(
                 request,
                 subject.endpoint,
+                in: groups[slot].account,
                 .tooManyRequests,
                 or: .leadershipChange
             )
@@ -107,12 +108,12 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         groups.markDirty(slot)
     }
 
-    package func refuse(_ request: NATSPublish, isTopicDeleted: Bool) {
+    package func refuse(_ request: NATSPublish, in account: AccountName, isTopicDeleted: Bool) {
         guard let endpoint = JetStreamSubject(request.subject)?.endpoint else { return }
         if isTopicDeleted {
-            responder.refuse(request, endpoint, .streamNotFound, or: .noResponders)
+            responder.refuse(request, endpoint, in: account, .streamNotFound, or: .noResponders)
         } else {
-            responder.refuse(request, endpoint, .unavailable, or: .leadershipChange)
+            responder.refuse(request, endpoint, in: account, .unavailable, or: .leadershipChange)
         }
     }
 
@@ -184,7 +185,9 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
                 first.deadline <= shard.now
             {
                 popFirst(queue, slot)
-                first.request.withMessage { refuse($0, isTopicDeleted: false) }
+                first.request.withMessage {
+                    refuse($0, in: groups[slot].account, isTopicDeleted: false)
+                }
             }
             groups.markDirty(slot)
         }
@@ -226,9 +229,15 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
             if let consumer = consumers[slot]?[subject.consumer] {
                 return perform(message, subject, consumer)
             }
-            return responder.refuse(message, subject.endpoint, .consumerNotFound, or: .noResponders)
+            return responder.refuse(
+                message,
+                subject.endpoint,
+                in: groups[slot].account,
+                .consumerNotFound,
+                or: .noResponders
+            )
         }
-        var request = APIRequest(subject, message)
+        var request = APIRequest(subject, message, in: groups[slot].account)
         request.horizon = horizon
         guard request.endpoint.row.prefix.utf8.starts(with: "CONSUMER".utf8) else {
             return streamAPI.perform(request, asLeaderOf: slot)
@@ -267,7 +276,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         } catch {
             // A client would take any reply to an acknowledgement for a confirmation.
             if subject.endpoint != .acknowledge {
-                responder.refuse(message, subject.endpoint, error)
+                responder.refuse(message, subject.endpoint, in: consumer.account, error)
             }
             return false
         }
@@ -293,7 +302,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         } else if let reply {
             switch PullRequest.parse(message.payload) {
             case .success(let request): consumer.pull(request, inbox: reply)
-            case .failure(let error): output.send(error.status, to: reply)
+            case .failure(let error): output[consumer.account].send(error.status, to: reply)
             }
         }
     }

@@ -45,7 +45,7 @@ package final class RememberedPulls {
         pulls.replies[inbox] = Array(reply)
         guard pulls.replies.count >= pulls.pruneAt else { return }
         for (inbox, reply) in pulls.replies.sorted(by: { $0.key < $1.key })
-        where output.reach(of: reply) == .none {
+        where output[groups[slot].account].reach(of: reply) == .none {
             pulls.replies[inbox] = nil
         }
         pulls.pruneAt = 2 * pulls.replies.count + 64
@@ -88,7 +88,7 @@ package final class RememberedPulls {
     private func end(_ slot: GroupSlot, with status: ConsumerStatus) {
         guard let pulls = topics.removeValue(forKey: slot) else { return }
         for (_, reply) in pulls.replies.sorted(by: { $0.key < $1.key }) {
-            output.send(status, to: reply)
+            output[groups[slot].account].send(status, to: reply)
         }
     }
 }

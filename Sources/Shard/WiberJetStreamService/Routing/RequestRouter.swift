@@ -35,7 +35,7 @@ package final class RequestRouter {
     private let domain: [UInt8]
     private var lookupBytes = 0
     /// The result of the last lookup by name, because acknowledgements come in long series.
-    private var lastFound: (name: [UInt8], slot: GroupSlot, version: UInt64) = ([], .meta, 0)
+    private var lastFound: (name: TopicName, slot: GroupSlot, version: UInt64) = ("", .meta, 0)
 
     init(
         _ lower: JetStreamDependencies,
@@ -66,6 +66,7 @@ package final class RequestRouter {
     /// - Returns: The endpoint, or `nil` if the subject addresses none of this cluster.
     package func route(
         _ message: NATSPublish,
+        in account: AccountName,
         with permissions: Permissions?,
         inbox: () -> UInt64?,
         isPrivate: (UnsafeRawBufferPointer) -> Bool
@@ -75,22 +76,34 @@ package final class RequestRouter {
         else { return nil }
         let endpoint = subject.endpoint
         if let headers = message.headers, APILevel.isRequiredAbove(headers) {
-            responder.refuse(message, endpoint, .apiLevelRequired, or: .apiLevelRequired)
+            responder.refuse(
+                message,
+                endpoint,
+                in: account,
+                .apiLevelRequired,
+                or: .apiLevelRequired
+            )
             return endpoint
         }
         if endpoint == .restoreChunk {
-            restores.receive(message, subject, from: permissions)
+            restores.receive(message, subject, in: account, from: permissions)
             return endpoint
         }
-        if endpoint == .snapshotAck, snapshots.acknowledge(subject) { return endpoint }
+        if endpoint == .snapshotAck, snapshots.acknowledge(subject, in: account) { return endpoint }
         guard message.payload.count <= Self.requestBytesMax else {
-            responder.refuse(message, endpoint, .requestTooLarge, or: .badRequest("Bad Request"))
+            responder.refuse(
+                message,
+                endpoint,
+                in: account,
+                .requestTooLarge,
+                or: .badRequest("Bad Request")
+            )
             return endpoint
         }
         // From here on, the headers are those that `submit` adds.
         var message = message
         message.headers = nil
-        var access = permissions.map { TopicAccess($0, groups) }
+        var access = permissions.map { TopicAccess($0, groups, in: account) }
         if access != nil, let target = Self.deliverSubject(of: message, endpoint),
             target.utf8.withUnsafeBytes(isPrivate)
         {
@@ -102,14 +115,14 @@ package final class RequestRouter {
         switch endpoint.isDataPath ? .leader : endpoint.row.performer {
         case .entryNode:
             if access.map({ admit(message, $0) }) != false {
-                streams.perform(APIRequest(subject, message), with: permissions)
+                streams.perform(APIRequest(subject, message, in: account), with: permissions)
             }
         case .leader, .replica:
             let isPull =
                 endpoint == .pull
                 || endpoint == .acknowledge && message.reply != nil
                     && message.payload.starts(with: "+NXT".utf8)
-            sendToTopic(message, subject, access, inbox: isPull ? inbox() : nil)
+            sendToTopic(message, subject, in: account, access, inbox: isPull ? inbox() : nil)
         }
         return endpoint
     }
@@ -117,15 +130,42 @@ package final class RequestRouter {
     /// Refuses a request below `$JS.API.` that addresses no endpoint and has no subscriber.
     ///
     /// - Returns: `false` for any other subject.
-    package func refuseUnknown(_ message: NATSPublish) -> Bool {
+    package func refuseUnknown(_ message: NATSPublish, in account: AccountName) -> Bool {
         guard message.subject.starts(with: "$JS.API.".utf8) else { return false }
         let subject = String(decoding: message.subject.prefix(256), as: UTF8.self)
-        responder.fail(nil, reply: message.reply.map { Array($0) }, .unsupported(subject))
+        responder.fail(
+            nil,
+            reply: message.reply.map { Array($0) },
+            in: account,
+            .unsupported(subject)
+        )
         return true
     }
 
+    /// Refuses an API request of an account without JetStream.
+    ///
+    /// - Returns: `false` for any other subject. Pulls and acknowledgements then find no responder.
+    package func refuseDisabled(_ message: NATSPublish, in account: AccountName) -> Bool {
+        guard let endpoint = JetStreamSubject(message.subject)?.endpoint, !endpoint.isDataPath,
+            !endpoint.isReplySubject, endpoint != .directGet
+        else { return false }
+        responder.fail(
+            endpoint,
+            reply: message.reply.map { Array($0) },
+            in: account,
+            .notEnabledForAccount
+        )
+        return true
+    }
+
+    /// Whether a subject below `$JS.` names a stream that the account has.
+    package func namesStream(_ subject: UnsafeRawBufferPointer, of account: AccountName) -> Bool {
+        JetStreamSubject(subject).flatMap { slot(named: $0.stream, in: account) } != nil
+    }
+
     /// Performs the request of an admin command, which ends with the response.
-    package func submit(_ token: UInt64, subject: String, payload: [UInt8]) {
+    package func submit(_ token: UInt64, subject: String, payload: [UInt8], in account: AccountName)
+    {
         let subject = Array("$JS.API.\(subject)".utf8)
         let endpoint = subject.withUnsafeBytes { JetStreamSubject($0)?.endpoint }
         guard subject.count <= NATSLimits.controlLineMax, endpoint?.isDataPath == false,
@@ -134,7 +174,7 @@ package final class RequestRouter {
         else { return shard.refuse(token, "Invalid topic or consumer name, or request too long.") }
         guard let reply = gateway.begin(token) else { return }
         StoredRequest(subject: subject, reply: reply, payload: payload).withMessage { message in
-            _ = route(message, with: nil, inbox: { nil }, isPrivate: { _ in false })
+            _ = route(message, in: account, with: nil, inbox: { nil }, isPrivate: { _ in false })
         }
     }
 
@@ -152,20 +192,27 @@ package final class RequestRouter {
     private func sendToTopic(
         _ message: NATSPublish,
         _ subject: JetStreamSubject,
+        in account: AccountName,
         _ access: TopicAccess?,
         inbox: UInt64?
     ) {
-        if var slot = slot(named: subject.stream) {
+        if var slot = slot(named: subject.stream, in: account) {
             if subject.endpoint == .directGet { slot = standIns.reader(for: slot, access) }
             return submit(message, subject.endpoint, slot, access, inbox: inbox)
         }
         // Without a reply subject, nothing would tell the client about an unknown stream.
         guard message.reply != nil || !subject.endpoint.isDataPath else { return }
         let (request, endpoint, name) = (
-            StoredRequest(message), subject.endpoint, Array(subject.stream)
+            StoredRequest(message), subject.endpoint, TopicName(bytes: subject.stream, in: account)
         )
         guard lookupBytes + request.byteCount <= Self.lookupBytesMax else {
-            return responder.refuse(message, endpoint, .tooManyRequests, or: .leadershipChange)
+            return responder.refuse(
+                message,
+                endpoint,
+                in: account,
+                .tooManyRequests,
+                or: .leadershipChange
+            )
         }
         lookupBytes += request.byteCount
         lookups.lookUp { [unowned self] result in
@@ -177,9 +224,15 @@ package final class RequestRouter {
                     return submit(message, endpoint, slot, access, inbox: inbox)
                 }
                 guard case .current = result else {
-                    return responder.refuse(message, endpoint, .unavailable, or: .leadershipChange)
+                    return responder.refuse(
+                        message,
+                        endpoint,
+                        in: account,
+                        .unavailable,
+                        or: .leadershipChange
+                    )
                 }
-                responder.refuse(message, endpoint, .streamNotFound, or: .noResponders)
+                responder.refuse(message, endpoint, in: account, .streamNotFound, or: .noResponders)
             }
         }
     }
@@ -187,7 +240,7 @@ package final class RequestRouter {
     private func admit(_ message: NATSPublish, _ access: TopicAccess) -> Bool {
         guard let subject = JetStreamSubject(message.subject) else { return false }
         do { try access.check(message, subject) } catch {
-            responder.refuse(message, subject.endpoint, error)
+            responder.refuse(message, subject.endpoint, in: access.account, error)
             return false
         }
         return true
@@ -224,17 +277,19 @@ package final class RequestRouter {
         if endpoint == .streamSnapshot, !groups[slot].proxiesReads,
             let subject = JetStreamSubject(message.subject)
         {
-            return snapshots.begin(APIRequest(subject, message), slot)
+            return snapshots.begin(APIRequest(subject, message, in: groups[slot].account), slot)
         }
         if let inbox, let reply = message.reply { pulls.remember(reply, inbox: inbox, slot) }
         publisher.submit(request: message, slot)
     }
 
-    private func slot(named name: UnsafeRawBufferPointer) -> GroupSlot? {
-        if lastFound.version == groups.topicsVersion, lastFound.name.isEqual(to: name) {
+    private func slot(named name: UnsafeRawBufferPointer, in account: AccountName) -> GroupSlot? {
+        if lastFound.version == groups.topicsVersion, lastFound.name.account == account,
+            lastFound.name.name.utf8.isEqual(to: name)
+        {
             return lastFound.slot
         }
-        let key = Array(name)
+        let key = TopicName(bytes: name, in: account)
         guard let slot = groups.slotOfName[key] else { return nil }
         lastFound = (key, slot, groups.topicsVersion)
         return slot
@@ -252,6 +307,11 @@ package final class RequestRouter {
 }
 
 extension APIError {
+    fileprivate static let notEnabledForAccount = APIError(
+        503,
+        10_039,
+        "JetStream not enabled for account"
+    )
     fileprivate static let requestTooLarge = APIError(
         400,
         10_003,

@@ -10,7 +10,7 @@ final class StandInMirrors {
     private let peers: PeerTable
 
     /// The complete mirrors with `mirror_direct`, by the name of their origin.
-    private var mirrors: [[UInt8]: [GroupSlot]] = [:]
+    private var mirrors: [TopicName: [GroupSlot]] = [:]
     /// The state of the metadata that ``mirrors`` reflects.
     private var version = (applied: LogIndex.zero, topics: UInt64(0))
 
@@ -25,19 +25,20 @@ final class StandInMirrors {
         guard !isAvailable(slot), groups[slot].configuration.stream.allowsDirectGet else {
             return slot
         }
-        return mirror(of: groups[slot].nameBytes, mayBeRemote: false, access) ?? slot
+        return mirror(of: groups[slot].qualifiedName, mayBeRemote: false, access) ?? slot
     }
 
     /// Returns a mirror of a topic that has been deleted, or is in another cluster.
-    func mirror(ofUnknown name: [UInt8], _ access: TopicAccess?) -> GroupSlot? {
+    func mirror(ofUnknown name: TopicName, _ access: TopicAccess?) -> GroupSlot? {
         mirror(of: name, mayBeRemote: true, access)
     }
 
-    private func mirror(of name: [UInt8], mayBeRemote: Bool, _ access: TopicAccess?) -> GroupSlot? {
+    private func mirror(of name: TopicName, mayBeRemote: Bool, _ access: TopicAccess?) -> GroupSlot?
+    {
         refresh()
         guard let candidates = mirrors[name] else { return nil }
         // The request is checked against the origin, so the mirror may hide nothing else.
-        let checked = access?.hidden(in: ByteString(bytes: name)) ?? []
+        let checked = access?.hidden(in: name.name) ?? []
         return candidates.first { slot in
             shard.work.charge(steps: 1 + (access == nil ? 0 : groups.count))
             let topic = groups[slot].configuration
@@ -68,7 +69,7 @@ final class StandInMirrors {
             guard copying.isMirrorDirect, copying.transform == nil, let origin = copying.mirror,
                 origin.filter.isEmpty, origin.transforms.isEmpty, origin.consumer == nil
             else { continue }
-            mirrors[Array(origin.name.utf8), default: []].append(slot)
+            mirrors[TopicName(origin.name, in: groups[slot].account), default: []].append(slot)
         }
     }
 }

@@ -35,6 +35,7 @@ final class RestoreSession {
     /// The topic's `restoredFrom`.
     let id: UniqueID
     let stream: ByteString
+    let account: AccountName
     /// The permissions of the user who began the restore; `nil` for an unrestricted user.
     let permissions: Permissions?
     let started: Timestamp
@@ -57,18 +58,20 @@ final class RestoreSession {
     var lastContact: Instant
     var isQueued = false
 
+    var topic: TopicName { TopicName(stream, in: account) }
+
     /// The last token of the subject to which the client sends chunks.
     var token: ByteString { ByteString(id.description) }
 
     init(
         id: UniqueID,
-        stream: ByteString,
+        topic: TopicName,
         permissions: Permissions?,
         started: Timestamp,
         now: Instant
     ) {
         self.id = id
-        self.stream = stream
+        (stream, account) = (topic.name, topic.account)
         self.permissions = permissions
         self.started = started
         lastContact = now

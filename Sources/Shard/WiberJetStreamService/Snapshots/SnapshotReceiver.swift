@@ -84,7 +84,7 @@ final class SnapshotReceiver: TopicComponent {
         guard sessions.count < Self.sessionsMax else { throw .tooManyRequests }
         let session = RestoreSession(
             id: UniqueID(high: shard.random.next(), low: shard.random.next() | 1),
-            stream: request.stream,
+            topic: request.topic,
             permissions: permissions,
             started: shard.clock.estimate,
             now: shard.now
@@ -100,11 +100,11 @@ final class SnapshotReceiver: TopicComponent {
     {
         var topic = wanted.topic
         (topic.restoredFrom, topic.isRestoring) = (session.id, true)
-        topic.restoringNode = shard.selfID
+        (topic.account, topic.restoringNode) = (request.account, shard.selfID)
         let command: MetaCommand
         do { command = try plan(topic) } catch { return refuse(session, request, error) }
         commands.run(command, for: session) { [unowned self, topic] failure in
-            guard let slot = groups.slotOfName[topic.name.utf8],
+            guard let slot = groups.slotOfName[topic.qualifiedName],
                 groups[slot].configuration.restoredFrom == session.id
             else {
                 // The metadata is now as new as the refusal, so it may show the cause.
@@ -121,7 +121,7 @@ final class SnapshotReceiver: TopicComponent {
             session.decoder = .init(topic: topic, state: wanted.state, limits: limits, now: now)
             (session.stage, session.lastContact) = (.importing, shard.now)
             session.group = groups[slot].id
-            announcer.announce(.restoreCreate, topic.name)
+            announcer.announce(.restoreCreate, session.topic)
             responder.respond(to: request) {
                 $0.field("deliver_subject", "$JS.SNAPSHOT.RESTORE.\(topic.name).\(session.token)")
             }
@@ -129,8 +129,8 @@ final class SnapshotReceiver: TopicComponent {
     }
 
     private func plan(_ topic: TopicConfiguration) throws(APIError) -> MetaCommand {
-        guard groups.slotOfName[topic.name.utf8] == nil,
-            let step = try planner.step(for: .create(topic), of: topic.name)
+        guard groups.slotOfName[topic.qualifiedName] == nil,
+            let step = try planner.step(for: .create(topic), of: topic.qualifiedName)
         else { throw .streamExists }
         return step.command
     }
@@ -143,17 +143,22 @@ final class SnapshotReceiver: TopicComponent {
     // MARK: - Importing
 
     /// Takes a chunk on `$JS.SNAPSHOT.RESTORE.<stream>.<token>`; an empty one ends the snapshot.
-    func receive(_ chunk: NATSPublish, _ subject: JetStreamSubject, from permissions: Permissions?)
-    {
+    func receive(
+        _ chunk: NATSPublish,
+        _ subject: JetStreamSubject,
+        in account: AccountName,
+        from permissions: Permissions?
+    ) {
         guard let session = sessions.first(where: { $0.token.utf8.isEqual(to: subject.consumer) }),
             session.stream.utf8.isEqual(to: subject.stream), session.permissions == permissions,
+            session.account == account,
             session.stage != .creating, session.finalReply == nil
-        else { return output.sendNoResponders(for: chunk) }
+        else { return output[account].sendNoResponders(for: chunk) }
         guard let reply = chunk.reply.map({ Array($0) }) else {
             return fail(session, .restoreFailed("Each chunk needs a reply subject."))
         }
         if case .failed(let error) = session.stage {
-            return responder.fail(.streamCreate, reply: reply, error)
+            return responder.fail(.streamCreate, reply: reply, in: session.account, error)
         }
         if chunk.payload.isEmpty {
             session.finalReply = reply
@@ -212,7 +217,7 @@ final class SnapshotReceiver: TopicComponent {
             wake(session)
         case .needsInput:
             if !session.replies.isEmpty { session.lastContact = shard.now }
-            for reply in session.replies { output.send(to: reply) }
+            for reply in session.replies { output[session.account].send(to: reply) }
             session.replies = []
         case .done, nil: if session.command == nil { recordSubjects(session) }
         }
@@ -222,7 +227,7 @@ final class SnapshotReceiver: TopicComponent {
         guard let group = session.group else { return }
         if let permissions = session.permissions {
             let command = AdminCommand.importBlock(topic: session.stream.text, block)
-            do { try TopicAccess(permissions, groups).check(command) } catch {
+            do { try TopicAccess(permissions, groups, in: session.account).check(command) } catch {
                 return fail(session, error.apiError)
             }
         }
@@ -237,7 +242,7 @@ final class SnapshotReceiver: TopicComponent {
     /// Adds the subjects that only the messages have to the topic, before anyone can read them.
     private func recordSubjects(_ session: RestoreSession) {
         session.stage = .finishing
-        for reply in session.replies { output.send(to: reply) }
+        for reply in session.replies { output[session.account].send(to: reply) }
         session.replies = []
         guard let group = session.group, let old = meta.state.topic(group)?.configuration else {
             return fail(session, .restoreFailed("The stream was deleted."))
@@ -281,7 +286,9 @@ final class SnapshotReceiver: TopicComponent {
                 guard fields.isEmpty, let slot = groups.slotOfGroup[group] else { return }
                 describer.write(describer.changedInfo(slot), into: &json)
             }
-            if let reply = session.finalReply { output.send(payload: response, to: reply) }
+            if let reply = session.finalReply {
+                output[session.account].send(payload: response, to: reply)
+            }
         }
         guard let slot = groups.slotOfGroup[group] else { return shard.finishCommand(token, .done) }
         guard let reply = gateway.begin(token) else { return }
@@ -313,7 +320,7 @@ final class SnapshotReceiver: TopicComponent {
         shard.trace(
             .warning,
             "restore failed",
-            [("topic", session.stream), ("reason", error.text)]
+            [("topic", session.topic), ("reason", error.text)]
         )
         commands.run(.abandonRestore(group), for: session) { [unowned self] _ in
             // The command that completes the restore may have been committed after all.
@@ -324,12 +331,14 @@ final class SnapshotReceiver: TopicComponent {
             announceEnd(session)
             let replies = session.replies + (session.finalReply.map { [$0] } ?? [])
             if !replies.isEmpty { remove(session) }
-            for reply in replies { responder.fail(.streamCreate, reply: reply, error) }
+            for reply in replies {
+                responder.fail(.streamCreate, reply: reply, in: session.account, error)
+            }
         }
     }
 
     private func announceEnd(_ session: RestoreSession) {
-        announcer.announce(.restoreComplete, session.stream, since: session.started) {
+        announcer.announce(.restoreComplete, session.topic, since: session.started) {
             $0.field("bytes", session.byteCount)
         }
     }

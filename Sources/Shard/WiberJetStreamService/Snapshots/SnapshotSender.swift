@@ -17,7 +17,7 @@ import WiberTopic
 final class SnapshotSender {
     private final class Transfer {
         let id: ByteString
-        let stream: ByteString
+        let stream: TopicName
         let request: SnapshotRequest
         /// The number of the session in ``Backups``.
         let backup: UInt64
@@ -35,7 +35,7 @@ final class SnapshotSender {
         var isQueued = false
 
         init(
-            _ stream: ByteString,
+            _ stream: TopicName,
             _ request: SnapshotRequest,
             backup: UInt64,
             _ encoder: SnapshotEncoder,
@@ -120,21 +120,22 @@ final class SnapshotSender {
         var state = JSONWriter()
         state.object(info.writeState)
         let encoder = SnapshotEncoder(topic, state: state.bytes, consumers: consumers)
-        let transfer = Transfer(request.stream, wanted, backup: backup, encoder, shard)
+        let transfer = Transfer(request.topic, wanted, backup: backup, encoder, shard)
         transfers.append(transfer)
         responder.respond(to: request) { json in
             json.object("config", info.writeConfiguration)
             json.object("state", info.writeState)
         }
-        announcer.announce(.snapshotCreate, request.stream) { $0.object("state", info.writeState) }
+        announcer.announce(.snapshotCreate, request.topic) { $0.object("state", info.writeState) }
         wake(transfer)
     }
 
     /// Takes `$JS.SNAPSHOT.ACK.<stream>.<id>.<size>.<number>`.
     ///
     /// - Returns: Whether this node sends that snapshot.
-    func acknowledge(_ subject: JetStreamSubject) -> Bool {
-        guard let transfer = transfers.first(where: { $0.id.utf8.isEqual(to: subject.consumer) })
+    func acknowledge(_ subject: JetStreamSubject, in account: AccountName) -> Bool {
+        guard let transfer = transfers.first(where: { $0.id.utf8.isEqual(to: subject.consumer) }),
+            transfer.stream.account == account
         else { return false }
         let digits = subject.rest.split(separator: UInt8(ascii: ".")).last
         if let number = digits.flatMap({ UInt64(String(decoding: $0, as: UTF8.self)) }),
@@ -226,7 +227,7 @@ final class SnapshotSender {
     }
 
     private func sendChunk(_ transfer: Transfer) -> Bool {
-        let target = transfer.request.target.utf8
+        let (target, output) = (transfer.request.target.utf8, output[transfer.stream.account])
         if transfer.audience == nil {
             // The client may subscribe after the response, and has a wildcard for its inboxes.
             if output.reach(of: target, .plain) == .open {
@@ -250,7 +251,7 @@ final class SnapshotSender {
         transfer.unacknowledged.insert(transfer.sentCount)
         transfer.lastProgress = shard.now
         let reply =
-            "$JS.SNAPSHOT.ACK.\(transfer.stream).\(transfer.id).\(chunk.count).\(transfer.sentCount)"
+            "$JS.SNAPSHOT.ACK.\(transfer.stream.name).\(transfer.id).\(chunk.count).\(transfer.sentCount)"
         shard.work.charge(bytes: 2 * chunk.count + 16 * WorkMeter.step)
         output.send(payload: chunk, reply: Array(reply.utf8), to: target)
         return true
@@ -261,7 +262,7 @@ final class SnapshotSender {
         transfers.removeAll { $0 === transfer }
         backups.end(transfer.backup)
         let headers = Array("NATS/1.0 \(status)\(error.map { " " + $0 } ?? "")\r\n\r\n".utf8)
-        output.send(headers: headers, to: transfer.request.target.utf8)
+        output[transfer.stream.account].send(headers: headers, to: transfer.request.target.utf8)
         announcer.announce(.snapshotComplete, transfer.stream, since: transfer.started) { json in
             if let error { json.field("error", error) }
         }

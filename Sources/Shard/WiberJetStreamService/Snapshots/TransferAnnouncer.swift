@@ -18,7 +18,7 @@ struct TransferAnnouncer {
     /// Publishes an event whose own fields `body` writes; `start` is the beginning of one that ends.
     func announce(
         _ event: Event,
-        _ stream: ByteString,
+        _ stream: TopicName,
         since start: Timestamp? = nil,
         _ body: (inout JSONWriter) -> Void = { _ in }
     ) {
@@ -29,15 +29,15 @@ struct TransferAnnouncer {
             time: now,
             domain: shard.configuration.jetStream.domain
         ) { json in
-            json.field("stream", stream)
+            json.field("stream", stream.name)
             if let start {
                 json.field("start", start.apiText)
                 json.field("end", now.apiText)
             }
-            json.object("client") { $0.field("acc", "$G") }
+            json.object("client") { $0.field("acc", stream.account.description) }
             body(&json)
         }
-        let subject = "$JS.EVENT.ADVISORY.STREAM.\(event.rawValue.uppercased()).\(stream)"
-        responder.announce(json, on: subject)
+        let subject = "$JS.EVENT.ADVISORY.STREAM.\(event.rawValue.uppercased()).\(stream.name)"
+        responder.announce(json, on: subject, in: stream.account)
     }
 }

@@ -28,12 +28,13 @@ final class StreamCatalog {
 
     func describeAccount(_ request: APIRequest) {
         respond(to: request) { [unowned self] json in
+            let counts = responder.counts[request.account] ?? (0, 0)
             var account = AccountInfo(
                 streamsMax: shard.limits.clients.topics,
-                requests: responder.requestCount,
-                errors: responder.errorCount
+                requests: counts.total,
+                errors: counts.errors
             )
-            for slot in topicSlots { describer.add(slot, to: &account) }
+            for slot in topicSlots(of: request.account) { describer.add(slot, to: &account) }
             account.write(domain: shard.configuration.jetStream.domain, into: &json)
         }
     }
@@ -42,7 +43,7 @@ final class StreamCatalog {
     func list(_ request: APIRequest, _ query: StreamListRequest) throws(APIError) {
         guard query.subject.utf8.count <= Self.filterLengthMax else { throw .badRequest }
         respond(to: request) { [unowned self] json in
-            let slots = sortedSlots(capturing: query.subject)
+            let slots = sortedSlots(of: request.account, capturing: query.subject)
             let offset = min(max(0, Int(query.offset)), slots.count)
             let isNames = request.endpoint == .streamNames
             let limit = isNames ? Self.namesPerPage : Self.streamsPerPage
@@ -65,15 +66,18 @@ final class StreamCatalog {
         }
     }
 
-    private var topicSlots: [GroupSlot] {
+    private func topicSlots(of account: AccountName) -> [GroupSlot] {
         shard.work.charge(steps: 8 * groups.count)
-        return groups.indices.filter { $0 != .meta && !groups[$0].isVacant }
+        return groups.indices.filter {
+            $0 != .meta && !groups[$0].isVacant && groups[$0].account == account
+        }
     }
 
     /// Returns the topics with a subject that overlaps `subject`, or all if it is empty, by name.
-    private func sortedSlots(capturing subject: ByteString) -> [GroupSlot] {
+    private func sortedSlots(of account: AccountName, capturing subject: ByteString) -> [GroupSlot]
+    {
         let pattern = SubjectPattern(subject)
-        return topicSlots.filter { slot in
+        return topicSlots(of: account).filter { slot in
             subject.isEmpty
                 || groups[slot].configuration.subjects.contains {
                     shard.work.charge(bytes: 256 + 8 * ($0.utf8.count + subject.utf8.count))

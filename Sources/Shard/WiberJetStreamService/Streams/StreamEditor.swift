@@ -83,6 +83,7 @@ final class StreamEditor {
             let settings = try StreamConfiguration(payload, for: request.stream)
             let defaults = shard.configuration.jetStream
             var topic = try settings.newTopic(defaultReplicas: defaults.defaultReplicas)
+            topic.account = request.account
             topic.placement.spread = topic.placement.spread ?? defaults.defaultSpread
             return .create(topic)
         case .streamUpdate: return .update(try StreamConfiguration(payload, for: request.stream))
@@ -101,7 +102,7 @@ final class StreamEditor {
     private func advance(_ job: Job, isCurrent: Bool) {
         let step: StreamPlanner.Step?
         do {
-            step = try planner.step(for: job.change, of: job.request.stream)
+            step = try planner.step(for: job.change, of: job.request.topic)
         } catch {
             return isCurrent ? fail(job, error) : refresh(job)
         }
@@ -168,7 +169,7 @@ final class StreamEditor {
         switch job.change {
         case .create, .update, .resize:
             // This node is far behind, or another request has already deleted the stream.
-            guard let slot = groups.slotOfName[Array(request.stream.utf8)] else {
+            guard let slot = groups.slotOfName[request.topic] else {
                 return fail(job, .unavailable)
             }
             let isCreate = request.endpoint == .streamCreate
@@ -177,26 +178,26 @@ final class StreamEditor {
                 if isCreate { json.field("did_create", true) }
             }
             if job.hasChanged || !isCreate {
-                announce(isCreate ? .create : .modify, request.stream)
+                announce(isCreate ? .create : .modify, request.topic)
             }
         case .delete:
             responder.respond(to: request) { $0.field("success", true) }
-            announce(.delete, request.stream)
+            announce(.delete, request.topic)
         case .removePeer: responder.respond(to: request) { $0.field("success", true) }
         }
         byteCount -= job.byteCount
     }
 
-    private func announce(_ action: StreamResponse.Action, _ stream: ByteString) {
+    private func announce(_ action: StreamResponse.Action, _ stream: TopicName) {
         let json = Advisory.json(
             type: "advisory.v1.stream_action",
             id: "\(shard.selfID)-\(shard.token())",
             time: shard.clock.estimate,
             domain: shard.configuration.jetStream.domain
         ) { json in
-            json.field("stream", stream)
+            json.field("stream", stream.name)
             json.field("action", action.rawValue)
         }
-        responder.announce(json, on: action.subject(stream: stream))
+        responder.announce(json, on: action.subject(stream: stream.name), in: stream.account)
     }
 }

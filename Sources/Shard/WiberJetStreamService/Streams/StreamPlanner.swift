@@ -40,8 +40,8 @@ struct StreamPlanner {
     }
 
     /// Returns the next step, or `nil` if the stream already is as the request wants it.
-    func step(for change: Change, of stream: ByteString) throws(APIError) -> Step? {
-        let record = groups.slotOfName[Array(stream.utf8)].flatMap {
+    func step(for change: Change, of stream: TopicName) throws(APIError) -> Step? {
+        let record = groups.slotOfName[stream].flatMap {
             meta.state.topic(groups[$0].id)
         }
         switch (change, record) {
@@ -66,9 +66,13 @@ struct StreamPlanner {
             }
             return nil
         }
-        guard !meta.state.overlaps(topic.subjects, except: nil) else { throw .subjectsOverlap }
+        guard !meta.state.overlaps(topic.subjects, in: topic.account, except: nil) else {
+            throw .subjectsOverlap
+        }
         try checkPlacement(of: topic)
-        guard placement.refusal(ofAnotherTopic: topic.name) == nil else { throw .tooManyStreams }
+        guard placement.refusal(ofAnotherTopic: topic.qualifiedName) == nil else {
+            throw .tooManyStreams
+        }
         return Step(command: .createTopic(topic, replicas: []))
     }
 
@@ -80,7 +84,9 @@ struct StreamPlanner {
         guard !record.isLost, !old.isRestoring else { throw .streamOffline }
         var new = try checkOrigins(of: settings.updated(old))
         let added = Set(new.subjects).subtracting(old.subjects).sorted()
-        guard !meta.state.overlaps(added, except: record.group) else { throw .subjectsOverlap }
+        guard !meta.state.overlaps(added, in: old.account, except: record.group) else {
+            throw .subjectsOverlap
+        }
         let count = new.replicas
         if count != old.replicas || new.placement != old.placement { try checkPlacement(of: new) }
         new.replicas = old.replicas
@@ -121,7 +127,7 @@ struct StreamPlanner {
     ) throws(APIError) -> TopicConfiguration {
         var topic = requested
         for name in requested.stream.copying.localOrigins.map(\.name) {
-            guard let slot = groups.slotOfName[Array(name.utf8)] else { continue }
+            guard let slot = groups.slot(named: name.utf8, in: topic.account) else { continue }
             let origin = groups[slot].configuration
             try topic.stream.copying.validate(sizeMax: topic.stream.messageSizeMax, origin: origin)
             if !origin.stream.allowsDirectGet { topic.stream.copying.isMirrorDirect = false }

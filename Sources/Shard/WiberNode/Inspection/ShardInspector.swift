@@ -227,7 +227,7 @@ package final class ShardInspector {
     /// Whether this node is the meta leader and finds no nodes for a new topic.
     package func isUnplaced(_ topic: String) -> Bool {
         replicas.groups.meta.isLeader
-            && cluster.placement.unplacedTopics.contains(ByteString(topic))
+            && cluster.placement.unplacedTopics.contains(TopicName(qualified: topic))
     }
 
     /// A topic that violates its placement constraints although suitable nodes exist, if any.
@@ -242,7 +242,9 @@ package final class ShardInspector {
 
     /// Whether this node has applied the deletion of a message inside the log.
     package func isRemoved(_ topic: String, _ sequence: Sequence) -> Bool {
-        guard let slot = replicas.groups.slotOfName[Array(topic.utf8)] else { return false }
+        guard let slot = replicas.groups.slotOfName[TopicName(qualified: topic)] else {
+            return false
+        }
         return replicas.groups[slot].topic.isRemoved(sequence)
     }
 
@@ -250,7 +252,7 @@ package final class ShardInspector {
     ///
     /// - Throws: `LogError` if its entry cannot be read.
     package func body(_ topic: String, _ sequence: Sequence) throws(LogError) -> [UInt8]? {
-        guard let slot = replicas.groups.slotOfName[Array(topic.utf8)] else { return nil }
+        guard let slot = replicas.groups.slotOfName[TopicName(qualified: topic)] else { return nil }
         let chunk: Chunk? =
             switch replicas.groups.locate(of: sequence, slot, byteBudget: 1) {
             case .chunk(let chunk): chunk
@@ -267,7 +269,7 @@ package final class ShardInspector {
 
     /// A topic's retention hold, as far as this node has applied the meta log.
     package func keepFrom(_ topic: String) -> UInt64? {
-        replicas.groups.slotOfName[Array(topic.utf8)].flatMap {
+        replicas.groups.slotOfName[TopicName(qualified: topic)].flatMap {
             replicas.groups[$0].configuration.keepFrom
         }
     }
@@ -301,7 +303,7 @@ package final class ShardInspector {
 
     /// The state of a topic's group; `nil` if this node has no replica of it.
     package func view(of topic: String) -> GroupView? {
-        replicas.groups.slotOfName[Array(topic.utf8)].flatMap { view($0) }
+        replicas.groups.slotOfName[TopicName(qualified: topic)].flatMap { view($0) }
     }
 
     /// The leader's match index for one incarnation of a follower.

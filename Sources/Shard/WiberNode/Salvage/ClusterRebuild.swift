@@ -39,7 +39,7 @@ public struct ClusterRebuild {
         try form(salvage, clusterID)
         // The configuration file does not recreate a topic that the meta log shows as deleted.
         for name in salvage.catalog.deleted {
-            let group = try appendMeta(.lostTopic(TopicConfiguration(name: name, replicas: 1)))
+            let group = try appendMeta(.lostTopic(TopicConfiguration(name, replicas: 1)))
             try appendMeta(.deleteTopic(group))
         }
         for var topic in salvage.lostTopics {
@@ -104,7 +104,11 @@ public struct ClusterRebuild {
         }
         configuration.replicas = 1
         let group = try appendMeta(.createTopic(configuration, replicas: [Self.node]))
-        store.writer.register(group, name: configuration.name.text, since: LogIndex(group.rawValue))
+        store.writer.register(
+            group,
+            name: configuration.qualifiedName.description,
+            since: LogIndex(group.rawValue)
+        )
         store.writer.persist(group, term: Self.term, votedFor: Self.node)
         var state = TopicState.offline(configuration)
         let first = state.control(.noOp, [], group: group, entry: nextEntry(of: group), wall: now)

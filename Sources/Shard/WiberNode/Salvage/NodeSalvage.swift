@@ -41,7 +41,7 @@ public struct NodeSalvage {
             topics.append(topic)
             guard isGuessed else { continue }
             warnings.append(
-                "The settings of topic \(configuration.name) are lost, so it has the defaults."
+                "The settings of topic \(configuration.qualifiedName) are lost, so it has the defaults."
             )
         }
     }

@@ -14,13 +14,13 @@ struct TopicCatalog {
     private(set) var isEndLost = false
     private var configurations: [GroupID: TopicConfiguration] = [:]
     private var deletedGroups: Set<GroupID> = []
-    private var deletedNames: Set<ByteString> = []
+    private var deletedNames: Set<TopicName> = []
     /// The names of the topics that have a replica in the data directory.
-    private var localNames: [GroupID: ByteString] = [:]
+    private var localNames: [GroupID: TopicName] = [:]
 
     init(_ log: LogSalvage) throws {
         for group in log.groups where group.id != .meta {
-            localNames[group.id] = ByteString(group.name ?? "topic-\(group.id)")
+            localNames[group.id] = TopicName(qualified: group.name ?? "topic-\(group.id)")
         }
         guard let meta = log.groups.first(where: { $0.id == .meta }) else { return }
         let end = try meta.forEachChunk { chunk in
@@ -38,21 +38,21 @@ struct TopicCatalog {
 
     /// The topics by name; `isGuessed` marks a replica whose configuration is lost.
     var topics: [(group: GroupID, configuration: TopicConfiguration, isGuessed: Bool)] {
-        var byName: [ByteString: (GroupID, TopicConfiguration, Bool)] = [:]
+        var byName: [TopicName: (GroupID, TopicConfiguration, Bool)] = [:]
         // Of two topics with one name, the older one was deleted by an entry that is lost.
         for group in Set(configurations.keys).union(localNames.keys).sorted()
         where !deletedGroups.contains(group) {
             let topic =
                 configurations[group]
-                ?? TopicConfiguration(name: localNames[group] ?? "", replicas: 1)
-            byName[topic.name] = (group, topic, configurations[group] == nil)
+                ?? TopicConfiguration(localNames[group] ?? "", replicas: 1)
+            byName[topic.qualifiedName] = (group, topic, configurations[group] == nil)
         }
         return byName.keys.sorted().compactMap { byName[$0] }.map { ($0.0, $0.1, $0.2) }
     }
 
     /// The names of deleted topics that were not created again, in order.
-    var deleted: [ByteString] {
-        deletedNames.subtracting(topics.map { $0.configuration.name }).sorted()
+    var deleted: [TopicName] {
+        deletedNames.subtracting(topics.map { $0.configuration.qualifiedName }).sorted()
     }
 
     private mutating func apply(_ change: MetaChange) {
@@ -81,7 +81,9 @@ struct TopicCatalog {
             // A repeated command creates nothing, and must not hide the topic that has the data.
             let isRepeated =
                 localNames[group] == nil
-                && localNames.contains { $0.value == topic.name && !deletedGroups.contains($0.key) }
+                && localNames.contains {
+                    $0.value == topic.qualifiedName && !deletedGroups.contains($0.key)
+                }
             if !isRepeated { configurations[group] = topic }
         case .updateTopic(let updated, _, let topic): configurations[updated] = topic
         case .restored(let restored): configurations[restored]?.endRestore()
@@ -94,6 +96,8 @@ struct TopicCatalog {
 
     private mutating func delete(_ group: GroupID) {
         deletedGroups.insert(group)
-        if let topic = configurations.removeValue(forKey: group) { deletedNames.insert(topic.name) }
+        if let topic = configurations.removeValue(forKey: group) {
+            deletedNames.insert(topic.qualifiedName)
+        }
     }
 }

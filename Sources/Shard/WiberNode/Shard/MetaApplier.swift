@@ -104,16 +104,19 @@ final class MetaApplier {
             first: record.firstReplicas
         )
         replicas.lifecycle.openReplica(slot)
-        frontend.router.capture(id, record.configuration.subjects)
+        frontend.router.capture(id, record.configuration)
         cluster.firstElection.begin(slot, record)
         shard.trace(
             .info,
             "topic opened",
-            [("topic", record.configuration.name), ("group", "\(id)"), ("replica", "\(isReplica)")]
+            [
+                ("topic", record.configuration.qualifiedName), ("group", "\(id)"),
+                ("replica", "\(isReplica)"),
+            ]
         )
         replicas.groups.invalidateNameCaches()
         frontend.startWaitingSubscriptions(slot)
-        broker.autoCreation.topicCreated(replicas.groups[slot].nameBytes, slot)
+        broker.autoCreation.topicCreated(record.configuration.qualifiedName, slot)
     }
 
     private func topicUpdated(_ id: GroupID, _ before: TopicConfiguration) {
@@ -126,15 +129,15 @@ final class MetaApplier {
         if before.isRestoring, !record.configuration.isRestoring {
             // The restored messages may be old, so idle time counts from now.
             broker.idle.markUsed(slot)
-            shard.trace(.info, "topic restored", [("topic", record.configuration.name)])
+            shard.trace(.info, "topic restored", [("topic", record.configuration.qualifiedName)])
         }
         if before.subjects != record.configuration.subjects {
             frontend.router.endCapture(id)
-            frontend.router.capture(id, record.configuration.subjects)
+            frontend.router.capture(id, record.configuration)
             replicas.groups.invalidateNameCaches()
         }
         frontend.topicsChanged()
-        shard.trace(.info, "topic updated", [("topic", record.configuration.name)])
+        shard.trace(.info, "topic updated", [("topic", record.configuration.qualifiedName)])
     }
 
     /// Applies the placement that the meta log records at `index`.
@@ -147,7 +150,7 @@ final class MetaApplier {
         shard.trace(
             .info,
             record.move == nil ? "topic move ended" : "topic move started",
-            [("topic", record.configuration.name), ("to", nodes.joined(separator: ","))]
+            [("topic", record.configuration.qualifiedName), ("to", nodes.joined(separator: ","))]
         )
         releaseIfMoved(slot, record, at: index)
         replicas.lifecycle.openReplica(slot)
@@ -201,7 +204,7 @@ final class MetaApplier {
     private func closeTopic(_ record: TopicRecord, at index: LogIndex) {
         let id = record.group
         let name = record.configuration.name
-        cluster.topicSync.noteDeleted(name)
+        cluster.topicSync.noteDeleted(record.configuration.qualifiedName)
         guard let slot = replicas.groups.slotOfGroup[id] else { return }
         let text = "Topic '\(name)' was deleted. List the topics with TOPICS."
         replicas.lifecycle.retire(slot)
@@ -214,6 +217,10 @@ final class MetaApplier {
         frontend.topicDeleted(slot, text)
         replicas.groups.invalidateNameCaches()
         replicas.lifecycle.deleteGroup(slot, at: index)
-        shard.trace(.info, "topic deleted", [("topic", name), ("group", "\(id)")])
+        shard.trace(
+            .info,
+            "topic deleted",
+            [("topic", record.configuration.qualifiedName), ("group", "\(id)")]
+        )
     }
 }

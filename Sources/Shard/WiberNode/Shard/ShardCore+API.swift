@@ -74,23 +74,30 @@ extension ShardCore {
     public func statsJSON() -> [UInt8] { status.statsJSON() }
 
     /// The JSON of `/api/topics`.
-    public func topicsJSON() -> [UInt8] { frontend.listing.topicsJSON() }
+    public func topicsJSON(in account: AccountName) -> [UInt8] {
+        frontend.listing.topicsJSON(in: account)
+    }
 
     /// The JSON of `/api/topics/<name>`; `nil` if there is no such topic.
-    public func topicJSON(_ name: String) -> [UInt8]? { frontend.listing.topicJSON(name) }
+    public func topicJSON(_ name: TopicName) -> [UInt8]? { frontend.listing.topicJSON(name) }
 
     /// One page of the topics whose names contain `search`, and the total number of matches.
-    public func topicsPage(search: String, offset: Int, limit: Int) -> (json: [UInt8], total: Int) {
-        frontend.listing.topicsPage(search: search, offset: offset, limit: limit)
+    public func topicsPage(
+        in account: AccountName,
+        search: String,
+        offset: Int,
+        limit: Int
+    ) -> (json: [UInt8], total: Int) {
+        frontend.listing.topicsPage(in: account, search: search, offset: offset, limit: limit)
     }
 
     /// The topic that stores NATS publishes to a literal subject; `nil` if no topic captures it.
-    public func topicName(capturing subject: String) -> ByteString? {
-        frontend.topicName(storing: subject)
+    public func topicName(capturing subject: String, in account: AccountName) -> ByteString? {
+        frontend.topicName(storing: subject, in: account)
     }
 
     /// A literal subject that the topic captures; `nil` if it has none or does not exist.
-    public func defaultSubject(ofTopic name: String) -> ByteString? {
+    public func defaultSubject(ofTopic name: TopicName) -> ByteString? {
         frontend.listing.defaultSubject(ofTopic: name)
     }
 

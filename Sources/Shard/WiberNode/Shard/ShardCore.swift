@@ -155,7 +155,7 @@ public final class ShardCore {
         case .writable(let connection, let isWritable): writable(connection, isWritable)
         case .backlog(let connection, let backlog): frontend.charge(backlog, to: connection)
         case .limitsReloaded(let limits): frontend.reload(limits)
-        case .mappingsReloaded(let mappings): frontend.sessions.mapper.reload(mappings)
+        case .mappingsReloaded(let mappings): frontend.reload(mappings)
         case .certificatesLoaded(let first): transport.detector.announce(first)
         case .tick: break
         case .logCompleted(let job): logCompleted(job)
@@ -172,7 +172,8 @@ public final class ShardCore {
         case .idsCompleted(let token, let result): replicas.ids.jobCompleted(token, result)
         case .archiveCompleted(let token, let result): broker.archiveCompleted(token, result)
         case .remoteRead(let reply): copies.receive(reply)
-        case .admin(let token, let command): jetStream.commands.submit(token, command)
+        case .admin(let token, let command, let account):
+            jetStream.commands.submit(token, command, in: account)
         case .lameDuck: shutdown.beginLameDuck()
         case .shutdown: shutdown.begin()
         }

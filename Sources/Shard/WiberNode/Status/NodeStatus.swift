@@ -204,7 +204,7 @@ final class NodeStatus {
         var metrics: [Metric] = []
         for (slot, group) in zip(replicas.groups.indices, replicas.groups) where group.raft != nil {
             // No topic can have this name.
-            let labels = [("topic", group.id == .meta ? "$meta" : group.configuration.name.text)]
+            let labels = [("topic", group.id == .meta ? "$meta" : group.qualifiedName.description)]
             func add(_ name: String, _ help: String, _ value: UInt64) {
                 metrics.append(
                     Metric(
@@ -272,7 +272,7 @@ final class NodeStatus {
                 help: "Committed log entries that a follower has not confirmed to the leader.",
                 kind: .gauge,
                 labels: [
-                    ("topic", group.configuration.name.text),
+                    ("topic", group.qualifiedName.description),
                     ("node", transport.peers.name(of: member)),
                 ],
                 value: Double(group.applied.rawValue - match.rawValue)

@@ -160,7 +160,7 @@ package final class CatchUpThrottle: TopicComponent {
                 .warning,
                 "publishers slowed for a lagging replica",
                 [
-                    ("topic", groups[slot].configuration.name),
+                    ("topic", groups[slot].qualifiedName),
                     ("node", peers.name(of: follower.member)),
                     ("bytes_per_second", "\(limit.rate)"),
                 ]
@@ -189,7 +189,7 @@ package final class CatchUpThrottle: TopicComponent {
             reason == .tooSlow ? .warning : .info,
             "publishers no longer slowed",
             [
-                ("topic", groups[slot].configuration.name),
+                ("topic", groups[slot].qualifiedName),
                 ("node", peers.name(of: follower.member)), ("reason", "\(reason.rawValue)"),
             ]
         )

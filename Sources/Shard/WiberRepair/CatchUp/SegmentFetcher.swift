@@ -86,7 +86,7 @@ package final class SegmentFetcher {
             .info,
             "replica catch-up started",
             [
-                ("topic", groups[slot].configuration.name), ("after", "\(offer.previous)"),
+                ("topic", groups[slot].qualifiedName), ("after", "\(offer.previous)"),
                 ("through", "\(offer.through)"), ("bytes", "\(offer.bytes)"),
             ]
         )

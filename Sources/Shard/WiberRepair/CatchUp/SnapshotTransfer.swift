@@ -87,7 +87,7 @@ package final class SnapshotTransfer {
             .info,
             "snapshot sent",
             [
-                ("topic", groups[slot].configuration.name), ("node", peers.name(of: node)),
+                ("topic", groups[slot].qualifiedName), ("node", peers.name(of: node)),
                 ("first", "\(snapshot.entry)"),
             ]
         )
@@ -163,7 +163,7 @@ package final class SnapshotTransfer {
         shard.trace(
             .info,
             "replacing log with snapshot",
-            [("topic", groups[slot].configuration.name), ("first", "\(snapshot.entry)")]
+            [("topic", groups[slot].qualifiedName), ("first", "\(snapshot.entry)")]
         )
     }
 

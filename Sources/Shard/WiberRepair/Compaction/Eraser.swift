@@ -193,7 +193,7 @@ package final class Eraser: TopicComponent {
             .info,
             "messages erased from disk",
             [
-                ("topic", groups[slot].configuration.name), ("runs", "\(done.count)"),
+                ("topic", groups[slot].qualifiedName), ("runs", "\(done.count)"),
                 ("left", "\(states[slot].erasures.count)"),
             ]
         )

@@ -12,6 +12,8 @@ public import WiberTopic
 package final class Group {
     package let id: GroupID
     package internal(set) var configuration: TopicConfiguration
+    /// The account that owns the topic.
+    package let account: AccountName
     /// The topic's name in UTF-8.
     ///
     /// It is empty in a vacant slot.
@@ -76,6 +78,7 @@ package final class Group {
     ) {
         self.id = id
         self.configuration = configuration
+        account = configuration.account
         nameBytes = Array(configuration.name.utf8)
         self.replicas = replicas
         self.firstReplicas = firstReplicas
@@ -95,6 +98,9 @@ package final class Group {
     }
 
     // MARK: The topic
+
+    /// The account and the name, which identify the topic in the cluster.
+    package var qualifiedName: TopicName { configuration.qualifiedName }
 
     /// The subject of messages that were published without one.
     package var ownSubject: [UInt8] { configuration.ownSubject.map { Array($0.utf8) } ?? nameBytes }

@@ -28,8 +28,8 @@ package final class GroupTable {
     private(set) var groups = TypedArray<GroupSlot, Group>()
     /// The slot of each group, including the meta group.
     package private(set) var slotOfGroup: [GroupID: GroupSlot] = [:]
-    /// The slot of each topic, by its name in UTF-8.
-    package private(set) var slotOfName: [[UInt8]: GroupSlot] = [:]
+    /// The slot of each topic, by its account and name.
+    package private(set) var slotOfName: [TopicName: GroupSlot] = [:]
     /// The slots of deleted topics, available for reuse.
     private var freeSlots: [GroupSlot] = []
     /// The memory limit for message IDs, shared by all topics.
@@ -70,6 +70,17 @@ package final class GroupTable {
     /// The meta group.
     package var meta: Group { groups[GroupSlot.meta] }
 
+    /// The slot of an account's topic.
+    package func slot(named name: some Swift.Sequence<UInt8>, in account: AccountName) -> GroupSlot?
+    { slotOfName[TopicName(bytes: name, in: account)] }
+
+    /// The slot of the topic whose delayed messages the one at `slot` holds, if there is one.
+    package func delayTarget(of queue: GroupSlot) -> GroupSlot? {
+        groups[queue].configuration.delayTarget.flatMap {
+            slot(named: $0.utf8, in: groups[queue].account)
+        }
+    }
+
     /// Adds a group in a free slot, and returns the slot.
     func insert(_ group: Group) -> GroupSlot {
         let slot = freeSlots.popLast() ?? groups.endIndex
@@ -81,7 +92,7 @@ package final class GroupTable {
             groups[slot] = group
         }
         slotOfGroup[group.id] = slot
-        if group.id != .meta { slotOfName[group.nameBytes] = slot }
+        if group.id != .meta { slotOfName[group.qualifiedName] = slot }
         return slot
     }
 
@@ -89,7 +100,7 @@ package final class GroupTable {
     func remove(at slot: GroupSlot) {
         let group = groups[slot]
         slotOfGroup[group.id] = nil
-        if slotOfName[group.nameBytes] == slot { slotOfName[group.nameBytes] = nil }
+        if slotOfName[group.qualifiedName] == slot { slotOfName[group.qualifiedName] = nil }
         groups[slot] = .vacant(dedupBudget)
         groups[slot].stepCount = group.stepCount &+ 1
         freeSlots.append(slot)

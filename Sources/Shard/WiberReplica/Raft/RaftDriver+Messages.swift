@@ -53,7 +53,7 @@ extension RaftDriver {
             return shard.trace(
                 .error,
                 "non-contiguous log entries dropped",
-                [("node", peers.name(of: node)), ("topic", groups[slot].configuration.name)]
+                [("node", peers.name(of: node)), ("topic", groups[slot].qualifiedName)]
             )
         }
         if case .voteResponse = message { probeLateVoter(envelope.sender, slot) }

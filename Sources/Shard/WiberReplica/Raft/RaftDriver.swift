@@ -272,7 +272,7 @@ package final class RaftDriver {
             shard.trace(
                 .info,
                 "leadership transfer ended",
-                [("topic", groups[slot].configuration.name), ("succeeded", "\(succeeded)")]
+                [("topic", groups[slot].qualifiedName), ("succeeded", "\(succeeded)")]
             )
         case .snapshotNeeded(let node):
             delegate?.needsSnapshot(node, in: slot)
@@ -379,7 +379,7 @@ package final class RaftDriver {
             .info,
             "role changed",
             [
-                ("topic", group.configuration.name), ("role", "\(change.role)"),
+                ("topic", group.qualifiedName), ("role", "\(change.role)"),
                 ("term", "\(change.term)"),
                 ("leader", change.leader.map { peers.name(of: $0) } ?? "unknown"),
             ]

@@ -20,6 +20,8 @@ public struct RemoteRead: Sendable {
 
     /// The name of the remote.
     public var remote: String
+    /// The account of the copy, which the remote's settings must allow.
+    public var account = AccountName.global
     /// The name of the stream.
     public var stream: String
     /// The messages that are wanted, whose ID the reply repeats.

@@ -78,10 +78,10 @@ public enum ShardEvent: Sendable {
     indirect case archiveCompleted(token: UInt64, Result<ArchiveAnswer, ArchiveError>)
     /// A `.readRemote` has finished.
     indirect case remoteRead(RemoteReply)
-    /// An operator's command.
+    /// An operator's command, which can name only the topics of one account.
     ///
     /// The shard answers with `.adminDone` and the same token.
-    indirect case admin(UInt64, AdminCommand)
+    indirect case admin(UInt64, AdminCommand, in: AccountName = .global)
     /// The process was asked to enter lame duck mode, which moves the clients away before it stops.
     case lameDuck
     /// The process was asked to stop.

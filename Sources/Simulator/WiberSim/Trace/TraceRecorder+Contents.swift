@@ -53,7 +53,7 @@ extension TraceRecorder {
         }
         for line in lines.sorted() { note(line) }
         note(core.clusterJSON())
-        note(core.topicsJSON())
+        note(core.topicsJSON(in: .global))
         note(core.statsJSON())
         note(core.timeJSON())
     }

@@ -6,7 +6,7 @@ import WiberBase
 ///     0     16    see ``TwoCopyRecord``; magic "WGR1"
 ///     16    8     group
 ///     24    8     number   the record's own index, which reveals a misdirected write
-///     32    4+n   name     of the topic: length u32, bytes; empty for meta
+///     32    4+n   name     of the topic, qualified: length u32, bytes; empty for meta
 ///     …     8     since    the last meta entry that added or removed this replica;
 ///                          0 for the entry that created the topic
 ///     …           zeros up to 512
@@ -28,7 +28,8 @@ struct GroupRecord: TwoCopyRecord {
 
     /// Whether `name` is a valid topic name, or empty for the meta group.
     static func isValidName(_ name: String, of group: GroupID) -> Bool {
-        group == .meta ? name.isEmpty : TopicConfiguration.isValidName(name.utf8)
+        group == .meta
+            ? name.isEmpty : TopicConfiguration.isValidName(TopicName(qualified: name).name.utf8)
     }
 
     /// The directory of the group's segments, which changes with each installed snapshot.
@@ -55,7 +56,7 @@ struct GroupRecord: TwoCopyRecord {
     ) throws(CodecError) -> GroupRecord {
         let group = try reader.identifier(GroupID.self)
         let number = try reader.integer(UInt64.self)
-        let name = try reader.string(limit: 255)
+        let name = try reader.string(limit: TopicName.lengthMax)
         guard isValidName(name, of: group) else {
             throw .invalid(field: "name", value: UInt64(name.utf8.count))
         }

@@ -22,7 +22,7 @@ public struct CheckpointPiece: Sendable {
     /// Some of the topics.
     public internal(set) var topics: [TopicRecord] = []
     /// Some names of deleted topics, which the configuration file must not create again.
-    public internal(set) var deletedNames: [ByteString] = []
+    public internal(set) var deletedNames: [TopicName] = []
 }
 
 extension CheckpointPiece {
@@ -58,7 +58,9 @@ extension CheckpointPiece {
             piece.topics.append(try TopicRecord.decode(&reader))
         }
         for _ in 0..<(try reader.integer(UInt32.self)) {
-            piece.deletedNames.append(try reader.byteString(limit: 255))
+            piece.deletedNames.append(
+                TopicName(qualified: try reader.byteString(limit: TopicName.lengthMax))
+            )
         }
         return piece
     }
@@ -68,11 +70,11 @@ extension CheckpointPiece {
 public struct CheckpointEncoder: Sendable {
     private var cluster: [UInt8] = []
     private var topics: ArraySlice<TopicRecord>
-    private var deletedNames: ArraySlice<ByteString>
+    private var deletedNames: ArraySlice<TopicName>
     private var number: UInt32 = 0
 
     /// Starts a checkpoint, which later changes of `state` do not affect.
-    public init(_ state: MetaState, deletedNames: [ByteString]) {
+    public init(_ state: MetaState, deletedNames: [TopicName]) {
         state.encodeCluster(into: &cluster)
         topics = state.allTopics[...]
         self.deletedNames = deletedNames[...]

@@ -26,7 +26,7 @@ public struct MetaCursor: Sendable {
     /// The part of a checkpoint that has been read after a gap.
     private struct Load: Sendable {
         var state = MetaState()
-        var deletedNames: [ByteString] = []
+        var deletedNames: [TopicName] = []
         /// The commands between the pieces, which the checkpoint does not include.
         var commands: [(command: MetaCommand, header: ChunkHeader)] = []
     }

@@ -6,7 +6,7 @@ extension MetaState {
     ///
     /// Deletions precede creations, which may reuse a name. Stores come last, because a node opens
     /// its replicas when its store is bound.
-    func changes(since old: MetaState, deletedNames: [ByteString]) -> [MetaChange] {
+    func changes(since old: MetaState, deletedNames: [TopicName]) -> [MetaChange] {
         var changes: [MetaChange] = level > old.level ? [.levelRaised(level)] : []
         if !old.isFormed, let clusterID { changes.append(.formed(clusterID)) }
         changes += old.nodes.filter { node($0.id) == nil }.map { .nodeForgotten($0) }

@@ -8,6 +8,8 @@ import WiberBase
 ///     origins    a 16-bit count, then for each: name, remote, start sequence u64, start time u64,
 ///                filter, its transforms after their 16-bit count, and the name and the deliver
 ///                subject of its consumer, which are empty if it has none
+///
+/// The prefix of an imported API takes the place of the remote, and is followed by a dot.
 extension TopicConfiguration.Copying {
     private typealias Transform = TopicConfiguration.Transform
 
@@ -27,7 +29,9 @@ extension TopicConfiguration.Copying {
         bytes.appendInteger(UInt16(clamping: origins.count))
         for origin in origins {
             bytes.appendString(origin.name)
-            bytes.appendString(origin.remote)
+            bytes.appendString(
+                origin.importPrefix.isEmpty ? origin.remote : "\(origin.importPrefix)."
+            )
             bytes.appendInteger(origin.startSequence)
             bytes.appendInteger(origin.startTime.rawValue)
             bytes.appendString(origin.filter)
@@ -50,7 +54,12 @@ extension TopicConfiguration.Copying {
         let isMirror = flags & 8 != 0
         for _ in 0..<(try Self.count(&reader, most: isMirror ? 1 : Self.sourcesMax)) {
             var origin = TopicConfiguration.Origin(name: try reader.byteString(limit: 255))
-            origin.remote = try reader.byteString(limit: 255)
+            let place = try reader.byteString(limit: 256)
+            if place.utf8.last == UInt8(ascii: ".") {
+                origin.importPrefix = ByteString(bytes: place.utf8.dropLast())
+            } else {
+                origin.remote = place
+            }
             origin.startSequence = try reader.integer()
             origin.startTime = try reader.identifier()
             origin.filter = try reader.byteString(limit: 4_096)

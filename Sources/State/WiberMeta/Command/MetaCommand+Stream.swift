@@ -1,6 +1,6 @@
 import WiberBase
 
-/// The encoding of a topic's JetStream settings, in which a setting with its default is left out.
+/// The encoding of a topic's account and JetStream settings, in which defaults are left out.
 ///
 ///     byte  size  field
 ///     0     4     count   of the settings that follow
@@ -36,9 +36,12 @@ extension MetaCommand {
     private static let copyingTag: UInt8 = 130
     /// The tag of one inherited subject, which repeats for each.
     private static let inheritedTag: UInt8 = 131
+    /// The tag of the account's name, which is left out for the global account.
+    private static let accountTag: UInt8 = 132
     private static let overheadMax: UInt64 = 1 << 10
 
-    static func encode(_ stream: Stream, into bytes: inout [UInt8]) {
+    static func encodeSettings(of topic: TopicConfiguration, into bytes: inout [UInt8]) {
+        let stream = topic.stream
         var settings: [(tag: UInt8, value: [UInt8])] = []
         for (tag, path) in flags where stream[keyPath: path] { settings.append((tag, [])) }
         for (tag, path) in numbers where stream[keyPath: path] != 0 {
@@ -59,6 +62,7 @@ extension MetaCommand {
             settings.append((metadataTag, value))
         }
         settings += stream.inheritedSubjects.map { (inheritedTag, Array($0.utf8)) }
+        if !topic.account.isGlobal { settings.append((accountTag, Array(topic.account.utf8))) }
         bytes.appendInteger(UInt32(settings.count))
         for (tag, value) in settings {
             bytes.append(tag)
@@ -68,7 +72,10 @@ extension MetaCommand {
     }
 
     /// Decodes the settings, and refuses an unknown one, which this release could not enforce.
-    static func decodeStream(_ reader: inout ByteReader) throws(CodecError) -> Stream {
+    static func decodeSettings(
+        of topic: inout TopicConfiguration,
+        _ reader: inout ByteReader
+    ) throws(CodecError) {
         var stream = Stream()
         for _ in 0..<(try reader.integer(UInt32.self)) {
             let tag = try reader.integer(UInt8.self)
@@ -84,6 +91,11 @@ extension MetaCommand {
                 stream.retentionPolicy = policy
             } else if tag == copyingTag {
                 stream.copying = try TopicConfiguration.Copying(&value)
+            } else if tag == accountTag {
+                guard let name = AccountName(bytes: try value.slice(value.remaining)) else {
+                    throw .invalid(field: "account", value: 0)
+                }
+                topic.account = name
             } else if tag == inheritedTag {
                 let subject = try value.slice(value.remaining)
                 stream.inheritedSubjects.append(ByteString(bytes: subject))
@@ -104,6 +116,6 @@ extension MetaCommand {
         guard stream.overhead <= overheadMax else {
             throw .invalid(field: "overhead", value: stream.overhead)
         }
-        return stream
+        topic.stream = stream
     }
 }

@@ -15,7 +15,7 @@ public import WiberBase
 ///     timeToLiveDefault, keepFrom     64 bits each
 ///     placement, quota                see `encode(_:_:into:)`
 ///     replicaGoal                     8 bits, only with its flag; 0 is the cluster's default
-///     stream                          see `decodeStream(_:)`
+///     account, stream                 see `decodeSettings(of:_:)`
 ///
 /// An optional 64-bit field is all ones when it is `nil`.
 extension MetaCommand {
@@ -67,7 +67,7 @@ extension MetaCommand {
         case .clusterDefault: bytes.append(0)
         case .count(let count): bytes.append(UInt8(clamping: count))
         }
-        encode(topic.stream, into: &bytes)
+        encodeSettings(of: topic, into: &bytes)
         return bytes
     }
 
@@ -137,7 +137,7 @@ extension MetaCommand {
             let count = Int(try reader.integer(UInt8.self))
             topic.replicaGoal = count == 0 ? .clusterDefault : .count(count)
         }
-        topic.stream = try decodeStream(&reader)
+        try decodeSettings(of: &topic, &reader)
         return topic
     }
 

@@ -22,9 +22,13 @@ extension MetaState {
         }
     }
 
-    /// Whether a topic other than `group` captures a subject that one of the patterns matches.
-    public func overlaps(_ patterns: [ByteString], except group: GroupID?) -> Bool {
-        if case .found = overlap(of: patterns, except: group) { true } else { false }
+    /// Whether a topic of the account, other than `group`, captures a subject of the patterns.
+    public func overlaps(
+        _ patterns: [ByteString],
+        in account: AccountName,
+        except group: GroupID?
+    ) -> Bool {
+        if case .found = overlap(of: patterns, in: account, except: group) { true } else { false }
     }
 
     private func refusal(ofUnknown group: GroupID) -> String? {
@@ -36,12 +40,13 @@ extension MetaState {
         guard TopicConfiguration.isValidName(Array(topic.name.utf8)) else {
             return "Invalid topic name: \(TopicConfiguration.nameRule)."
         }
-        let existing = group(named: topic.name)
+        let existing = group(named: topic.qualifiedName)
         if let other = existing.flatMap({ self.topic($0) }), !other.isLost || !topic.isRestoring {
             return refusal(ofLost: other.group) ?? refusal(of: topic, besides: other.configuration)
         }
         return topic.retentionRefusal ?? refusal(ofPlacing: topic.replicas, topic.placement)
-            ?? refusal(ofSubjects: topic.subjects, existing) ?? refusal(ofCopying: topic)
+            ?? refusal(ofSubjects: topic.subjects, in: topic.account, existing)
+            ?? refusal(ofCopying: topic)
     }
 
     private func refusal(ofLost group: GroupID) -> String? {
@@ -78,9 +83,13 @@ extension MetaState {
                 ? nil : "The topic is not being restored.")
     }
 
-    private func refusal(ofSubjects subjects: [ByteString], _ group: GroupID?) -> String? {
+    private func refusal(
+        ofSubjects subjects: [ByteString],
+        in account: AccountName,
+        _ group: GroupID?
+    ) -> String? {
         if let refusal = ReservedSubjects.refusal(ofAny: subjects) { return refusal }
-        switch overlap(of: subjects, except: group) {
+        switch overlap(of: subjects, in: account, except: group) {
         case nil: return nil
         case .tooCostly:
             return "The subjects cannot be compared with those of the other topics in reasonable"
@@ -101,7 +110,7 @@ extension MetaState {
         guard let before = self.topic(group)?.configuration, before == expected else {
             return "The topic was changed by another request. Run the command again."
         }
-        guard before.name == topic.name, before.dedupKey == topic.dedupKey else {
+        guard before.qualifiedName == topic.qualifiedName, before.dedupKey == topic.dedupKey else {
             return "A topic's name and deduplication key cannot be changed. Create a new topic"
                 + " instead."
         }
@@ -119,7 +128,11 @@ extension MetaState {
         }
         // Check only new subjects, because an auto-created topic may already overlap another.
         let known = Set(before.subjects)
-        return refusal(ofSubjects: topic.subjects.filter { !known.contains($0) }, group)
+        return refusal(
+            ofSubjects: topic.subjects.filter { !known.contains($0) },
+            in: topic.account,
+            group
+        )
     }
 
     private static func refusal(

@@ -33,7 +33,7 @@ public enum MetaChange: Equatable, Sendable {
     /// The cluster's feature level rose.
     case levelRaised(FeatureLevel)
     /// The state was replaced by a checkpoint; the value is its list of deleted topics' names.
-    case checkpointLoaded(deletedNames: [ByteString])
+    case checkpointLoaded(deletedNames: [TopicName])
 }
 
 /// The cluster's nodes and topics, which every node derives from the meta group's log.
@@ -61,8 +61,8 @@ public struct MetaState: Equatable, Sendable {
     /// Whether ``MetaCommand/markTestLevel`` has been applied.
     public internal(set) var isTestLevelMarked = false
     private var topics: [GroupID: TopicRecord] = [:]
-    private var groupOfName: [ByteString: GroupID] = [:]
-    private var subjects = SubjectIndex()
+    private var groupOfName: [TopicName: GroupID] = [:]
+    private var subjects: [AccountName: SubjectIndex] = [:]
     /// The number of replicas on each node.
     private(set) var load: [NodeID: Int] = [:]
     /// Indexes of the topics that are moving, have a placement constraint, or violate theirs.
@@ -107,14 +107,18 @@ public struct MetaState: Equatable, Sendable {
     /// Returns the topic with this group ID.
     public func topic(_ group: GroupID) -> TopicRecord? { topics[group] }
     /// Returns the group ID of the topic with this name.
-    public func group(named name: ByteString) -> GroupID? { groupOfName[name] }
-    /// The oldest topic that captures a subject.
-    public func group(capturing subject: ByteString) -> GroupID? {
-        subjects.group(capturing: subject)
+    public func group(named name: TopicName) -> GroupID? { groupOfName[name] }
+    /// The oldest topic of an account that captures a subject.
+    public func group(capturing subject: ByteString, in account: AccountName) -> GroupID? {
+        subjects[account]?.group(capturing: subject)
     }
 
-    func overlap(of patterns: [ByteString], except group: GroupID?) -> SubjectIndex.Overlap? {
-        subjects.overlap(of: patterns, except: group)
+    func overlap(
+        of patterns: [ByteString],
+        in account: AccountName,
+        except group: GroupID?
+    ) -> SubjectIndex.Overlap? {
+        subjects[account, default: SubjectIndex()].overlap(of: patterns, except: group)
     }
 
     // MARK: Commands
@@ -196,13 +200,14 @@ public struct MetaState: Equatable, Sendable {
     ) -> [MetaChange] {
         guard isValidReplicaSet(replicas) else { return [] }
         // A restore may bring a delay queue before its target.
-        if let target = configuration.delayTarget, groupOfName[target] == nil,
+        if let target = configuration.delayTarget,
+            groupOfName[TopicName(target, in: configuration.account)] == nil,
             !configuration.isRestoring
         {
             return []
         }
         var changes: [MetaChange] = []
-        if configuration.isRestoring, let other = groupOfName[configuration.name],
+        if configuration.isRestoring, let other = groupOfName[configuration.qualifiedName],
             topics[other]?.isLost == true
         {
             changes = delete(other)
@@ -217,7 +222,7 @@ public struct MetaState: Equatable, Sendable {
     ) -> [MetaChange] {
         let group = GroupID(index.rawValue)
         var configuration = configuration
-        configuration.stream.hasDelayQueue = delayQueue(of: configuration.name) != nil
+        configuration.stream.hasDelayQueue = delayQueue(of: configuration) != nil
         let record = TopicRecord(
             group: group,
             configuration: configuration,
@@ -227,8 +232,8 @@ public struct MetaState: Equatable, Sendable {
         return [.topicCreated(group)] + noteDelayQueue(configuration, exists: true)
     }
 
-    private func delayQueue(of name: ByteString) -> GroupID? {
-        groupOfName[DelayQueue.name(for: name)].flatMap {
+    private func delayQueue(of topic: TopicConfiguration) -> GroupID? {
+        groupOfName[TopicName(DelayQueue.name(for: topic.name), in: topic.account)].flatMap {
             topics[$0]?.configuration.stream.isDelayQueue == true ? $0 : nil
         }
     }
@@ -236,7 +241,9 @@ public struct MetaState: Equatable, Sendable {
     /// Tells the target of a delay queue that the queue was created or deleted.
     private mutating func noteDelayQueue(_ queue: TopicConfiguration, exists: Bool) -> [MetaChange]
     {
-        guard let group = queue.delayTarget.flatMap({ groupOfName[$0] }),
+        guard
+            let group = queue.delayTarget.flatMap({ groupOfName[TopicName($0, in: queue.account)] }
+            ),
             let before = topics[group]?.configuration
         else { return [] }
         topics[group]?.configuration.stream.hasDelayQueue = exists
@@ -245,7 +252,7 @@ public struct MetaState: Equatable, Sendable {
 
     /// Gives a topic's delay queue the settings that it shares with the topic.
     private mutating func updateDelayQueue(of target: TopicConfiguration) -> [MetaChange] {
-        guard let group = delayQueue(of: target.name), let before = topics[group]?.configuration
+        guard let group = delayQueue(of: target), let before = topics[group]?.configuration
         else { return [] }
         var queue = before
         DelayQueue.inherit(from: target, into: &queue)
@@ -255,25 +262,36 @@ public struct MetaState: Equatable, Sendable {
     /// Adds a topic, and returns `false` if its group or its name is invalid or taken.
     mutating func insert(_ record: TopicRecord) -> Bool {
         let (group, configuration) = (record.group, record.configuration)
-        guard group != .meta, topics[group] == nil, groupOfName[configuration.name] == nil,
+        guard group != .meta, topics[group] == nil, groupOfName[configuration.qualifiedName] == nil,
             TopicConfiguration.isValidName(Array(configuration.name.utf8))
         else { return false }
         topics[group] = record
-        groupOfName[configuration.name] = group
-        for subject in configuration.subjects { subjects.insert(subject, group) }
+        groupOfName[configuration.qualifiedName] = group
+        index(subjectsOf: configuration, group)
         addLoad(1, to: record.replicas)
         reindex(group)
         return true
     }
 
+    private mutating func index(subjectsOf topic: TopicConfiguration, _ group: GroupID) {
+        for subject in topic.subjects {
+            subjects[topic.account, default: SubjectIndex()].insert(subject, group)
+        }
+    }
+
+    private mutating func unindex(subjectsOf topic: TopicConfiguration, _ group: GroupID) {
+        for subject in topic.subjects { subjects[topic.account]?.remove(subject, group) }
+        if subjects[topic.account]?.isEmpty == true { subjects[topic.account] = nil }
+    }
+
     private mutating func delete(_ group: GroupID) -> [MetaChange] {
         guard let topic = topics.removeValue(forKey: group) else { return [] }
-        groupOfName[topic.configuration.name] = nil
+        groupOfName[topic.configuration.qualifiedName] = nil
         reindex(group)
-        for subject in topic.configuration.subjects { subjects.remove(subject, group) }
+        unindex(subjectsOf: topic.configuration, group)
         addLoad(-1, to: topic.replicas)
         // The restore that replaces a lost topic still needs its delayed messages.
-        let queue = topic.isLost ? nil : delayQueue(of: topic.configuration.name)
+        let queue = topic.isLost ? nil : delayQueue(of: topic.configuration)
         return [.topicDeleted(topic)] + (queue.map { delete($0) } ?? [])
             + noteDelayQueue(topic.configuration, exists: false)
     }
@@ -285,14 +303,15 @@ public struct MetaState: Equatable, Sendable {
     ) -> [MetaChange] {
         guard let before = topics[group]?.configuration, before == expected,
             before != configuration,
-            before.name == configuration.name, before.dedupKey == configuration.dedupKey,
+            before.qualifiedName == configuration.qualifiedName,
+            before.dedupKey == configuration.dedupKey,
             before.replicas == configuration.replicas,
             before.restoredFrom == configuration.restoredFrom,
             before.isRestoring == configuration.isRestoring,
             before.stream.hasDelayQueue == configuration.stream.hasDelayQueue
         else { return [] }
-        for subject in before.subjects { subjects.remove(subject, group) }
-        for subject in configuration.subjects { subjects.insert(subject, group) }
+        unindex(subjectsOf: before, group)
+        index(subjectsOf: configuration, group)
         topics[group]?.configuration = configuration
         reindex(group)
         return [.topicUpdated(group, before: before)] + updateDelayQueue(of: configuration)
@@ -334,7 +353,7 @@ public struct MetaState: Equatable, Sendable {
         setReplicas(group, record.replicas + target)
         reindex(group)
         // Delayed messages must be as safe as the others.
-        guard let queue = delayQueue(of: record.configuration.name),
+        guard let queue = delayQueue(of: record.configuration),
             record.configuration.replicas != target.count,
             topics[queue]?.configuration.replicas != target.count
         else { return [.topicMoved(group)] }

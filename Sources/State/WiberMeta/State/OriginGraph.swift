@@ -84,7 +84,8 @@ extension MetaState {
     public func formsCycle(_ topic: TopicConfiguration) -> Bool {
         guard topic.stream.copying.hasOrigins else { return false }
         var graph = OriginGraph(with: topic) { name in
-            group(named: name).flatMap { self.topic($0) }?.configuration
+            group(named: TopicName(name, in: topic.account)).flatMap { self.topic($0) }?
+                .configuration
         }
         return graph.hasCycle()
     }
@@ -96,7 +97,7 @@ extension MetaState {
                 + " content. Use sources instead."
         }
         for origin in topic.stream.copying.origins where !origin.isRemote {
-            guard let group = group(named: origin.name),
+            guard let group = group(named: TopicName(origin.name, in: topic.account)),
                 let target = self.topic(group)?.configuration.delayTarget
             else { continue }
             return "A delay queue cannot be copied. Copy topic \(target) instead."

@@ -91,6 +91,8 @@ struct SubjectIndex: Equatable, Sendable {
 
     private var root = Node()
 
+    var isEmpty: Bool { root.patterns.isEmpty && root.children.isEmpty }
+
     mutating func insert(_ pattern: ByteString, _ group: GroupID) {
         let added = Pattern(group: group, tokens: Self.tokens(pattern))
         root.update(added.tokens.prefix(Self.depthMax)) { patterns in

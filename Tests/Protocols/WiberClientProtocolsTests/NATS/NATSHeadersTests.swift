@@ -61,6 +61,7 @@ struct NATSHeadersTests {
                         let queues: [[UInt8]] = isFull ? [[1], [2, 3]] : []
                         let routed = RoutedMessage(
                             message: message,
+                            in: .system,
                             isPlain: !isFull,
                             queues: queues
                         )

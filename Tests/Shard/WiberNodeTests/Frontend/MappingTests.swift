@@ -88,7 +88,9 @@ struct MappingTests {
         try map(harness, ("in", "s.in", 100), ("half", "s.half", 50), ("s.out", "out", 100))
         let core = try #require(harness.machines[0].core)
         #expect(
-            ["in", "half", "s.out", "s.a"].map(core.topicName(capturing:)) == ["S", nil, nil, "S"]
+            ["in", "half", "s.out", "s.a"].map { core.topicName(capturing: $0, in: .global) } == [
+                "S", nil, nil, "S",
+            ]
         )
     }
 }

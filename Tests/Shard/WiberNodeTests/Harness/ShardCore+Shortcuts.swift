@@ -15,12 +15,18 @@ import WiberMeta
 extension ShardCore {
     var selfID: NodeID { shard.selfID }
     var groups: GroupTable { replicas.groups }
-    var slotOfName: [[UInt8]: GroupSlot] { replicas.groups.slotOfName }
+    var slotOfName: [[UInt8]: GroupSlot] {
+        Dictionary(uniqueKeysWithValues: groups.slotOfName.map { ($0.key.utf8, $0.value) })
+    }
     var peers: PeerTable { transport.peers }
     var meta: MetaState { cluster.meta.state }
     var decidesMeta: Bool { cluster.meta.mayDecide }
     var fullDisk: FullDisk? { storage.disk.fullDisk }
     var store: LogStore { storage.log.store }
+
+    func topicJSON(_ name: String) -> [UInt8]? {
+        frontend.listing.topicJSON(TopicName(qualified: name))
+    }
 
     /// The value of a counter or gauge without labels.
     ///

@@ -133,7 +133,12 @@ struct StatsTests {
         let harness = harness(nodes: 1, names.map { TopicConfiguration(name: $0, replicas: 1) })
         let core = try #require(harness.machines[0].core)
         func page(_ search: String, _ offset: Int, _ limit: Int) -> String {
-            let (json, total) = core.topicsPage(search: search, offset: offset, limit: limit)
+            let (json, total) = core.topicsPage(
+                in: .global,
+                search: search,
+                offset: offset,
+                limit: limit
+            )
             let rows = text(json).split(separator: "{\"name\":\"").dropFirst()
             return "\(total): " + rows.map { $0.prefix { $0 != "\"" } }.joined(separator: " ")
         }
@@ -154,9 +159,9 @@ struct StatsTests {
             return topic
         }
         let core = try #require(harness(nodes: 1, topics).machines[0].core)
-        #expect(core.topicName(capturing: "shop.1.eu") == "eu")
-        #expect(core.topicName(capturing: "shop.*.eu") == nil)
-        #expect(core.topicName(capturing: "eu") == nil)
+        #expect(core.topicName(capturing: "shop.1.eu", in: .global) == "eu")
+        #expect(core.topicName(capturing: "shop.*.eu", in: .global) == nil)
+        #expect(core.topicName(capturing: "eu", in: .global) == nil)
         #expect(core.defaultSubject(ofTopic: "news") == "news")
         #expect(core.defaultSubject(ofTopic: "eu") == "shop.eu")
         #expect(core.defaultSubject(ofTopic: "all") == nil)

@@ -35,7 +35,10 @@ struct CheckpointTests {
         @discardableResult
         mutating func checkpoint(size: Int = 1, deleted: [String] = []) -> Int {
             let start = chunks.count
-            var encoder = CheckpointEncoder(state, deletedNames: deleted.map { ByteString($0) })
+            var encoder = CheckpointEncoder(
+                state,
+                deletedNames: deleted.map { TopicName(qualified: $0) }
+            )
             while !encoder.isFinished { append(.checkpoint, encoder.nextPiece(size: size)) }
             return start
         }

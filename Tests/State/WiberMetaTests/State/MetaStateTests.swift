@@ -58,7 +58,7 @@ struct MetaStateTests {
         state.create(topic("a", ["other"]), replicas: 3, at: 6)
         #expect(state.topicCount == 1)
         #expect(state.group(named: "a") == GroupID(5))
-        #expect(state.group(capturing: "other") == nil)
+        #expect(state.group(capturing: "other", in: .global) == nil)
     }
 
     @Test func `a topic with an invalid replica set is not created`() {
@@ -85,7 +85,7 @@ struct MetaStateTests {
         #expect(record.group == GroupID(5) && record.configuration.name == "a")
         #expect(state.apply(.deleteTopic(GroupID(5)), at: LogIndex(7)) == [])
         #expect(state.group(named: "a") == nil)
-        #expect(state.group(capturing: "a.b") == nil)
+        #expect(state.group(capturing: "a.b", in: .global) == nil)
         #expect(state.place(replicas: 1) == [NodeID(1)])
         state.create(topic("a"), replicas: 1, at: 8)
         #expect(state.group(named: "a") == GroupID(8))

@@ -110,7 +110,10 @@ struct MoveTests {
         #expect(state.refusal(of: .updateTopic(group, from: before, to: after)) == nil)
         let changes = state.apply(.updateTopic(group, from: before, to: after), at: LogIndex(7))
         #expect(changes == [.topicUpdated(group, before: before)])
-        #expect(state.group(capturing: "a.b") == nil && state.group(capturing: "c.b") == group)
+        #expect(
+            state.group(capturing: "a.b", in: .global) == nil
+                && state.group(capturing: "c.b", in: .global) == group
+        )
         // An update based on the earlier configuration is rejected.
         #expect(state.apply(.updateTopic(group, from: before, to: after), at: LogIndex(8)) == [])
         let now = after

@@ -16,14 +16,16 @@ struct SubjectTests {
     func `a pattern matches token by token`(pattern: String, subject: String, isMatch: Bool) {
         var state = MetaState.formed()
         state.create(topic("t", [pattern]), replicas: 1, at: 5)
-        #expect(state.group(capturing: ByteString(subject)) == (isMatch ? GroupID(5) : nil))
+        #expect(
+            state.group(capturing: ByteString(subject), in: .global) == (isMatch ? GroupID(5) : nil)
+        )
     }
 
     @Test(arguments: ["", ".", "a.", ".a", "a..b", "a.*", "a.>", ">"])
     func `no topic captures an invalid subject`(subject: String) {
         var state = MetaState.formed()
         state.create(topic("t", [">", "*", "*.*", "a.>", ""]), replicas: 1, at: 5)
-        #expect(state.group(capturing: ByteString(subject)) == nil)
+        #expect(state.group(capturing: ByteString(subject), in: .global) == nil)
     }
 
     @Test func `a check for overlaps agrees with comparing each pair`() {
@@ -48,7 +50,11 @@ struct SubjectTests {
             state.create(topic("t", old.map { $0.joined(separator: ".") }), replicas: 1, at: 5)
             let expected = old.contains { one in new.contains { overlap(one, $0) } }
             #expect(
-                state.overlaps(new.map { ByteString($0.joined(separator: ".")) }, except: nil)
+                state.overlaps(
+                    new.map { ByteString($0.joined(separator: ".")) },
+                    in: .global,
+                    except: nil
+                )
                     == expected
             )
         }
@@ -70,14 +76,14 @@ struct SubjectTests {
         var state = MetaState.formed()
         state.create(topic("late", ["a.b"]), replicas: 1, at: 9)
         state.create(topic("later", [">"]), replicas: 1, at: 10)
-        #expect(state.group(capturing: "a.b") == GroupID(9))
-        #expect(state.group(capturing: "a.c") == GroupID(10))
+        #expect(state.group(capturing: "a.b", in: .global) == GroupID(9))
+        #expect(state.group(capturing: "a.c", in: .global) == GroupID(10))
         var other = MetaState.formed()
         other.create(topic("late", [">"]), replicas: 1, at: 9)
         other.create(topic("later", ["a.b"]), replicas: 1, at: 10)
-        #expect(other.group(capturing: "a.b") == GroupID(9))
+        #expect(other.group(capturing: "a.b", in: .global) == GroupID(9))
         _ = other.apply(.deleteTopic(GroupID(9)), at: LogIndex(11))
-        #expect(other.group(capturing: "a.b") == GroupID(10))
+        #expect(other.group(capturing: "a.b", in: .global) == GroupID(10))
     }
 
     @Test(arguments: UInt64(1)...20)
@@ -94,7 +100,10 @@ struct SubjectTests {
             let subject = text(&random, from: ["a", "b", "c", "d"], end: "a")
             let tokens = subject.split(separator: ".").map(String.init)
             let expected = patterns.first { matches($0.1[...], tokens[...]) }?.0
-            #expect(state.group(capturing: ByteString(subject)) == expected, "\(subject)")
+            #expect(
+                state.group(capturing: ByteString(subject), in: .global) == expected,
+                "\(subject)"
+            )
         }
     }
 

@@ -17,7 +17,7 @@ struct ClientUsage {
 }
 
 /// One client's share of the ``ClientMemory``, and how long the client has been stalled.
-final class ClientAccount {
+final class MemoryLedger {
     private(set) var usage = ClientUsage()
     /// Output that the host could not write to the socket yet, in bytes.
     private var backlog = (own: 0, shared: 0)

@@ -1,0 +1,66 @@
+package import WiberBase
+package import WiberConsumer
+import WiberJetStream
+
+/// Sends messages, replies and statuses to the NATS clients of one account.
+package struct AccountOutput {
+    let output: ClientOutput
+    let account: AccountName
+
+    /// Returns how well a subject's subscribers can be reached.
+    package func reach(of subject: [UInt8], _ audience: Audience = .anyone) -> Reach {
+        output.outlet?.reach(of: subject, audience, in: account) ?? .none
+    }
+
+    /// Sends a message to the subscribers of `target`.
+    func send(_ message: NATSPublish, to target: UnsafeRawBufferPointer) {
+        output.outlet?.send(message, to: target, in: account)
+    }
+
+    /// Sends a message whose subject is `target`.
+    package func send(
+        headers: [UInt8]? = nil,
+        payload: [UInt8] = [],
+        reply: [UInt8]? = nil,
+        to target: [UInt8]
+    ) {
+        let (headerCount, replyCount) = (headers?.count ?? 0, reply?.count ?? 0)
+        (target + (reply ?? []) + (headers ?? [])).withUnsafeBytes { parts in
+            payload.withUnsafeBytes { payload in
+                var message = NATSPublish(
+                    subject: UnsafeRawBufferPointer(rebasing: parts[..<target.count]),
+                    payload: payload
+                )
+                let rest = parts[target.count...]
+                if reply != nil { message.reply = .init(rebasing: rest.prefix(replyCount)) }
+                if headers != nil { message.headers = .init(rebasing: rest.suffix(headerCount)) }
+                send(message, to: message.subject)
+            }
+        }
+    }
+
+    /// Sends a status that names neither a stream nor a consumer.
+    package func send(_ status: ConsumerStatus, to target: [UInt8]) {
+        send(headers: status.headers(stream: "", consumer: ""), to: target)
+    }
+
+    /// Tells the sender of a request that nothing answers its subject.
+    package func sendNoResponders(for request: NATSPublish) {
+        guard let reply = request.reply else { return }
+        let headers = Array("NATS/1.0 503\r\nNats-Subject: ".utf8) + request.subject
+        send(headers: headers + "\r\n\r\n".utf8, to: Array(reply))
+    }
+
+    /// Publishes a message of this node, which a topic may capture.
+    package func publish(_ payload: [UInt8], to subject: [UInt8]) {
+        payload.withUnsafeBytes { payload in
+            subject.withUnsafeBytes {
+                output.outlet?.publish(
+                    NATSPublish(subject: $0, payload: payload),
+                    hops: 0,
+                    in: account
+                )
+            }
+        }
+    }
+}

@@ -1,0 +1,77 @@
+import WiberAuth
+import WiberBase
+import WiberShardContext
+import WiberSubject
+
+/// The subjects of one account on this node (decision 71).
+///
+/// Each account has a table of its own, so no pattern can match a subject of another account.
+final class AccountSpace {
+    let name: AccountName
+    let mapper: PublishMapper
+    /// Whether the account's clients may use the JetStream API.
+    private(set) var hasJetStream = false
+    /// Whether the account imports a service, which may take requests below `$JS.`.
+    private(set) var importsServices = false
+    /// Whether the account imports a stream, so that its subscribers count in other accounts.
+    private(set) var importsStreams = false
+    /// It skips the dynamic exclusivity check, because the table calls nothing outside itself.
+    @exclusivity(unchecked) var table: SubjectTable
+
+    private let shard: ShardContext
+
+    init(_ name: AccountName, _ shard: ShardContext, seed: UInt64) {
+        self.name = name
+        self.shard = shard
+        mapper = PublishMapper(shard)
+        table = SubjectTable(seed: seed)
+        reload()
+    }
+
+    /// Applies the account's current settings.
+    func reload() {
+        let (account, links) = (shard.accounts[name], shard.accounts.links(of: name))
+        hasJetStream = account?.jetStream != nil
+        importsServices = links.contains { $0.rule.kind == .service }
+        importsStreams = links.contains { $0.rule.kind == .stream }
+        // The mappings of the global account are outside of `accounts`.
+        if !name.isGlobal { mapper.reload(account?.mappings ?? []) }
+    }
+
+    /// Returns the subscriptions that match a subject, and charges the search to the turn.
+    func match(_ subject: UnsafeRawBufferPointer) -> SubjectMatches {
+        let matches = table.match(subject)
+        shard.work.charge(steps: table.takeSteps() + matches.plain.count + matches.queues.count)
+        return matches
+    }
+}
+
+/// The spaces of the accounts that have had a client, a topic or a subscription on this node.
+final class AccountSpaces {
+    let global: AccountSpace
+
+    private let shard: ShardContext
+    private let seed: UInt64
+    private var others: [AccountName: AccountSpace] = [:]
+
+    init(_ shard: ShardContext, seed: UInt64) {
+        self.shard = shard
+        self.seed = seed
+        global = AccountSpace(.global, shard, seed: seed)
+        global.mapper.reload(shard.configuration.mappings)
+    }
+
+    /// The space of an account, which the first use creates.
+    subscript(name: AccountName) -> AccountSpace {
+        if let space = existing(name) { return space }
+        let space = AccountSpace(name, shard, seed: seed)
+        others[name] = space
+        return space
+    }
+
+    /// The space of an account; `nil` if nothing has used it, so that it has no subscription.
+    func existing(_ name: AccountName) -> AccountSpace? { name.isGlobal ? global : others[name] }
+
+    /// All spaces, with the global one first, and the others ordered by name.
+    var all: [AccountSpace] { [global] + others.values.sorted { $0.name < $1.name } }
+}

@@ -1,0 +1,56 @@
+import WiberAuth
+import WiberBase
+import WiberJetStreamService
+import WiberSubject
+
+extension NATSRouter {
+    /// Passes a message to the matching links and handlers, and returns whether it has a receiver.
+    func pass(
+        _ message: NATSPublish,
+        by subject: UnsafeRawBufferPointer,
+        to matches: SubjectMatches,
+        in space: AccountSpace,
+        from sender: NATSClient?,
+        _ followsLinks: Bool,
+        _ storedHops: UInt8?
+    ) -> Bool {
+        var hasReceiver = false
+        for id in matches.plain {
+            let isReceived =
+                switch hub[id]?.target {
+                case .handler(let handler):
+                    handler.receive(message, by: subject, in: space, from: sender)
+                case .link(let link) where followsLinks:
+                    bridge?.forward(
+                        message,
+                        by: subject,
+                        through: link,
+                        from: sender,
+                        storedHops: storedHops
+                    ) == true
+                case .link, .client, .node, .topic, nil: false
+                }
+            if isReceived { hasReceiver = true }
+        }
+        return hasReceiver
+    }
+
+    /// Whether the account's own JetStream API answers a subject below `$JS.`.
+    ///
+    /// If a service imports the subject, it answers only for the streams that the account has.
+    func isOwnRequest(
+        _ subject: UnsafeRawBufferPointer,
+        in space: AccountSpace,
+        _ jetStream: RequestRouter
+    ) -> Bool {
+        guard space.importsServices else { return true }
+        let isImported = space.match(subject).plain.contains {
+            if case .link(let link)? = hub[$0]?.target {
+                link.value.rule.kind == .service
+            } else {
+                false
+            }
+        }
+        return !isImported || space.hasJetStream && jetStream.namesStream(subject, of: space.name)
+    }
+}

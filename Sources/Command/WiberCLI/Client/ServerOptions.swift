@@ -44,6 +44,7 @@ struct SecurityOptions: ParsableArguments {
           --password <text>    WIBER_PASSWORD   Log in with this password.
           --token <text>       WIBER_TOKEN      Log in with this token.
           --nkey <file>        WIBER_NKEY       Log in with this NKey seed.
+          --creds <file>       WIBER_CREDS      Log in with this JWT and seed.
           --tlsca <file>       WIBER_CA         Use TLS, and trust this authority.
           --tlscert <file>     WIBER_CERT       Present this client certificate.
           --tlskey <file>      WIBER_KEY        Use this key for the certificate.
@@ -60,6 +61,7 @@ struct SecurityOptions: ParsableArguments {
     @Option(parsing: .unconditional) private var password: String?
     @Option(parsing: .unconditional) private var token: String?
     @Option private var nkey: String?
+    @Option private var creds: String?
     @Option private var tlsca: String?
     @Option private var tlscert: String?
     @Option private var tlskey: String?
@@ -73,6 +75,7 @@ struct SecurityOptions: ParsableArguments {
             .user: user, .password: password, .token: token, .nkey: nkey, .authority: tlsca,
             .certificate: tlscert, .key: tlskey, .handshakeFirst: tlsfirst ? "1" : nil,
             .httpAuthority: httpca, .inboxPrefix: inboxPrefix, .context: context,
+            .credentials: creds,
         ]
     }
 }

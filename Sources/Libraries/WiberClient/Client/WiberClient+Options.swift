@@ -7,7 +7,7 @@ extension WiberClient {
     public struct Options: Sendable {
         /// The name under which the server's monitoring and log show this client.
         public var name: String?
-        /// The password, token or NKey, which takes precedence over credentials in a URL.
+        /// The password, token, NKey or JWT, which takes precedence over credentials in a URL.
         public var credentials: Credentials?
         /// The TLS settings, with which the client refuses a server that does not offer TLS.
         ///

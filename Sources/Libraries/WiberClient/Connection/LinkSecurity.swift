@@ -12,12 +12,12 @@ struct LinkSecurity {
     private let isLocal: Bool
     let credentials: Credentials?
 
-    /// Reads the TLS files, so it must not run on an event loop.
+    /// Reads the TLS and credentials files, so it must not run on an event loop.
     init(_ options: WiberClient.Options, host: String, requiresTLS: Bool) throws {
         isLocal = options.connectedSocket != nil
         tls = isLocal ? nil : options.tls ?? (requiresTLS ? TLSOptions() : nil)
         context = try tls?.makeContext()
-        credentials = isLocal ? nil : options.credentials
+        credentials = isLocal ? nil : try options.credentials?.reloaded()
         self.host = host
     }
 

@@ -7,7 +7,7 @@ import FoundationEssentials
 import Foundation
 #endif
 
-/// A password, a token or an NKey, with which a client proves its identity.
+/// A password, a token, an NKey or a JWT, with which a client proves its identity.
 ///
 /// The value prints as `[redacted]`. A client certificate belongs in ``TLSOptions``.
 public struct Credentials: Sendable, Equatable, CustomStringConvertible, CustomReflectable {
@@ -20,6 +20,8 @@ public struct Credentials: Sendable, Equatable, CustomStringConvertible, CustomR
 
     /// The mechanism and its secret.
     package let kind: Kind
+    /// The credentials file that ``reloaded()`` reads.
+    private var path: String?
 
     /// A user's name and password.
     public static func user(_ name: String, password: String) -> Credentials {
@@ -60,26 +62,46 @@ public struct Credentials: Sendable, Equatable, CustomStringConvertible, CustomR
         return try nkey(seed: text)
     }
 
-    /// Reads a user's JWT and seed from a `.creds` file, for a nats-server with an operator.
+    /// Reads a user's JWT and seed from a `.creds` file, for a server in operator mode.
+    ///
+    /// The client reads the file again before each attempt to connect, so a renewed JWT needs no
+    /// restart.
     ///
     /// - Throws: ``WiberError/Code/invalidArgument`` if the file is unreadable or lacks either.
     public static func file(_ path: String) throws -> Credentials {
-        let text = (try? String(contentsOfFile: path, encoding: .utf8)) ?? ""
-        // Every JWT starts with the base64 of `{"`.
-        guard
-            let jwt = text.split(whereSeparator: \.isWhitespace).first(where: {
-                $0.hasPrefix("eyJ")
-            }),
-            case .nkey(var seed)? = try? nkey(seed: text).kind
-        else {
+        guard let text = try? String(contentsOfFile: path, encoding: .utf8) else {
+            // The caller may have passed the contents in place of their path.
+            let isSecret = path.contains(where: \.isNewline) || path.hasPrefix("eyJ")
+            let name = isSecret || path.hasPrefix("SU") ? "" : " \(path)"
             throw WiberError(
                 .invalidArgument,
-                "Cannot read the credentials. Give the path of a .creds file with a JWT and a seed."
+                "Cannot read the credentials file\(name). Give the path of a .creds file."
+            )
+        }
+        var credentials = try jwt(contents: text)
+        credentials.path = path
+        return credentials
+    }
+
+    /// A user's JWT and seed, from the text of a `.creds` file.
+    ///
+    /// - Throws: ``WiberError/Code/invalidArgument`` if the text lacks either.
+    public static func jwt(contents text: String) throws -> Credentials {
+        // Every JWT starts with the base64 of `{"`.
+        let jwt = text.split(whereSeparator: \.isWhitespace).first { $0.hasPrefix("eyJ") }
+        guard let jwt, case .nkey(var seed)? = try? nkey(seed: text).kind else {
+            throw WiberError(
+                .invalidArgument,
+                "The credentials have no \(jwt == nil ? "JWT" : "user seed"). Use a .creds file"
+                    + " with both a user's JWT and its seed."
             )
         }
         seed.jwt = String(jwt)
         return Credentials(kind: .nkey(seed))
     }
+
+    /// The current contents of a credentials file; other credentials do not change.
+    package func reloaded() throws -> Credentials { try path.map(Self.file) ?? self }
 
     /// Always `[redacted]`.
     public var description: String { "[redacted]" }
@@ -92,9 +114,7 @@ public struct Credentials: Sendable, Equatable, CustomStringConvertible, CustomR
         case .password(let user, let password): return ["user": user, "pass": password]
         case .token(let token): return ["auth_token": token]
         case .nkey(let seed):
-            guard let proof = try nonce.map(seed.sign(nonce:)) else { return [:] }
-            if let jwt = seed.jwt { return ["jwt": jwt, "sig": proof.signature] }
-            return ["nkey": proof.key, "sig": proof.signature]
+            return try nonce.map { seed.fields(of: try seed.sign(nonce: $0)) } ?? [:]
         }
     }
 }
@@ -108,7 +128,7 @@ package struct NKeySeed: Sendable, Equatable {
 
     fileprivate let bytes: [UInt8]
     /// The token in which an account vouches for the key, if there is one.
-    fileprivate var jwt: String?
+    package fileprivate(set) var jwt: String?
 
     /// Signs the nonce of `INFO`, unless the signature would also be valid for another purpose.
     package func sign(nonce: String) throws -> Proof {
@@ -124,6 +144,11 @@ package struct NKeySeed: Sendable, Equatable {
     /// Signs the nonce of a login to Wiber's HTTP API.
     package func sign(httpNonce: String) throws -> Proof {
         try sign(text: Self.httpPrefix + httpNonce)
+    }
+
+    /// The JSON fields that present a proof, which name the JWT in place of the key.
+    package func fields(of proof: Proof) -> [String: String] {
+        [jwt == nil ? "nkey" : "jwt": jwt ?? proof.key, "sig": proof.signature]
     }
 
     private func sign(text: String) throws -> Proof {

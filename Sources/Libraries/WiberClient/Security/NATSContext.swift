@@ -10,7 +10,7 @@ import Foundation
 public struct NATSContext: Sendable {
     /// Ignoring one of these would connect as another user, or over another path.
     private static let unsupportedKeys = [
-        "creds", "nsc", "user_jwt", "socks_proxy", "windows_cert_store", "jetstream_api_prefix",
+        "nsc", "user_jwt", "socks_proxy", "windows_cert_store", "jetstream_api_prefix",
     ]
 
     /// The comma-separated server addresses, without credentials.
@@ -23,7 +23,7 @@ public struct NATSContext: Sendable {
     /// Reads a context by its name, or by a path that contains a slash.
     ///
     /// - Throws: ``WiberError/Code/invalidArgument`` if the context is missing or invalid, and
-    ///   ``WiberError/Code/unsupported`` if it needs a JWT or a proxy.
+    ///   ``WiberError/Code/unsupported`` if it needs `nsc` or a proxy.
     public init(named name: String) throws {
         try self.init(named: name, environment: ProcessInfo.processInfo.environment)
     }
@@ -80,6 +80,8 @@ public struct NATSContext: Sendable {
         if list.requiresTLS || tls != TLSOptions() { options.tls = tls }
         if let user = texts["user"], let password = texts["password"] {
             options.credentials = .user(user, password: password)
+        } else if let file = path("creds") {
+            options.credentials = try .file(file)
         } else if let seedFile = path("nkey") {
             options.credentials = try .nkey(seedFile: seedFile)
         } else {

@@ -13,6 +13,7 @@ package struct ConnectionSettings {
         case password = "WIBER_PASSWORD"
         case token = "WIBER_TOKEN"
         case nkey = "WIBER_NKEY"
+        case credentials = "WIBER_CREDS"
         case authority = "WIBER_CA"
         case httpAuthority = "WIBER_HTTP_CA"
         case certificate = "WIBER_CERT"
@@ -93,15 +94,18 @@ package struct ConnectionSettings {
     }
 
     private func credentials(in source: [Key: String]) throws -> Credentials? {
-        let mechanisms = [source[.user] ?? source[.password], source[.token], source[.nkey]]
+        let mechanisms = [
+            source[.user] ?? source[.password], source[.token], source[.nkey], source[.credentials],
+        ]
         guard mechanisms.count(where: { $0 != nil }) <= 1 else {
             throw ClientError.refused(
-                "Use only one of --user, --token and --nkey, or of WIBER_USER, WIBER_TOKEN and"
-                    + " WIBER_NKEY."
+                "Use only one of --user, --token, --nkey and --creds, or of WIBER_USER, WIBER_TOKEN,"
+                    + " WIBER_NKEY and WIBER_CREDS."
             )
         }
         if let token = source[.token] { return .token(token) }
         if let path = source[.nkey] { return try .nkey(seedFile: path) }
+        if let path = source[.credentials] { return try .file(path) }
         guard mechanisms[0] != nil else { return nil }
         guard let user = self[.user], let password = self[.password] else {
             throw ClientError.refused(

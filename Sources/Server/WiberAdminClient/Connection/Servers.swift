@@ -4,7 +4,7 @@ package import WiberClient
 package struct Servers: Sendable {
     /// The addresses of the client ports, in the order in which they are tried.
     package var addresses: [ServerAddress]
-    /// The password, token or NKey.
+    /// The password, token, NKey or JWT.
     package var credentials: Credentials?
     /// The TLS settings; with `nil`, the client port uses TLS only if the server requires it.
     package var tls: TLSOptions?

@@ -30,7 +30,7 @@ extension HandshakeProblem {
         case .untrustedServer: "Pass the authority's certificate with --tlsca, or set WIBER_CA."
         case .certificateRefused: "Pass one with --tlscert and --tlskey."
         case .missingCredentials:
-            "Pass --user and --password, --token, --nkey, or --tlscert and --tlskey."
+            "Pass --user and --password, --token, --nkey, --creds, or --tlscert and --tlskey."
         case .wrongHost, .incompatibleTLS, .wrongCredentials: advice
         }
     }

@@ -38,7 +38,7 @@ extension Connection {
             "verbose": false, "pedantic": false, "headers": true, "no_responders": true,
             "protocol": 1, "lang": "wiber", "version": Version.current, "name": name,
         ]
-        let proof = try servers.credentials?.connectFields(nonce: info.nonce)
+        let proof = try servers.credentials?.reloaded().connectFields(nonce: info.nonce)
         for (key, value) in proof ?? [:] { fields[key] = value }
         try send(Array("CONNECT \(encodeJSON(fields))\r\nPING\r\n".utf8))
         while true {
@@ -81,14 +81,14 @@ extension LineClient {
             }
             return line
         }
-        switch servers.credentials?.kind {
+        switch try servers.credentials?.reloaded().kind {
         case nil: return "AUTH"
         case .password(let user, let password): return try line(user, password)
         case .token(let token): return try line(token)
         case .nkey(let seed):
             guard let nonce = info.nonce else { throw servers.rejection.error }
             let proof = try seed.sign(nonce: nonce)
-            return "AUTHKEY \(proof.key) \(proof.signature)"
+            return "AUTHKEY \(seed.jwt ?? proof.key)  \(proof.signature)"
         }
     }
 }

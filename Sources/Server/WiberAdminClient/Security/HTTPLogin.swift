@@ -47,7 +47,7 @@ struct HTTPLogin: Sendable {
     }
 
     private func authorization(for client: NodeHTTPClient) async throws -> String? {
-        switch servers.credentials?.kind {
+        switch try servers.credentials?.reloaded().kind {
         case nil: nil
         case .password(let user, let password):
             "Basic " + Data("\(user):\(password)".utf8).base64EncodedString()
@@ -67,7 +67,7 @@ struct HTTPLogin: Sendable {
         }
         let nonce = try await Challenge(json: body(of: client.send("GET", "/api/login"))).nonce
         let proof = try seed.sign(httpNonce: nonce)
-        let request = encodeJSON(["nkey": proof.key, "nonce": nonce, "sig": proof.signature])
+        let request = encodeJSON(seed.fields(of: proof).merging(["nonce": nonce]) { $1 })
         let response = try await client.send("POST", "/api/login", body: Array(request.utf8))
         let token = try await Grant(json: body(of: response)).session
         servers.sessions.tokens.withLock { $0[address] = token }

@@ -118,7 +118,7 @@ var targets = folder(
         tests("WiberBaseTests", ["CWiber", "WiberBase"]),
         tests("WiberTimeTests", ["WiberBase", "WiberTime"]),
         tests("WiberSubjectTests", ["WiberBase", "WiberSubject"]),
-        tests("WiberAuthTests", ["WiberAuth", "WiberBase"]),
+        tests("WiberAuthTests", ["WiberAuth", "WiberBase", "WiberSubject"]),
         tests("WiberJSONTests", ["WiberBase", "WiberJSON"]),
     ]
 )

@@ -162,7 +162,7 @@ final class AccountBridge: MessageHandler {
         let (isAPI, routing) = withReply(token, original) { message in
             headers.withUnsafeBytes { headers in
                 var message = message
-                let isAPI = sender.map { perform(message, in: link.destination, from: $0) } ?? false
+                let isAPI = sender.map { perform(message, through: link, from: $0) } ?? false
                 message.headers = headers
                 return (
                     isAPI,
@@ -194,13 +194,16 @@ final class AccountBridge: MessageHandler {
     /// Passes a client's request to another account's JetStream API, if it addresses an endpoint.
     private func perform(
         _ message: NATSPublish,
-        in space: AccountSpace,
+        through link: NATSSubscription.Link,
         from client: NATSClient
     ) -> Bool {
+        let space = link.destination
         guard JetStreamSubject.isJetStream(message.subject), let jetStream,
             router.isOwnRequest(message.subject, in: space, jetStream)
         else { return false }
         guard space.hasJetStream else { return jetStream.refuseDisabled(message, in: space.name) }
+        let isWholeAPI = ["$JS.API.>", "$JS.>", ">"].contains(link.value.export.subject)
+        if !isWholeAPI, jetStream.refuseBeyondExport(message, in: space.name) { return true }
         let endpoint = jetStream.route(message, in: space.name, with: nil) {
             clientReply.flatMap { router.subscription(of: client, to: $0)?.rawValue }
         } isPrivate: { _ in

@@ -158,6 +158,26 @@ package final class RequestRouter {
         return true
     }
 
+    /// Refuses an importer's request that would write to a topic which its subject does not name.
+    ///
+    /// An export of one stream's consumers must not open the other topics to dead letters.
+    package func refuseBeyondExport(_ message: NATSPublish, in account: AccountName) -> Bool {
+        guard let endpoint = JetStreamSubject(message.subject)?.endpoint else { return false }
+        if endpoint == .consumerCreate || endpoint == .consumerDurableCreate {
+            guard message.payload.count <= Self.requestBytesMax else { return false }
+            shard.work.charge(formatted: message.payload.count)
+            let settings = ConsumerCreateRequest.uncheckedSettings(Array(message.payload))
+            guard settings?.deadLetterTopic != nil else { return false }
+        } else if endpoint != .streamRedrive {
+            return false
+        }
+        let reason = Forbidden(
+            "dead letters in another account need an export of all of $JS.API.>."
+        )
+        responder.refuse(message, endpoint, in: account, reason)
+        return true
+    }
+
     /// Whether a subject below `$JS.` names a stream that the account has.
     package func namesStream(_ subject: UnsafeRawBufferPointer, of account: AccountName) -> Bool {
         JetStreamSubject(subject).flatMap { slot(named: $0.stream, in: account) } != nil

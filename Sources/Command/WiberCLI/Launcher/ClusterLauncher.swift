@@ -383,7 +383,7 @@ final class ClusterLauncher: Sendable {
             let scheme = configuration.tls.http == nil ? "http" : "https"
             say("Console: \(scheme)://\(ServerAddress(host: first.host, port: first.httpPort))")
         }
-        let topic = configuration.topics.first?.name ?? "notifications"
+        let topic = ConnectionHint(cluster: configuration).topic ?? "notifications"
         let replicas = configuration.nodes.count >= 3 ? " --replicas 3" : ""
         var examples: [(command: String, purpose: String)] = [
             ("\(program) pub \(topic) \"hello\"", "store a message"),

@@ -1,4 +1,5 @@
 import WiberAuth
+import WiberBase
 import WiberClient
 import WiberConfig
 import WiberShardContext
@@ -6,6 +7,16 @@ import WiberShardContext
 /// The variables that commands need to reach the cluster of `wiber cluster up`.
 struct ConnectionHint {
     let cluster: ClusterConfiguration
+
+    /// The user of the example commands, which need an account with JetStream.
+    private var user: User? {
+        let access = cluster.access
+        let users = access.users.filter { access.accounts[$0.account]?.jetStream != nil }
+        return users.first { $0.role == .admin } ?? users.first ?? access.users.first
+    }
+
+    /// A configured topic that the example commands can use.
+    var topic: ByteString? { cluster.topics.first { $0.account == user?.account ?? .global }?.name }
 
     func url(of node: NodeAddress) -> String {
         "\(cluster.tls.clients == nil ? "nats" : "tls")://\(node.host):\(node.port)"
@@ -25,8 +36,7 @@ struct ConnectionHint {
         }
         if tls.clients != nil, tls.handshake == .first { variables.append("WIBER_TLS_FIRST=1") }
         var needsCertificate = [tls.clients, tls.http].contains { $0?.requiresCertificate == true }
-        let users = cluster.access.users
-        if let user = users.first(where: { $0.role == .admin }) ?? users.first {
+        if let user {
             switch user.proof {
             case .password: variables.append("WIBER_USER=\(user.name) WIBER_PASSWORD=...")
             case .token: variables.append("WIBER_TOKEN=...")

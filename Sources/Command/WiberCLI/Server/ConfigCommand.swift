@@ -54,7 +54,8 @@ struct ConfigCommand: ParsableCommand {
                 case .json:
                     Terminal.printJSON([
                         "good": true, "nodes": cluster.nodes.map(\.name),
-                        "topics": cluster.topics.map(\.name), "warnings": warnings,
+                        "topics": cluster.topics.map(\.qualifiedName.description),
+                        "warnings": warnings,
                         "limits": Self.json(cluster.limits),
                     ])
                 }

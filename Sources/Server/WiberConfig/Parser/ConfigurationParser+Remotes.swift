@@ -35,7 +35,10 @@ extension ConfigurationParser {
     }
 
     private mutating func parseRemote(_ node: Node) -> RemoteSettings? {
-        let known = ["name", "urls", "user"] + Self.loginKeys + ["tls", "domain", "inbox_prefix"]
+        let known =
+            ["name", "account", "urls", "user"] + Self.loginKeys + [
+                "tls", "domain", "inbox_prefix",
+            ]
         guard let fields = reader.fields(node, "a remote", known: known, hasSecrets: true) else {
             return nil
         }
@@ -46,6 +49,7 @@ extension ConfigurationParser {
         }
         guard let name = remoteName(fields["name"]) else { return nil }
         var remote = RemoteSettings(name: name)
+        remote.account = knownAccount(fields["account"]) ?? .global
         remote.urls = urls.compactMap { parseURL($0) }
         remote.login = parseLogin(fields, of: node)
         remote.tls = fields["tls"].flatMap { parseClientTLS($0) }

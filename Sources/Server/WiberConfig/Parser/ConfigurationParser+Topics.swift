@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 import WiberShardContext
 import Yams
@@ -6,19 +7,34 @@ extension ConfigurationParser {
     mutating func parseTopics(_ node: Node?, nodes: Int) -> [TopicConfiguration] {
         guard let list = reader.list(node, "topics") else { return [] }
         var topics: [TopicConfiguration] = []
-        var names: Set<ByteString> = []
-        var subjects = SubjectOverlap()
+        var names: Set<TopicName> = []
+        var subjects: [AccountName: SubjectOverlap] = [:]
         for entry in list {
-            guard let topic = parseTopic(entry, nodes: nodes) else { continue }
-            if !topic.name.isEmpty, !names.insert(topic.name).inserted {
-                reader.error(entry, "Duplicate topic '\(topic.name)'. Keep only one.")
+            guard var topic = parseTopic(entry, nodes: nodes, otherKeys: ["account"]) else {
+                continue
+            }
+            topic.account = knownAccount(entry["account"]) ?? .global
+            if let account = accounts[topic.account], account.jetStream == nil {
+                reader.error(
+                    entry,
+                    "The account \(account.name) has no JetStream, so it cannot have topics. Give the"
+                        + " topic another `account`."
+                )
+            }
+            let name = topic.qualifiedName
+            if !topic.name.isEmpty, !names.insert(name).inserted {
+                reader.error(entry, "Duplicate topic '\(name)'. Keep only one.")
                 // Its default subjects were already checked for the first topic of this name.
                 if entry.mapping?["subjects"] == nil { continue }
             }
             let position = "line \(entry.mark?.line ?? 1), column \(entry.mark?.column ?? 1)"
-            let label = topic.name.isEmpty ? "the topic at \(position)" : "topic \(topic.name)"
+            let label = topic.name.isEmpty ? "the topic at \(position)" : "topic \(name)"
             for subject in topic.subjects {
-                guard let taken = subjects.add(subject.text, of: label) else { continue }
+                let taken = subjects[topic.account, default: SubjectOverlap()].add(
+                    subject.text,
+                    of: label
+                )
+                guard let taken else { continue }
                 reader.error(
                     entry,
                     "Subject '\(subject)' of \(label) overlaps '\(taken.text)' of \(taken.topic)."
@@ -31,8 +47,15 @@ extension ConfigurationParser {
     }
 
     /// Checks every field of a topic, whose name is empty if it is missing or invalid.
-    mutating func parseTopic(_ node: Node, nodes: Int) -> TopicConfiguration? {
-        guard let values = settingValues(node, "a topic", isNew: true) else { return nil }
+    ///
+    /// The caller reads `otherKeys`.
+    mutating func parseTopic(
+        _ node: Node,
+        nodes: Int,
+        otherKeys: [String] = []
+    ) -> TopicConfiguration? {
+        let fixed = ["name", "replicas", "dedup.by"] + Self.originKeys + otherKeys
+        guard let values = settingValues(node, "a topic", fixed: fixed) else { return nil }
         let fields = values.nodes
         let name = parseName(fields["name"], of: node)
         var topic = TopicConfiguration(name: name ?? "", replicas: nodes >= 3 ? 3 : 1)
@@ -89,16 +112,15 @@ extension ConfigurationParser {
 
     /// Parses a topic update; `null` removes a setting.
     mutating func parseChanges(_ node: Node) -> TopicChanges? {
-        settingValues(node, "a topic update", isNew: false)?.changes
+        settingValues(node, "a topic update", fixed: [])?.changes
     }
 
     /// Reads the settings of ``TopicSetting/all``, and returns the nodes of all keys by their paths.
     private mutating func settingValues(
         _ node: Node,
         _ what: String,
-        isNew: Bool
+        fixed: [String]
     ) -> (changes: TopicChanges, nodes: [String: Node])? {
-        let fixed = isNew ? ["name", "replicas", "dedup.by"] + Self.originKeys : []
         let paths = (TopicSetting.all.map(\.path) + fixed).map { $0.split(separator: ".") }
         var keys: [String] = []
         for path in paths where !keys.contains(String(path[0])) { keys.append(String(path[0])) }

@@ -4,8 +4,8 @@ import Yams
 
 /// The `authorization` section.
 extension ConfigurationParser {
-    /// The top-level keys of the users, which SIGHUP reloads.
-    static let accessKeys = ["authorization", "auth_timeout"]
+    /// The top-level keys of the users and accounts, which SIGHUP reloads.
+    static let accessKeys = ["authorization", "auth_timeout", "accounts", "system_account"]
     private static let proofKeys = ["password", "token", "nkey", "certificate"]
 
     /// Reads the users; any `authorization` key requires authentication, even an empty one.
@@ -15,6 +15,7 @@ extension ConfigurationParser {
             fields["authorization"].map { parseUsers($0, tls: tls, webSocketGuest: guest) }
             ?? AccessPolicy()
         policy.timeout = parseTimeout(fields["auth_timeout"], "auth_timeout") ?? policy.timeout
+        policy.accounts = accounts
         return policy
     }
 
@@ -79,7 +80,7 @@ extension ConfigurationParser {
     }
 
     private mutating func parseUser(_ node: Node) -> User? {
-        let known = ["user"] + Self.proofKeys + ["role", "permissions"]
+        let known = ["user"] + Self.proofKeys + ["account", "role", "permissions"]
         guard let fields = reader.fields(node, "a user", known: known, hasSecrets: true) else {
             return nil
         }
@@ -91,6 +92,14 @@ extension ConfigurationParser {
         if role == nil, let given = fields["role"] {
             reader.error(given, "Invalid role: expected admin, operator or reader.")
         }
+        let account = knownAccount(fields["account"]) ?? .global
+        if role == .admin, !account.isGlobal, account != accounts.system {
+            reader.error(
+                fields["role"],
+                "An admin manages the whole cluster, so it cannot be in the account \(account). Use"
+                    + " `role: operator`, or move the user to the system account."
+            )
+        }
         let permissions = fields["permissions"].map { parsePermissions($0, role: role) }
         if fields["user"] == nil { reader.error(node, "The user has no name. Add `user: NAME`.") }
         guard let name = reader.text(fields["user"], "user") else { return nil }
@@ -99,7 +108,13 @@ extension ConfigurationParser {
             reader.error(fields["user"], "Invalid user name: remove its spaces and colons.")
             return nil
         }
-        return User(name: name, proof: proof, role: role, permissions: permissions)
+        return User(
+            name: name,
+            proof: proof,
+            role: role,
+            permissions: permissions,
+            account: account
+        )
     }
 
     private mutating func parseProof(_ fields: [String: Node]) -> User.Proof {

@@ -10,6 +10,10 @@ struct ConfigurationParser {
     var reader = ConfigurationReader()
     /// Whether the text describes an embedded node, whose program sets its address and directory.
     var isEmbedded = false
+    /// The accounts that other sections may name; `nil` if the text does not list them.
+    var accountNames: Set<AccountName>?
+    /// The accounts that were read.
+    private(set) var accounts = AccountTable()
     /// The tags of the nodes that were read, by id.
     private var tags: [String: [String]] = [:]
 
@@ -55,6 +59,7 @@ struct ConfigurationParser {
         // Without a usable list of nodes, replica counts are checked only against the upper limit.
         let count = isEmbedded ? 1 : fields["nodes"]?.sequence?.count ?? 0
         let nodeCount = count == 0 ? 15 : min(count, 15)
+        accounts = parseAccounts(fields)
         configuration.topics = parseTopics(fields["topics"], nodes: nodeCount)
         configuration.jetStream = parseJetStream(fields["jetstream"], nodes: nodeCount)
         configuration.limits = parseClientLimits(fields, topicCount: configuration.topics.count)

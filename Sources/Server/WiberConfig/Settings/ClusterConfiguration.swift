@@ -51,9 +51,9 @@ package struct ClusterConfiguration: Sendable {
     package var webSocketPorts: [String: Int] = [:]
     /// The TLS settings, in whose paths `{node}` stands for a node's ID.
     package var tls = TLSSettings()
-    /// The users.
+    /// The users and the accounts.
     package var access = AccessPolicy()
-    /// The subject mappings, in the order of the file.
+    /// The subject mappings of the global account, in the order of the file.
     package var mappings: [SubjectMapping] = []
     /// Whether nodes may run beyond loopback without peer TLS (`insecure_peers`).
     package var allowsInsecurePeers = false

@@ -1,4 +1,5 @@
 package import WiberAuth
+package import WiberBase
 
 /// Another cluster, Wiber or nats-server, whose streams this one reads as a client (decision 66).
 package struct RemoteSettings: Equatable, Sendable {
@@ -22,6 +23,8 @@ package struct RemoteSettings: Equatable, Sendable {
 
     /// The name by which mirrors and sources refer to the cluster.
     package var name: String
+    /// The only account whose topics may copy from the cluster, with these credentials.
+    package var account = AccountName.global
     /// The URLs of the servers, which have no credentials.
     package var urls: [String] = []
     /// `nil` if the remote needs no credentials.

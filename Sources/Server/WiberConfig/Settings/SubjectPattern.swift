@@ -13,4 +13,9 @@ package enum SubjectPattern {
                 && token.utf8.allSatisfy { $0 > 32 && $0 < 127 && $0 != 42 && $0 != 62 }
         }
     }
+
+    /// Whether `subject` is valid and has no wildcard.
+    static func isLiteral(_ subject: String) -> Bool {
+        isValid(subject) && !subject.contains { $0 == "*" || $0 == ">" }
+    }
 }

@@ -1,5 +1,6 @@
 package import Logging
 import Synchronization
+import WiberBase
 package import WiberConfig
 import WiberPeerProtocol
 package import WiberShardContext
@@ -22,7 +23,10 @@ package final class RemotePool: Sendable {
 
     /// Calls `completion` once on any thread, unless the pool is closed first.
     package func read(_ read: RemoteRead, completion: @escaping @Sendable (RemoteReply) -> Void) {
-        let link = links.withLock { $0?[read.remote] }
+        // An account must not learn that another one has a remote of this name.
+        let link = links.withLock { $0?[read.remote] }.flatMap {
+            $0.settings.account == read.account ? $0 : nil
+        }
         Task {
             let reply = await link?.perform(read) ?? RemoteReply(to: read, problem: .unknownRemote)
             links.withLock { if $0 != nil { completion(reply) } }

@@ -1,5 +1,6 @@
 import Logging
 import WiberAuth
+import WiberBase
 import WiberConfig
 import WiberCredentials
 import WiberHTTP
@@ -10,7 +11,7 @@ import WiberSubject
 
 /// A request that a running node handles without stopping.
 enum MaintenanceRequest: Sendable {
-    /// SIGHUP: read the limits, the users and the mappings from the configuration file again.
+    /// SIGHUP: read the limits, users, accounts and mappings from the configuration file again.
     case reload
     /// SIGUSR1: open the log file again, after another program has renamed it.
     case reopenLog
@@ -90,7 +91,7 @@ struct Reloader: Sendable {
         if old.webSocketPingInterval != file.limits.webSocketPingInterval {
             changes.append("websocket.ping_interval")
         }
-        if reloadUsers(file.access) { changes.append("users") }
+        changes += reloadAccess(file.access)
         if file.mappings != mappings {
             mappings = file.mappings
             host.reload(mappings)
@@ -111,8 +112,8 @@ struct Reloader: Sendable {
         return file.limits
     }
 
-    /// Returns whether the users have changed.
-    private func reloadUsers(_ policy: AccessPolicy) -> Bool {
+    /// Replaces the users and the accounts together, and returns the names of those that differ.
+    private func reloadAccess(_ policy: AccessPolicy) -> [String] {
         let old = host.authenticator.policy
         // A file that was cut short is often still valid, and must not open a running node.
         let opens = { (port: ClientPort) in
@@ -122,10 +123,28 @@ struct Reloader: Sendable {
             logger.warning(
                 "the old users stay in force: turning authentication off needs a restart"
             )
-            return false
+            return []
+        }
+        guard policy.accounts.system == old.accounts.system else {
+            logger.warning(
+                "the old users and accounts stay in force: a new system_account needs a restart"
+            )
+            return []
         }
         host.reload(policy)
-        return policy != old
+        let hasNewUsers = Self.withoutAccounts(policy) != Self.withoutAccounts(old)
+        return (hasNewUsers ? ["users"] : [])
+            + (policy.accounts != old.accounts ? ["accounts"] : [])
+    }
+
+    /// The policy of each port, with all that concerns only the users.
+    private static func withoutAccounts(_ policy: AccessPolicy) -> [AccessPolicy] {
+        ClientPort.allCases.map { port in
+            var users = policy.on(port)
+            users.accounts = AccountTable()
+            users.setWebSocketPolicy(AccessPolicy())
+            return users
+        }
     }
 
     private func record(_ target: String, _ outcome: String) {

@@ -34,12 +34,14 @@ extension NATSServerOptions {
             // Certificates are the only authentication, and the HTTP API must not bypass them.
             if !cluster.access.isEnabled {
                 let user = User(name: "client", proof: .none)
+                let accounts = cluster.access.accounts
                 cluster.access = AccessPolicy(users: [user], anonymousUser: user.name.text)
+                cluster.access.accounts = accounts
             }
             cluster.access.protectsData = true
         }
         try webSocket.apply(to: &cluster, authorization, mapsCertificates: mapsCertificates)
-        cluster.warnings = screen.notes + adjustments + authorization.warnings
+        cluster.warnings = screen.notes + adjustments
         if ClientPort.allCases.flatMap({ cluster.access.on($0).users }).contains(
             where: Self.hasPlainPassword
         ) {

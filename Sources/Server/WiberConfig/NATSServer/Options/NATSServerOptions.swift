@@ -80,8 +80,9 @@ package struct NATSServerOptions: Equatable, Sendable {
             authorization.hasBlock = true
             try value.read { try authorization.set($0, to: $1) }
         case "no_auth_user": authorization.anonymousUser = try value.optionalString()
-        case "accounts": try authorization.setAccounts(value)
-        case "system_account": authorization.systemAccount = try value.optionalString()
+        case "accounts": try authorization.accounts.read(value)
+        case "system_account":
+            authorization.accounts.system = value.isEmpty ? .system : try value.accountName()
         case "mappings": mappings = try value.mappings()
         case "websocket": try value.read { try webSocket.set($0, to: $1) }
         case "store_dir": storeDirectory = try value.optionalString()

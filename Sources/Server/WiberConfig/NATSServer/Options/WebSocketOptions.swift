@@ -81,6 +81,8 @@ struct WebSocketOptions: Equatable, Sendable {
                         + " `users`. Add the user to that list."
                 )
             }
+            var login = login
+            login.accounts = authorization.accounts
             policy = try login.policy(mapsCertificates: false)
         }
         if let anonymousUser {

@@ -14,11 +14,24 @@ extension SettingValue {
                 failure = error as? OptionError ?? OptionError("\(error)")
             }
             failure.keys.insert(setting.followsSecret ? "…" : String(key.prefix(64)), at: 0)
-            failure.line = failure.line ?? setting.line
-            if failure.file == nil, !setting.file.isEmpty { failure.file = setting.file }
-            throw failure
+            throw failure.located(at: setting)
         }
     }
+
+    /// Converts each block of a list, and gives an error the line of its block.
+    func blocks<Item>(_ convert: (SettingValue) throws -> Item) throws(OptionError) -> [Item] {
+        try items.map { item throws(OptionError) in
+            do {
+                return try convert(item)
+            } catch {
+                let failure = error as? OptionError ?? OptionError("\(error)")
+                throw item.firstSetting.map(failure.located(at:)) ?? failure
+            }
+        }
+    }
+
+    /// The first key of a block, which stands for the block's place in the file.
+    var firstSetting: Setting? { if case .map(let settings) = self { settings.first } else { nil } }
 
     /// The value of a key in lower case, if this is a block that has it.
     subscript(key: String) -> SettingValue? {

@@ -38,4 +38,12 @@ package struct OptionError: Error, CustomStringConvertible {
 
     /// Creates an error that is not yet tied to a key.
     package init(_ description: String) { self.description = description }
+
+    /// The error with the place of a key, unless it has a more exact one.
+    func located(at setting: Setting) -> OptionError {
+        var error = self
+        error.line = line ?? setting.line
+        if file == nil, !setting.file.isEmpty { error.file = setting.file }
+        return error
+    }
 }

@@ -1,4 +1,4 @@
-/// The table of the keys for TLS, users and accounts.
+/// The table of the keys for TLS and users.
 extension OptionBlock {
     static let tls = OptionBlock([
         .honored("cert_file", "The server's certificate chain."),
@@ -67,24 +67,9 @@ extension OptionBlock {
         .honored("expires expiration ttl", "The time in which replies are permitted."),
     ])
 
-    static let accounts = OptionBlock([.honored(ServerOption.anyName, "An account.", .account)])
-
-    static let account = OptionBlock([
-        .honored("users", "Users that can log in, but cannot publish or subscribe.", .user),
-        .ignored("default_permissions", noSystemServices),
-        .ignored("nkey", noSystemServices),
-        .ignored("imports", noSystemServices),
-        .ignored("exports", noSystemServices),
-        .ignored("jetstream", noSystemServices),
-        .ignored("mappings maps", noSystemServices),
-        .ignored("limits", noSystemServices),
-        .ignored("msg_trace trace_dest", noSystemServices),
-    ])
-
     private static let proxyRequired =
         ServerOption.refused("proxy_required", "Clients could bypass the proxy.") { $0.isFalse }
     private static let strongCiphers = "Wiber always uses ECDHE with AES-GCM or ChaCha20."
     private static let noCertificateStore =
         "The certificate store of Windows is not available. Use `cert_file` and `key_file`."
-    private static let noSystemServices = "The system account carries no messages."
 }

@@ -54,9 +54,13 @@ extension OptionBlock {
         .honored("cluster", "The other servers of the cluster.", .cluster),
         .honored("websocket ws", "The port for WebSocket clients.", .webSocket),
         .honored("mappings maps", "[Subject mappings](configuration.md#subject-mappings)."),
-        .honored("accounts", "Only the system account may be listed.", .accounts),
-        .honored("system_account system", "The name of the system account."),
-        .ignored("no_system_account no_system no_sys_acc", "Wiber has no `$SYS` services."),
+        .honored(
+            "accounts",
+            "A block of [accounts](configuration.md#accounts), or a list of names.",
+            .accounts
+        ),
+        .honored("system_account system", "The name of the system account, by default `$SYS`."),
+        .ignored("no_system_account no_system no_sys_acc", "The system account always exists."),
         .refused("operator operators root roots root_operator root_operators", noOperators),
         .refused("trusted trusted_keys", noOperators),
         .refused("resolver account_resolver accounts_resolver", noOperators),

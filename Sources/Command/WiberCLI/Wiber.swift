@@ -43,7 +43,9 @@ struct Wiber: AsyncParsableCommand {
             ),
             CommandGroup(
                 name: "Security",
-                subcommands: [TLSCommand.self, PasswordCommand.self, NKeyCommand.self]
+                subcommands: [
+                    AccountCommand.self, TLSCommand.self, PasswordCommand.self, NKeyCommand.self,
+                ]
             ),
             CommandGroup(
                 name: "Storage",

@@ -22,19 +22,22 @@ struct BackupCommand: AsyncParsableCommand {
             Examples:
               wiber backup orders notifications --to backup-monday
               wiber backup --all --to backup-monday
+              wiber backup --all-accounts --to backup-monday
               wiber backup --all --to - > monday.wbk
               wiber backup --verify backup-monday
               wiber backup --verify monday.wbk
             """
     )
     @Argument(help: "The topics to back up.") var topics: [ProtocolToken] = []
-    @Flag(help: "Back up all topics.") var all = false
+    @Flag(help: "Back up all topics of the account.") var all = false
+    @Flag(help: "Back up all topics of all accounts.") var allAccounts = false
     @Option(help: "A new or empty directory, or - for standard output.") var to: String?
     @Option(help: "Verify this backup: a directory, a file, or - for standard input.") var verify:
         String?
     @OptionGroup var client: ClientOptions
 
     func validate() throws {
+        let all = all || allAccounts
         if verify != nil {
             guard topics.isEmpty, !all, to == nil else {
                 throw ValidationError("--verify cannot be combined with topics, --all or --to.")
@@ -68,18 +71,24 @@ struct BackupCommand: AsyncParsableCommand {
                 "Cannot write a backup to a terminal. Redirect it to a file or a command."
             )
         }
-        let line = try LineClient(servers: client.server)
-        let wanted = all ? try await BackupOperation.allTopics(line) : topics.map(\.text)
+        let line = try LineClient(servers: client.serverWithAccount)
+        guard !allAccounts || line.servers.account == nil else {
+            throw ClientError.bothAccountOptions
+        }
+        let wanted =
+            topics.isEmpty
+            ? try await BackupOperation.allTopics(line, ofAllAccounts: allAccounts)
+            : topics.map { BackupOperation.Topic($0.text) }
         // Saved after its topic, a queue would lack the messages that became due in between.
         let names =
-            wanted.filter { $0.hasPrefix(DelayQueue.namePrefix) }
-            + wanted.filter { !$0.hasPrefix(DelayQueue.namePrefix) }
+            wanted.filter { $0.name.text.hasPrefix(DelayQueue.namePrefix) }
+            + wanted.filter { !$0.name.text.hasPrefix(DelayQueue.namePrefix) }
         guard !names.isEmpty else { throw ClientError.refused("There are no topics to back up.") }
         let target =
             isStream ? BackupTarget(stream: STDOUT_FILENO) : try BackupTarget(folder: destination)
         var report = BackupReport(doing: "Backing up")
         var run = BackupOperation(client: line, target: target) { report.show($0) }
-        let saved = try await run.run(names, areOptional: all)
+        let saved = try await run.run(names, areOptional: topics.isEmpty)
         for name in run.deleted {
             Terminal.printError("Skipped topic \(name), which was deleted during the backup.")
         }
@@ -107,4 +116,10 @@ struct BackupCommand: AsyncParsableCommand {
         case .json: Terminal.printJSON(summary.fields)
         }
     }
+}
+
+extension ClientError {
+    static let bothAccountOptions = refused(
+        "--all-accounts cannot be combined with --account or WIBER_ACCOUNT. Remove one of them."
+    )
 }

@@ -29,7 +29,7 @@ struct BackupReport {
     /// Counts a block of a backup.
     mutating func show(_ item: BackupItem) {
         if case .topic(let topic) = item {
-            progress = BackupProgress(topic: topic.configuration.name.text)
+            progress = BackupProgress(topic: topic.configuration.qualifiedName.description)
         }
         progress.add(item)
         show(progress)

@@ -1,5 +1,7 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberBackup
+import WiberBase
 
 /// The command `wiber restore`.
 struct RestoreCommand: AsyncParsableCommand {
@@ -20,11 +22,15 @@ struct RestoreCommand: AsyncParsableCommand {
             --subject or --no-subjects. Add --no-consumers, or the copy's push consumers deliver \
             to the subscribers of the original's.
 
+            The topics go into the user's account, or the one in --account, whatever account they \
+            had. A backup of several accounts needs --from-account or --all-accounts.
+
             With --keep-all, a work queue or an interest topic gets limits retention. So does an \
             interest topic with --no-consumers, because it would otherwise delete all its messages.
 
             Examples:
               wiber restore backup-monday
+              wiber restore backup-monday --all-accounts
               wiber restore backup-monday/topic-orders.wbk
               wiber restore monday.wbk --topic orders --replicas 1 --keep-all
               wiber restore monday.wbk --topic orders --as orders-old --no-subjects --no-consumers
@@ -33,6 +39,11 @@ struct RestoreCommand: AsyncParsableCommand {
     )
     @Argument(help: "The backup: a directory, a file, or - for standard input.") var source: String
     @Option(help: "Restore only this topic.") var topic: ProtocolToken?
+    @Option(
+        help: ArgumentHelp("Restore only the topics that were in this account.", valueName: "name")
+    )
+    var fromAccount: String?
+    @Flag(help: "Restore each topic into the account that it had.") var allAccounts = false
     @Option(name: .customLong("as"), help: "Restore the topic under this name.") var name:
         ProtocolToken?
     @Option(help: "Capture this subject instead of the saved ones. Can be repeated.")
@@ -45,6 +56,9 @@ struct RestoreCommand: AsyncParsableCommand {
     @OptionGroup var client: ClientOptions
 
     func validate() throws {
+        if let fromAccount, AccountName(fromAccount) == nil {
+            throw ValidationError("Invalid --from-account: \(AccountName.rule).")
+        }
         guard topic != nil || name == nil && subject.isEmpty && !noSubjects else {
             throw ValidationError("--as, --subject and --no-subjects require --topic.")
         }
@@ -57,7 +71,12 @@ struct RestoreCommand: AsyncParsableCommand {
         try await client.guarded {
             let backup = BackupSource(source)
             var changes = RestoreOperation.Changes()
-            changes.topic = topic?.text
+            guard try !allAccounts || client.serverWithAccount.account == nil else {
+                throw ClientError.bothAccountOptions
+            }
+            changes.selection.topic = topic?.text
+            changes.selection.account = fromAccount.flatMap { AccountName($0) }
+            changes.selection.keepsAccounts = allAccounts
             changes.name = name?.text
             changes.subjects = noSubjects ? [] : subject.isEmpty ? nil : subject
             changes.replicas = replicas
@@ -66,10 +85,16 @@ struct RestoreCommand: AsyncParsableCommand {
             if backup.isRereadable {
                 // Verify first, so that a damaged backup creates no topic.
                 var report = BackupReport(doing: "Verifying")
-                try await backup.forEachBlock(of: changes.topic) { item, _ in report.show(item) }
+                var selection = changes.selection
+                try await backup.forEachBlock(of: changes.selection) { item, _ in
+                    if case .topic(let topic) = item {
+                        _ = try selection.admit(topic.configuration.qualifiedName)
+                    }
+                    report.show(item)
+                }
             }
             var report = BackupReport(doing: "Restoring")
-            var run = RestoreOperation(servers: try client.server, changes: changes) {
+            var run = RestoreOperation(servers: try client.serverWithAccount, changes: changes) {
                 report.show($0)
             }
             let restored = try await run.run(backup)

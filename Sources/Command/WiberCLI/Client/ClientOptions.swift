@@ -27,6 +27,9 @@ struct ClientOptions: ParsableArguments {
     var server: Servers { get throws { try serverOptions.resolve() } }
     var output: OutputFormat { outputOptions.format }
 
+    /// The servers for a command that honours `--account`, which only HTTP requests can.
+    var serverWithAccount: Servers { get throws { try serverOptions.resolveWithAccount() } }
+
     /// Runs `body` with a client of the library, which the server shows as `wiber COMMAND`.
     func connected<Result>(
         as command: String,

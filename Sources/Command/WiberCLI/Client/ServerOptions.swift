@@ -23,8 +23,20 @@ struct ServerOptions: ParsableArguments {
     private var security: SecurityOptions
     private let cache = Cache()
 
-    /// Looks the servers up once, so that a command never reconnects to a different cluster.
+    /// The servers for a command that can act only in its user's account.
     func resolve() throws -> Servers {
+        let servers = try resolveWithAccount()
+        guard servers.account == nil else {
+            throw ClientError.refused(
+                "This command cannot use --account or WIBER_ACCOUNT. Remove it. To use the messages,"
+                    + " consumers or buckets of an account, log in as one of its users."
+            )
+        }
+        return servers
+    }
+
+    /// Looks the servers up once, so that a command never reconnects to a different cluster.
+    func resolveWithAccount() throws -> Servers {
         if let servers = cache.servers.withLock({ $0 }) { return servers }
         var options = security.values.compactMapValues(\.self)
         options[.server] = urls
@@ -45,6 +57,7 @@ struct SecurityOptions: ParsableArguments {
           --token <text>       WIBER_TOKEN      Log in with this token.
           --nkey <file>        WIBER_NKEY       Log in with this NKey seed.
           --creds <file>       WIBER_CREDS      Log in with this JWT and seed.
+          --account <name>     WIBER_ACCOUNT    Manage the topics of this account.
           --tlsca <file>       WIBER_CA         Use TLS, and trust this authority.
           --tlscert <file>     WIBER_CERT       Present this client certificate.
           --tlskey <file>      WIBER_KEY        Use this key for the certificate.
@@ -62,6 +75,7 @@ struct SecurityOptions: ParsableArguments {
     @Option(parsing: .unconditional) private var token: String?
     @Option private var nkey: String?
     @Option private var creds: String?
+    @Option private var account: String?
     @Option private var tlsca: String?
     @Option private var tlscert: String?
     @Option private var tlskey: String?
@@ -75,7 +89,7 @@ struct SecurityOptions: ParsableArguments {
             .user: user, .password: password, .token: token, .nkey: nkey, .authority: tlsca,
             .certificate: tlscert, .key: tlskey, .handshakeFirst: tlsfirst ? "1" : nil,
             .httpAuthority: httpca, .inboxPrefix: inboxPrefix, .context: context,
-            .credentials: creds,
+            .credentials: creds, .account: account,
         ]
     }
 }

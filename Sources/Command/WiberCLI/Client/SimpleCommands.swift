@@ -69,6 +69,6 @@ struct Stats: AsyncParsableCommand {
 
     func run() async throws {
         guard let topic else { return try await client.listTopics() }
-        try client.describe(topic)
+        try await client.describe(topic)
     }
 }

@@ -13,6 +13,9 @@ struct MigrateCommand: ParsableCommand {
             The origin is a remote in the nodes' configuration. It keeps serving its clients \
             until the last step, and is never changed. Each step can be interrupted and run again.
 
+            One migration moves the account of the remote's user into the account of this \
+            command's user.
+
             Examples:
               wiber migrate plan old --config cluster.yaml
               wiber migrate copy old --config cluster.yaml
@@ -104,6 +107,13 @@ struct MigrationOptions: ParsableArguments {
     private var stream: [String] = []
     @Option(help: ArgumentHelp("Leave this stream out. (repeatable)", valueName: "name"))
     private var exclude: [String] = []
+    @Option(
+        help: ArgumentHelp(
+            "Keep the mirrors and sources that use this imported API. (repeatable)",
+            valueName: "prefix"
+        )
+    )
+    private var keepImport: [String] = []
     @Option(help: "Number of replicas of each topic. (default: as at the origin)")
     private var replicas: UInt64?
     @OptionGroup private var client: ClientOptions
@@ -111,7 +121,11 @@ struct MigrationOptions: ParsableArguments {
     /// Connects to both clusters and prints the plan, then runs `step` unless a stream cannot move.
     func run(_ step: (Migration, [Migration.Item]) async throws -> Void) async throws {
         try await client.guarded {
-            let origin = MigrationOrigin(jetStream: try await connect(), replicas: replicas)
+            let origin = MigrationOrigin(
+                jetStream: try await connect(),
+                replicas: replicas,
+                imports: keepImport
+            )
             try await client.connected(as: "migrate") { target in
                 guard target.server.isWiber else {
                     throw ClientError.notWiber(address: target.server.address)

@@ -7,6 +7,8 @@ struct MigrationOrigin {
     let jetStream: JetStream
     /// The number of replicas that replaces each stream's own, if any.
     let replicas: UInt64?
+    /// The prefixes of the JetStream APIs that the target account imports, as the origin does.
+    let imports: [String]
 
     /// Returns the `chosen` streams, or all but the `excluded` ones, and refuses unknown names.
     func streamNames(chosen: [String], excluded: [String]) async throws -> [String] {
@@ -54,7 +56,13 @@ struct MigrationOrigin {
             }
         }
         let info = try await describe("STREAM.INFO.\(name)")
-        return StreamPlan(name, info: info, consumers: consumers, replicas: replicas)
+        return StreamPlan(
+            name,
+            info: info,
+            consumers: consumers,
+            replicas: replicas,
+            imports: imports
+        )
     }
 
     /// Returns the stream's subjects if all of its messages have one of them, and otherwise none.
@@ -80,14 +88,36 @@ struct MigrationOrigin {
         var sources: [RawSettings] = []
         for source in plan.sources {
             var settings = RawSettings(source)
-            let info = try await jetStream.describe(stream: source.text("name") ?? "")
-            if let last = info?.object("state")?.number("last_seq"), last > 0 {
+            if let last = try await lastCopied(from: source, by: plan), last > 0 {
                 settings.set("opt_start_seq", max(last &+ 1, source.number("opt_start_seq") ?? 0))
                 settings["opt_start_time"] = nil
             }
             sources.append(settings)
         }
         return sources
+    }
+
+    /// Returns the sequence, in its own stream, of the last message that a source has copied.
+    private func lastCopied(from source: EncodedObject, by plan: StreamPlan) async throws -> UInt64?
+    {
+        let name = source.text("name") ?? ""
+        guard StreamPlan.isExternal(source) else {
+            return try await jetStream.describe(stream: name)?.object("state")?.number("last_seq")
+        }
+        // An import need not include STREAM.INFO, so search the copies, from the newest on.
+        let stream = RemoteStream(plan.name, on: jetStream)
+        let state = try await StreamCursor.retrying(stream.state)
+        var (end, span) = (min(state.end, plan.lastSequence &+ 1), UInt64(256))
+        while end > state.first {
+            let start = end - min(span, end - state.first)
+            var (cursor, last) = (StreamCursor(stream, state, from: start, end: end), UInt64?.none)
+            while let message = try await cursor.next() {
+                last = message.sequence(inImported: name) ?? last
+            }
+            if let last { return last }
+            (end, span) = (start, min(2 * span, 1 << 20))
+        }
+        return nil
     }
 
     /// Waits for a leader, because nats-server answers with outdated figures while there is none.
@@ -98,5 +128,17 @@ struct MigrationOrigin {
             else { return info }
             throw WiberError(.unavailable, "The origin has no leader for \(endpoint).")
         }
+    }
+}
+
+extension RemoteMessage {
+    /// The message's sequence in the external stream `name`, if it was copied from there.
+    ///
+    /// nats-server's header starts with the stream's name, a colon, a hash and the sequence.
+    fileprivate func sequence(inImported name: String) -> UInt64? {
+        let start = "\r\nNats-Stream-Source: \(name):".utf8
+        guard let found = headers.firstRange(of: start) else { return nil }
+        let words = headers[found.upperBound...].split(maxSplits: 2) { $0 == 32 || $0 == 13 }
+        return words.dropFirst().first.flatMap { UInt64(String(decoding: $0, as: UTF8.self)) }
     }
 }

@@ -14,10 +14,10 @@ struct StreamCursor {
     private var pace = RemoteRead.Pace()
 
     /// Reads the messages before `end` of the stream that had the state `state`.
-    init(_ stream: RemoteStream, _ state: RemoteStream.State, end: UInt64) {
+    init(_ stream: RemoteStream, _ state: RemoteStream.State, from start: UInt64 = 0, end: UInt64) {
         self.stream = stream
         self.end = end
-        (created, position) = (state.created, state.first)
+        (created, position) = (state.created, max(start, state.first))
     }
 
     /// Returns the next message, or `nil` at the end.

@@ -15,6 +15,8 @@ struct StreamPlan {
     var obstacles: [String] = []
     /// The settings after the cut-over, except for the positions of sources.
     private(set) var settings: RawSettings
+    /// The API prefixes whose external origins continue after the cut-over.
+    private let imports: [String]
 
     /// The settings that a mirror cannot have, or that would make it differ from its origin.
     ///
@@ -26,8 +28,15 @@ struct StreamPlan {
         "deny_delete", "deny_purge", "allow_atomic", "allow_batched", "allow_msg_schedules",
     ]
 
-    init(_ name: String, info: EncodedObject, consumers all: [ConsumerPlan], replicas: UInt64?) {
+    init(
+        _ name: String,
+        info: EncodedObject,
+        consumers all: [ConsumerPlan],
+        replicas: UInt64?,
+        imports: [String]
+    ) {
         self.name = name
+        self.imports = imports
         self.info = info
         consumers = all.filter(\.isMoved)
         settings = RawSettings(info.object("config"))
@@ -61,7 +70,7 @@ struct StreamPlan {
     var expires: Bool { ageMax > 0 || config?.flag("allow_msg_ttl") == true }
     /// The sources that continue after the cut-over.
     var sources: [EncodedObject] {
-        config?.objects("sources").filter { !Self.isExternal($0) } ?? []
+        config?.objects("sources").filter(isKept) ?? []
     }
     /// Whether a source has yet to copy messages of another stream of the origin.
     var isSourcing: Bool {
@@ -104,17 +113,22 @@ struct StreamPlan {
 
     // MARK: Checking
 
-    private static func isExternal(_ origin: EncodedObject) -> Bool {
+    static func isExternal(_ origin: EncodedObject) -> Bool {
         origin.object("external")?.text("api")?.isEmpty == false
+    }
+
+    private func isKept(_ origin: EncodedObject) -> Bool {
+        !Self.isExternal(origin) || imports.contains(origin.object("external")?.text("api") ?? "")
     }
 
     private mutating func dropExternalOrigins() {
         let origins =
             (config?.object("mirror").map { [$0] } ?? []) + (config?.objects("sources") ?? [])
-        for origin in origins where Self.isExternal(origin) {
+        for origin in origins where !isKept(origin) {
+            let prefix = origin.object("external")?.text("api") ?? ""
             notes.append(
                 "It stops copying from \(origin.text("name") ?? ""), which is in another domain or"
-                    + " account. Add a remote for that stream."
+                    + " account. Add a remote for that stream, or import it and pass --keep-import '\(prefix)'."
             )
             settings["mirror"] = nil
         }
@@ -150,10 +164,19 @@ struct StreamPlan {
     private mutating func check() {
         let stream = ByteString(name)
         let origins = sources + [config?.object("mirror")].compactMap { $0 }
-        if origins.contains(where: { !Self.isExternal($0) && $0.object("consumer") != nil }) {
+        if origins.contains(where: { isKept($0) && $0.object("consumer") != nil }) {
             obstacles.append(
                 "It copies through a consumer, which is not moved. Remove that origin."
             )
+        }
+        let external =
+            config?.objects("sources").filter(Self.isExternal).map { $0.text("name") } ?? []
+        for source in sources
+        where Self.isExternal(source) && external.count(where: { $0 == source.text("name") }) > 1 {
+            obstacles.append(
+                "Several external sources are named \(source.text("name") ?? ""), so their positions cannot be told apart. Move it without --keep-import."
+            )
+            break
         }
         if name.hasPrefix(DelayQueue.namePrefix), config?.text("retention") == "workqueue",
             config?.texts("subjects").isEmpty != false, origins.isEmpty

@@ -106,7 +106,9 @@ extension ClusterCommand {
                 var moving = 0
                 var lacking = 0
                 var others = 0
-                for topic in try await [TopicReport](json: line.readAll("/api/topics")) {
+                for topic in try await [TopicReport](
+                    json: line.readAll(LineClient.topicsOfAllAccounts)
+                ) {
                     guard let target = topic.movingTo else { continue }
                     let isHere = topic.replicas.contains { $0.node == node }
                     if isHere && !target.contains(node) { moving += 1 } else { others += 1 }

@@ -165,7 +165,7 @@ struct NodeProgress {
         var unchanged = 0
         while waits, let leaving = try await ask({ try await leaving(line) }) {
             let topics = try await ask {
-                try await [TopicReport](json: line.readAll("/api/topics"))
+                try await [TopicReport](json: line.readAll(LineClient.topicsOfAllAccounts))
             }
             let moving = topics.count { $0.movingTo != nil }
             let held = leaving.replicas

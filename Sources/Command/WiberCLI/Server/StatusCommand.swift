@@ -30,12 +30,17 @@ extension ClusterCommand {
 
         func run() async throws {
             try await client.guarded {
-                let line = try LineClient(servers: client.server)
+                let line = try LineClient(servers: client.serverWithAccount)
                 let deadline = ContinuousClock.now + Self.electionWait
                 while true {
                     // The node answers both requests from its own state, without a quorum.
-                    let topics = try line.request("TOPICS")
                     let cluster = try await line.read("/api/cluster")
+                    let seesAll =
+                        try ClusterReport(json: cluster).account == nil
+                        && line.servers.account == nil
+                    let topics = try await line.read(
+                        seesAll ? LineClient.topicsOfAllAccounts : "/api/topics"
+                    )
                     let overview = try ClusterOverview(cluster: cluster, topics: topics)
                     if overview.isElecting, ContinuousClock.now < deadline {
                         try await Task.sleep(for: .milliseconds(100))

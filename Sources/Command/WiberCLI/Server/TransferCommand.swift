@@ -20,7 +20,7 @@ extension ClusterCommand {
 
         func run() async throws {
             try await client.guarded {
-                let line = try LineClient(servers: client.server)
+                let line = try LineClient(servers: client.serverWithAccount)
                 try await line.post("/api/topics/\(topic.inPath)/transfer", ["node": node.text])
                 switch client.output {
                 case .text: Terminal.say("Node \(node) now leads \(topic).")

@@ -34,7 +34,7 @@ struct UpgradeCommand: ParsableCommand {
                 let line = try LineClient(servers: client.server)
                 let check = try UpgradeCheck(
                     cluster: try await line.readAll("/api/cluster"),
-                    topics: try await line.readAll("/api/topics")
+                    topics: try await line.readAll(LineClient.topicsOfAllAccounts)
                 )
                 show(check)
                 if !check.isReady { throw ExitCode(1) }

@@ -55,7 +55,7 @@ struct ClusterOverview {
         printCertificateWarnings()
         printExhaustedBudgets()
         Terminal.say("")
-        TopicTable.print(topics)
+        TopicTable.print(topics, namesAccounts: report.account == nil)
         if topics.contains(where: { $0.lost == true }) {
             Terminal.say("\nRestore or delete the lost topics. See \(RecoveryAdvice.page).")
         }

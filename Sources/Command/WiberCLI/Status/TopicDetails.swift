@@ -83,6 +83,7 @@ struct TopicDetails {
     private var configuration: [Row] {
         [
             ("Name", topic.name),
+            ("Account", topic.account),
             ("Description", fields.description?.unlessEmpty),
             ("Subjects", list(topic.subjects) ?? "none"),
             ("Subject transform", fields.transform?.text),

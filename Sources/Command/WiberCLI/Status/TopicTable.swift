@@ -2,7 +2,8 @@ import WiberAdminClient
 
 /// The list of topics that `topic ls`, `stats` and `cluster status` print.
 enum TopicTable {
-    static func print(_ topics: [TopicReport]) {
+    /// With `namesAccounts`, a topic outside the global account appears as `account/name`.
+    static func print(_ topics: [TopicReport], namesAccounts: Bool = false) {
         guard !topics.isEmpty else {
             return Terminal.say("There are no topics. Create one with `wiber topic add NAME`.")
         }
@@ -11,11 +12,12 @@ enum TopicTable {
         ]
         Table(
             columns: [.text, .number, .number, .number, .number, .text, .text, .label],
-            rows: [heading] + topics.map(row)
+            rows: [heading] + topics.map { row($0, namesAccounts) }
         ).print()
         if let stopped = topics.first(where: \.isCopyingStopped) {
+            let option = namesAccounts ? stopped.account.map { " --account \($0)" } ?? "" : ""
             Terminal.say(
-                "\nA mirror or a source has stopped. Run `wiber topic info \(stopped.name)` to see why."
+                "\nA mirror or a source has stopped. Run `wiber topic info \(stopped.name)\(option)` to see why."
             )
         }
         let short = topics.count { $0.wantedReplicas != nil }
@@ -26,9 +28,10 @@ enum TopicTable {
         )
     }
 
-    private static func row(_ topic: TopicReport) -> [String] {
+    private static func row(_ topic: TopicReport, _ namesAccount: Bool) -> [String] {
         [
-            topic.name, Units.count(topic.messages), Units.bytes(topic.bytes),
+            namesAccount ? topic.qualifiedName.description : topic.name,
+            Units.count(topic.messages), Units.bytes(topic.bytes),
             Units.count(topic.lastSequence), Units.rate(topic.publishRate), topic.leader ?? "-",
             topic.replicas.map(\.node).joined(separator: ","), topic.status,
         ]

@@ -9,13 +9,13 @@ struct SalvageReport {
     /// One line for each topic, followed by one line for each loss.
     var text: String {
         var lines = salvage.topics.map { topic in
-            "\(topic.configuration.name): last sequence \(topic.nextSequence.previous), "
+            "\(topic.configuration.qualifiedName): last sequence \(topic.nextSequence.previous), "
                 + "\(Units.count(topic.totals.messages, "message")), "
                 + Units.bytes(topic.totals.bytes)
                 + (topic.consumerCount > 0
                     ? ", \(Units.count(topic.consumerCount, "consumer"))" : "")
         }
-        lines += salvage.lostTopics.map { "\($0.name): no local replica" }
+        lines += salvage.lostTopics.map { "\($0.qualifiedName): no local replica" }
         lines += salvage.topics.flatMap(Self.losses) + salvage.warnings
         return lines.isEmpty ? "There are no topics." : lines.joined(separator: "\n")
     }
@@ -26,20 +26,22 @@ struct SalvageReport {
                 ["first": $0.lowerBound.rawValue, "last": $0.upperBound.rawValue]
             }
             return [
-                "topic": topic.configuration.name.text, "messages": topic.totals.messages,
+                "topic": topic.configuration.qualifiedName.description,
+                "messages": topic.totals.messages,
                 "bytes": topic.totals.bytes, "last_sequence": topic.nextSequence.previous.rawValue,
                 "gaps": gaps, "end_lost": topic.isEndLost, "consumers": topic.consumerCount,
                 "consumers_damaged": topic.areConsumersDamaged,
             ]
         }
         return [
-            "topics": topics, "no_local_replica": salvage.lostTopics.map(\.name.text),
+            "topics": topics,
+            "no_local_replica": salvage.lostTopics.map(\.qualifiedName.description),
             "warnings": salvage.warnings, "intact": salvage.isIntact,
         ]
     }
 
     private static func losses(of topic: TopicSalvage) -> [String] {
-        let name = topic.configuration.name
+        let name = topic.configuration.qualifiedName
         var lines = topic.gaps.map { gap -> String in
             gap.lowerBound == gap.upperBound
                 ? "Gap in \(name): message \(gap.lowerBound) is damaged."

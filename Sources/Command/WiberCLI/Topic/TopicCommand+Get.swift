@@ -49,7 +49,7 @@ extension TopicCommand {
 
         func run() async throws {
             try await client.guarded {
-                let reply = try await LineClient(servers: client.server).read(path)
+                let reply = try await LineClient(servers: client.serverWithAccount).read(path)
                 switch client.output {
                 case .json: Terminal.say(reply)
                 case .text: Terminal.show(try StoredMessage(json: reply))

@@ -21,7 +21,7 @@ extension TopicCommand {
         func run() async throws { try await client.listTopics() }
     }
 
-    struct Info: ParsableCommand {
+    struct Info: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show a topic's configuration, state and replicas.",
             discussion: """
@@ -34,7 +34,7 @@ extension TopicCommand {
         @Argument(help: "The topic.") var topic: ProtocolToken
         @OptionGroup var client: ClientOptions
 
-        func run() throws { try client.describe(topic) }
+        func run() async throws { try await client.describe(topic) }
     }
 
     struct View: ParsableCommand {
@@ -52,8 +52,10 @@ extension ClientOptions {
     /// Prints the list of all topics.
     func listTopics() async throws {
         try await guarded {
-            let line = try LineClient(servers: server)
-            let reply = try line.request("TOPICS")
+            let line = try LineClient(servers: serverWithAccount)
+            let reply =
+                line.servers.account == nil
+                ? try line.request("TOPICS") : try await line.read("/api/topics")
             guard output == .text else { return Terminal.say(reply) }
             // The list is still useful if only the client port is reachable.
             guard let cluster = try? await line.read("/api/cluster") else {
@@ -64,13 +66,17 @@ extension ClientOptions {
     }
 
     /// Prints the summary of one topic.
-    func describe(_ topic: ProtocolToken) throws {
-        try guarded {
-            let line = try LineClient(servers: server)
-            guard let found = try line.findTopic(topic.text) else {
+    func describe(_ topic: ProtocolToken) async throws {
+        try await guarded {
+            let line = try LineClient(servers: serverWithAccount)
+            let reply: String
+            if line.servers.account != nil {
+                reply = try await line.read("/api/topics/\(topic.inPath)")
+            } else if let found = try line.findTopic(topic.text) {
+                reply = try line.request("STATS \(found.name)")
+            } else {
                 throw ClientError.noTopic(topic)
             }
-            let reply = try line.request("STATS \(found.name)")
             switch output {
             case .json: Terminal.say(reply)
             case .text: DetailSection.print(try TopicDetails(json: reply).sections)

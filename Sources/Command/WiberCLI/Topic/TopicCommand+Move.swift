@@ -65,7 +65,7 @@ struct MoveProgress {
     let topic: ProtocolToken
 
     func run(_ path: String, _ body: [String: Any], waits: Bool) async throws {
-        let line = try LineClient(servers: client.server)
+        let line = try LineClient(servers: client.serverWithAccount)
         try await line.post(path, body)
         var last = ""
         var unchanged = 0

@@ -21,7 +21,7 @@ extension TopicCommand {
 
         func run() async throws {
             try await client.guarded {
-                let line = try LineClient(servers: client.server)
+                let line = try LineClient(servers: client.serverWithAccount)
                 var next: UInt64? = from
                 while let start = next {
                     let reply = try await line.read(

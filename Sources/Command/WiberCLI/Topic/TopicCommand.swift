@@ -155,7 +155,7 @@ extension ClientOptions {
         result: (LineClient) async -> String
     ) async throws {
         try await guarded {
-            let line = try LineClient(servers: server)
+            let line = try LineClient(servers: serverWithAccount)
             try await line.post(path, body, method: method)
             switch output {
             case .text: Terminal.say(await result(line))

@@ -102,6 +102,8 @@ public struct ClusterStatus: Sendable {
     public var levelWaitsFor: String?
     /// All nodes.
     public var nodes: [Node]
+    /// The only account whose topics the nodes' figures count; `nil` if they count all.
+    public var account: AccountName?
 
     /// Creates a cluster's status.
     public init(
@@ -129,6 +131,7 @@ public struct ClusterStatus: Sendable {
             json.field("cluster", cluster)
             json.field("cluster_id", "\(clusterID)")
             json.field("node", node)
+            if let account { json.field("account", account.description) }
             json.field("meta_leader", metaLeader)
             json.field("feature_level", UInt64(level.rawValue))
             json.field("feature_level_waits_for", levelWaitsFor)

@@ -74,6 +74,9 @@ public struct TopicStatus: Sendable {
     public func write(into json: inout JSONWriter) {
         json.object { json in
             json.field("name", configuration.name)
+            if !configuration.account.isGlobal {
+                json.field("account", configuration.account.description)
+            }
             json.field("description", configuration.description)
             json.array("subjects", configuration.subjects) { $0.string($1) }
             json.field("leader", leader)

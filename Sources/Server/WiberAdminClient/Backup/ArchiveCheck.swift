@@ -9,7 +9,7 @@ package struct ArchiveCheck {
     package struct Topic {
         /// The topic's folder, relative to the archive directory.
         package let folder: String
-        /// The topic's name, taken from the folder name.
+        /// The topic's name as `account/name`, taken from the folder name.
         package let name: String
         /// The number of objects that reads use.
         package var objects = 0
@@ -54,7 +54,8 @@ package struct ArchiveCheck {
         guard let dash = folder.firstIndex(of: "-"), let number = UInt64(folder[..<dash]) else {
             return nil
         }
-        return (GroupID(number), String(folder[folder.index(after: dash)...]))
+        let names = folder[folder.index(after: dash)...].split(separator: "@", maxSplits: 1)
+        return (GroupID(number), names.reversed().joined(separator: "/"))
     }
 
     private func names(in folder: URL) throws -> [String] {

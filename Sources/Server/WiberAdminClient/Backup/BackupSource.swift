@@ -46,16 +46,16 @@ package struct BackupSource {
 
     /// Verifies each block and passes it to `visit` in order, with its bytes.
     ///
-    /// In a backup directory, `topic` limits reading to that topic's file.
+    /// In a backup directory, `selection` limits reading to the files of its topics.
     ///
     /// - Throws: ``ClientError`` if the backup is damaged or incomplete, or the error of `visit`.
     package func forEachBlock(
-        of topic: String? = nil,
+        of selection: BackupSelection = BackupSelection(),
         _ visit: (BackupItem, ArraySlice<UInt8>) async throws -> Void
     ) async throws {
         do {
             switch location {
-            case .folder(let folder): try await visitFolder(folder, topic, visit)
+            case .folder(let folder): try await visitFolder(folder, selection, visit)
             case .file: try await visitFile(visit)
             case .stream(let descriptor):
                 var check = BackupCheck()
@@ -92,12 +92,12 @@ package struct BackupSource {
 
     private func visitFolder(
         _ folder: String,
-        _ topic: String?,
+        _ selection: BackupSelection,
         _ visit: (BackupItem, ArraySlice<UInt8>) async throws -> Void
     ) async throws {
         let contents = try await contents(of: folder)
-        for (index, entry) in contents.topics.enumerated() {
-            if let topic, entry.name != topic { continue }
+        for (index, entry) in contents.topics.enumerated()
+        where selection.includes(TopicName(qualified: entry.name)) {
             let path = folder + "/" + BackupFile.name(of: entry.name, index: index)
             do {
                 var check = BackupCheck()

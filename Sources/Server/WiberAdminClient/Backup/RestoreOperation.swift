@@ -8,9 +8,9 @@ import WiberBase
 package struct RestoreOperation {
     /// Settings that override those in the backup.
     package struct Changes {
-        /// The only topic to restore; `nil` restores all.
-        package var topic: String?
-        /// A new name for that topic.
+        /// The topics to restore.
+        package var selection = BackupSelection()
+        /// A new name for the only selected topic.
         package var name: String?
         /// Replacement subjects; an empty list captures no subjects.
         package var subjects: [String]?
@@ -28,12 +28,14 @@ package struct RestoreOperation {
     /// How long a request is retried while the cluster is unreachable or busy, in seconds.
     private static let retrySeconds = 60.0
 
-    private let servers: Servers
-    private let changes: Changes
+    private var servers: Servers
+    private var changes: Changes
     private let observer: BackupObserver
     private var progress = BackupProgress(topic: "")
     /// The name of the topic being restored; `nil` while a topic is skipped.
     private var target: String?
+    /// The account that has received the topic.
+    private var account = AccountName.global
     /// The last sequence that the topic already has from an earlier attempt.
     private var restored: UInt64 = 0
     /// The retention policy that the topic has in the backup.
@@ -58,11 +60,13 @@ package struct RestoreOperation {
     package mutating func run(
         _ source: BackupSource
     ) async throws -> [ContentsBlock.Entry] {
-        try await source.forEachBlock(of: changes.topic) { item, bytes in
+        try await source.forEachBlock(of: changes.selection) { item, bytes in
             try await take(item, bytes)
         }
         guard !done.isEmpty || !alreadyRestored.isEmpty || !refused.isEmpty else {
-            let what = changes.topic.map { "topic \($0)" } ?? "any topics"
+            let what =
+                (changes.selection.topic.map { "topic \($0)" } ?? "any topics")
+                + (changes.selection.account.map { " of account \($0)" } ?? "")
             throw ClientError.file(
                 path: source.path,
                 reason: "The backup does not contain \(what)."
@@ -88,7 +92,7 @@ package struct RestoreOperation {
             var writer = BlockWriter()
             try await post("import", writer.block(.end, end.payload)[...], target)
             try await finish(target)
-            entry.name = ByteString(target)
+            entry.name = ByteString(TopicName(target, in: account))
             done.append(entry)
         case .contents: break
         }
@@ -96,27 +100,30 @@ package struct RestoreOperation {
 
     private mutating func begin(_ topic: TopicBlock, _ bytes: ArraySlice<UInt8>) async throws {
         let name = topic.configuration.name.text
-        let isWanted = changes.topic.map { topic.configuration.name == $0 } ?? true
+        let isWanted = try changes.selection.admit(topic.configuration.qualifiedName)
         target = isWanted ? changes.name ?? name : nil
-        progress = BackupProgress(topic: name)
+        progress = BackupProgress(topic: topic.configuration.qualifiedName.description)
         progress.add(.topic(topic))
         policy = topic.configuration.stream.retentionPolicy
         guard let name = target else { return }
+        if changes.selection.keepsAccounts { servers.account = topic.configuration.account }
         if let existing = try await status(of: name),
             existing.restoredFrom == topic.backup.description,
             existing.restoring == nil
         {
             target = nil
-            return alreadyRestored.append(name)
+            return alreadyRestored.append(existing.qualifiedName.description)
         }
         do {
             try await post("restore" + query, bytes, name)
-        } catch ClientError.refused(let text) where changes.topic == nil {
+        } catch ClientError.refused(let text) where changes.selection.topic == nil {
             // Usually another topic has this name. Continue with the remaining topics.
             target = nil
             return refused.append(text)
         }
-        restored = try await status(of: name)?.lastSequence ?? 0
+        let created = try await status(of: name)
+        restored = created?.lastSequence ?? 0
+        account = created?.qualifiedName.account ?? .global
     }
 
     private var query: String {
@@ -174,7 +181,8 @@ package struct RestoreOperation {
                 throw ClientError.unexpected(text ?? "HTTP \(answer.status)")
             }
             throw ClientError.refused(
-                "Cannot restore topic \(topic). " + (text ?? "HTTP \(answer.status)")
+                "Cannot restore topic \(TopicName(topic, in: servers.account ?? .global)). "
+                    + (text ?? "HTTP \(answer.status)")
             )
         }
     }

@@ -1,3 +1,4 @@
+import WiberBase
 import WiberClient
 
 /// The connection options of a command, before they are combined with variables and contexts.
@@ -14,6 +15,7 @@ package struct ConnectionSettings {
         case token = "WIBER_TOKEN"
         case nkey = "WIBER_NKEY"
         case credentials = "WIBER_CREDS"
+        case account = "WIBER_ACCOUNT"
         case authority = "WIBER_CA"
         case httpAuthority = "WIBER_HTTP_CA"
         case certificate = "WIBER_CERT"
@@ -75,6 +77,12 @@ package struct ConnectionSettings {
             try given ?? credentials(in: variables) ?? servers.credentials ?? saved
         servers.tls = tls ?? servers.tls
         servers.httpCAFile = self[.httpAuthority]
+        servers.account = try self[.account].map { text in
+            guard let name = AccountName(text) else {
+                throw ClientError.refused("Invalid account name: \(AccountName.rule).")
+            }
+            return name
+        }
         servers.inboxPrefix = value(.inboxPrefix, saved: context?.options.inboxPrefix)
         return servers
     }

@@ -1,3 +1,4 @@
+package import WiberBase
 package import WiberClient
 
 /// The servers of a command, with the credentials and TLS settings for all of their ports.
@@ -6,6 +7,10 @@ package struct Servers: Sendable {
     package var addresses: [ServerAddress]
     /// The password, token, NKey or JWT.
     package var credentials: Credentials?
+    /// The account in which HTTP requests act; `nil` for the user's own.
+    ///
+    /// The client port ignores it, because a connection always has its user's account.
+    package var account: AccountName?
     /// The TLS settings; with `nil`, the client port uses TLS only if the server requires it.
     package var tls: TLSOptions?
     /// The authorities for the HTTP port, if they differ from those in ``tls``.

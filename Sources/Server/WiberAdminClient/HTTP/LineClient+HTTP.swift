@@ -35,10 +35,14 @@ extension LineClient {
     package func readAll(_ path: String) async throws -> String {
         let start = ContinuousClock.now
         while true {
+            let response = try await overHTTP {
+                try await http(timeout: Self.readWait)
+                    .follow(path + (path.contains("?") ? "&" : "?") + "all=true")
+            }
             do {
-                return try await read(path + "?all=true")
+                return try await Self.acceptedBody(of: response)
             } catch let error as ClientError {
-                guard case .refused = error, !error.isDenial,
+                guard case .refused = error, response.status != 404,
                     ContinuousClock.now - start < .seconds(10)
                 else {
                     throw error
@@ -48,6 +52,9 @@ extension LineClient {
         }
     }
 
+    /// The path that lists the topics of all accounts, for a user who oversees the cluster.
+    package static let topicsOfAllAccounts = "/api/topics?account=*"
+
     /// Sends `GET path`, and returns the response body unless access is denied.
     package func get(_ path: String) async throws -> String {
         try await overHTTP { try await http().send("GET", path) }.text()
@@ -56,6 +63,7 @@ extension LineClient {
     /// A client of the server's HTTP port, with this client's credentials and TLS settings.
     func http(timeout: Int = Connection.replyWait) throws -> NodeHTTPClient {
         var client = NodeHTTPClient(httpAddress, timeout: timeout)
+        client.account = servers.account
         if info.https == true {
             var tls = servers.tls ?? TLSOptions()
             tls.caFile = servers.httpCAFile ?? tls.caFile

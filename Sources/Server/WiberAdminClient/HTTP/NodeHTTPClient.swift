@@ -4,6 +4,7 @@ import NIOCore
 import NIOHTTP1
 package import NIOPosix
 package import NIOSSL
+import WiberBase
 import WiberConfig
 
 /// A client of one node's HTTP API.
@@ -38,6 +39,8 @@ package struct NodeHTTPClient: Sendable {
     package var headers: [String: String]
     /// The credentials of a command, with which the statuses 401 and 403 become errors.
     var login: HTTPLogin?
+    /// The account for the requests whose target names none; `nil` for the user's own.
+    var account: AccountName?
 
     /// Creates a client that waits `timeout` seconds for a response, and for each part of its body.
     package init(
@@ -71,7 +74,7 @@ package struct NodeHTTPClient: Sendable {
                 try await $0.send(method, target, body: body, type: type)
             }
         }
-        var request = HTTPClientRequest(url: try url(of: target))
+        var request = HTTPClientRequest(url: try url(of: addingAccount(to: target)))
         request.method = HTTPMethod(rawValue: method)
         request.headers = ["Connection": "close", Self.commandHeader: Version.current]
         for (name, value) in headers { request.headers.replaceOrAdd(name: name, value: value) }
@@ -103,6 +106,14 @@ package struct NodeHTTPClient: Sendable {
             client.address = next
         }
         throw ClientError.unexpected("too many redirects from \(client.address)")
+    }
+
+    private func addingAccount(to target: String) -> String {
+        let query = target.drop { $0 != "?" }
+        guard let account,
+            !query.dropFirst().split(separator: "&").contains(where: { $0.hasPrefix("account=") })
+        else { return target }
+        return target + (query.isEmpty ? "?" : "&") + "account=" + account.description.inURL
     }
 
     private func url(of target: String) throws -> String {

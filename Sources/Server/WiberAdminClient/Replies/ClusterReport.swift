@@ -40,6 +40,8 @@ package struct ClusterReport: JSONReply {
 
     package let cluster, clusterId, node: String
     package let metaLeader: String?
+    /// The account to which the user is confined; `nil` if the user oversees the cluster.
+    package let account: String?
     package let featureLevel: Int
     /// Why the next feature level is not enabled yet.
     package let featureLevelWaitsFor: String?

@@ -1,3 +1,5 @@
+package import WiberBase
+
 /// The state of a topic: the reply to `STATS`, or one element of `/api/topics`.
 package struct TopicReport: JSONReply {
     /// One replica of the topic.
@@ -10,6 +12,9 @@ package struct TopicReport: JSONReply {
     }
 
     package let name: String
+    /// `nil` for the global account.
+    package let account: String?
+
     /// The subjects that the topic captures, possibly with wildcards.
     package let subjects: [String]
     package var leader: String?
@@ -25,6 +30,11 @@ package struct TopicReport: JSONReply {
     /// A replica that lags reports older values.
     package let firstSequence, lastSequence, messages, bytes: UInt64
     package let publishRate: Double
+
+    /// The topic's identity in the cluster, which prints as `account/name`.
+    package var qualifiedName: TopicName {
+        TopicName(name, in: account.flatMap { AccountName($0) } ?? .global)
+    }
 
     /// The end of the longest log among the replicas.
     package var endIndex: Int { replicas.compactMap(\.matchIndex).max() ?? 0 }

@@ -104,14 +104,18 @@ package struct UpgradeCheck: Sendable {
     private mutating func check(_ topics: [TopicReport]) {
         for topic in topics {
             if topic.leader == nil {
-                problems.append("Topic \(topic.name) has no leader. See `wiber cluster status`.")
+                problems.append(
+                    "Topic \(topic.qualifiedName) has no leader. See `wiber cluster status`."
+                )
             } else if topic.movingTo != nil {
-                problems.append("Topic \(topic.name) is moving. Wait until the move has finished.")
+                problems.append(
+                    "Topic \(topic.qualifiedName) is moving. Wait until the move has finished."
+                )
             } else {
                 let behind = topic.replicas.filter { !$0.current }.map(\.node)
                 guard !behind.isEmpty else { continue }
                 problems.append(
-                    "Topic \(topic.name) is not up to date on"
+                    "Topic \(topic.qualifiedName) is not up to date on"
                         + " \(behind.joined(separator: ", ")). Wait until it has caught up, or see"
                         + " `wiber cluster status`."
                 )

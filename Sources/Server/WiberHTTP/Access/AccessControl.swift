@@ -5,7 +5,7 @@ import WiberAuth
 import WiberConfig
 import WiberCredentials
 
-/// Authenticates each request before its body is read, checks the user's role, and audits.
+/// Authenticates each request before its body is read, checks its role and account, and audits.
 ///
 /// Rules apply to the route that the router has matched, so no spelling of a path avoids them.
 struct AccessControl: RouterMiddleware {
@@ -37,7 +37,7 @@ struct AccessControl: RouterMiddleware {
                         + " HTTP API, configure users, or start the server with --http_api."
                 )
             }
-            return try await perform(request, route, as: nil) { try await next(request, context) }
+            return try await perform(request, route, as: nil) { try await next($0, context) }
         }
         let isNode = await isFromNode(request, route)
         let verdict = isNode ? .rejected : await logins.identify(request)
@@ -50,7 +50,7 @@ struct AccessControl: RouterMiddleware {
             if !isNode, let refusal = refusal(of: request, route, verdict) {
                 refusal
             } else {
-                try await perform(request, route, as: user) { try await next(request, context) }
+                try await perform(request, route, as: user) { try await next($0, context) }
             }
         if !isAdmitted { response.headers[.connection] = "close" }
         response.headers[.cacheControl] = "no-store"
@@ -92,13 +92,23 @@ struct AccessControl: RouterMiddleware {
         _ request: Request,
         _ route: String,
         as user: User?,
-        _ answer: () async throws -> Response
+        _ answer: (Request) async throws -> Response
     ) async throws -> Response {
-        let caller = Caller(user: user, address: HTTPConnection.current?.address ?? "")
-        let response = try await Caller.$current.withValue(caller) { try await answer() }
+        let choice = AccountChoice(request, route, user, logins.authenticator.policy)
+        let caller = Caller(user: user, address: HTTPConnection.current?.address ?? "", choice)
+        let response = try await Caller.$current.withValue(caller) {
+            if let refusal = choice.refusal { return refusal }
+            return try await answer(choice.request)
+        }
         if RouteRule(route).isAudited || response.status == .forbidden && user != nil {
             let target = request.uri.path + (caller.created.withLock { $0 }.map { "/" + $0 } ?? "")
-            logins.record(route, target: target, user, Self.outcome(response.status))
+            logins.record(
+                route,
+                target: target,
+                in: choice.account,
+                user,
+                Self.outcome(response.status)
+            )
         }
         return response
     }

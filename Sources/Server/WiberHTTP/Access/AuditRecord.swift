@@ -15,6 +15,8 @@ package struct AuditRecord: Sendable {
     ///
     /// An unknown name is never recorded, because it may be a password in the wrong field.
     package let user: ByteString
+    /// The account in which the action applies.
+    package let account: AccountName
     /// The client's address; empty for a signal.
     package let address: String
     package let action: String
@@ -24,12 +26,14 @@ package struct AuditRecord: Sendable {
 
     package init(
         user: ByteString?,
+        account: AccountName = .global,
         address: String,
         action: String,
         target: String,
         outcome: String
     ) {
         self.user = user ?? ""
+        self.account = account
         self.address = address
         self.action = action
         self.target = target

@@ -6,38 +6,55 @@ import WiberCredentials
 import WiberNIO
 import WiberShardContext
 
-/// The sender of an HTTP request, with whose permissions a route uses the shard.
+/// The sender of an HTTP request, with whose account and permissions a route uses the shard.
 final class Caller: Sendable {
     /// The caller of the request that this task handles.
     ///
     /// A thread or a streamed body must capture it. The default is refused if authentication is on.
-    @TaskLocal static var current = Caller(user: nil, address: "")
+    @TaskLocal static var current = Caller(user: nil, address: "", nil)
 
     private static let outdated = "A reload has changed your access. Send the request again."
 
     /// `nil` if authentication is off, or if the route needs no user.
     let user: User?
     let address: String
+    /// The account in which the request acts.
+    let account: AccountName
+    /// Whether the request asks for the topics of all accounts.
+    let coversAllAccounts: Bool
+    /// Whether the user may act in every account, and see the nodes.
+    let overseesCluster: Bool
     /// The name of the topic, consumer or node that the request's body creates, for the audit log.
     let created = Mutex<String?>(nil)
 
-    init(user: User?, address: String) {
+    init(user: User?, address: String, _ choice: AccountChoice?) {
         self.user = user
         self.address = address
+        account = choice?.account ?? .global
+        coversAllAccounts = choice?.coversAll ?? false
+        overseesCluster = choice?.overseesCluster ?? false
     }
+
+    /// Whether the request acts in another account than the user's own.
+    var isVisiting: Bool { account != user?.account ?? .global }
+
+    /// The identity of the topic that has this name in the request's account.
+    func topic(_ name: String) -> TopicName { TopicName(name, in: account) }
 
     func administer(_ command: AdminCommand, on host: ShardHost) async throws -> AdminOutcome {
         guard isCurrent(on: host) else { return .forbidden(Self.outdated) }
         guard let permissions = user?.permissions, !permissions.isUnrestricted else {
-            return try await host.administer(command)
+            return try await host.administer(command, in: account)
         }
-        return try await host.administer(.restricted(permissions, command))
+        return try await host.administer(.restricted(permissions, command), in: account)
     }
 
     /// Opens a text-protocol connection to the shard, which blocks.
     func lineClient(of host: ShardHost) throws -> LineClient {
         guard isCurrent(on: host) else { throw Self.refusal(Self.outdated) }
-        return try LineClient(connected: InProcessClient(of: host, user, from: address).connect())
+        return try LineClient(
+            connected: InProcessClient(of: host, actingUser, from: address).connect()
+        )
     }
 
     /// Runs `body` with a NATS connection to the shard, which may also subscribe to its inboxes.
@@ -50,9 +67,17 @@ final class Caller: Sendable {
         _ body: (WiberClient) async throws -> Result
     ) async throws -> Result {
         guard isCurrent(on: host) else { throw Self.refusal(Self.outdated) }
-        let widened = try user.map { try Self.widened($0, scanning: topic) }
+        let widened = try actingUser.map { try Self.widened($0, scanning: topic) }
         let client = InProcessClient(of: host, widened, from: address)
         return try await WiberClient.withRouteConnection({ try client.connect() }, body)
+    }
+
+    /// The user of an in-process connection, which takes its account from the user.
+    private var actingUser: User? {
+        guard isVisiting else { return user }
+        var acting = user ?? User(name: "", proof: .none)
+        acting.account = account
+        return acting
     }
 
     private static func widened(_ user: User, scanning topic: String?) throws -> User {
@@ -75,14 +100,16 @@ final class Caller: Sendable {
 
     private func isCurrent(on host: ShardHost) -> Bool {
         let policy = host.authenticator.policy
-        return !policy.protectsData || user.map { policy.current($0) == $0 } == true
+        guard policy.protectsData else { return true }
+        guard let user, policy.current(user) == user else { return false }
+        return !isVisiting || policy.overseesCluster(user)
     }
 
     private static func refusal(_ text: String) -> ClientError { .refused("ERR FORBIDDEN " + text) }
 }
 
 extension ShardHost {
-    /// Submits a command with the permissions of the current request's user.
+    /// Submits a command with the account and the permissions of the current request.
     func administerForCaller(_ command: AdminCommand) async throws -> AdminOutcome {
         try await Caller.current.administer(command, on: self)
     }

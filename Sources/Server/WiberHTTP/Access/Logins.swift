@@ -56,10 +56,18 @@ struct Logins: Sendable {
             .map { String($0.dropFirst(cookieName.count + 1)) }
     }
 
-    func record(_ action: String, target: String = "", _ user: User?, _ outcome: String) {
+    /// `account` is the one in which the action applies, if it may differ from the user's.
+    func record(
+        _ action: String,
+        target: String = "",
+        in account: AccountName? = nil,
+        _ user: User?,
+        _ outcome: String
+    ) {
         audit(
             AuditRecord(
                 user: user?.name,
+                account: account ?? user?.account ?? .global,
                 address: HTTPConnection.current?.address ?? "",
                 action: action,
                 target: target,

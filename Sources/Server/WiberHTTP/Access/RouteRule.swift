@@ -2,6 +2,16 @@ import WiberAuth
 
 /// The access that a route requires once authentication is on.
 struct RouteRule: Sendable {
+    /// The part of the cluster that a route reveals or changes.
+    enum Scope: String {
+        /// Nothing that belongs to an account.
+        case shared
+        /// One account, in which the route acts through ``Caller``.
+        case account
+        /// The nodes, or all accounts, so the user must oversee the cluster.
+        case cluster
+    }
+
     /// The lowest role that may use the route; `nil` if it needs no credentials.
     let role: Role?
     /// Whether permitted requests go to the audit log, as refused ones always do.
@@ -19,6 +29,13 @@ struct RouteRule: Sendable {
             } else {
                 (Self.managing.contains(route) ? .operator : .admin, true)
             }
+    }
+
+    /// The scope of a route; an unlisted one is only for the users who oversee the cluster.
+    static func scope(of route: String) -> Scope {
+        if open.contains(route) || shared.contains(route) { return .shared }
+        return inAccount.contains(route) || writing.contains(route) || managing.contains(route)
+            ? .account : .cluster
     }
 
     /// Stands for every request that matches no route.
@@ -39,7 +56,7 @@ struct RouteRule: Sendable {
         "GET /api/console", "GET /api/login", "GET /api/routes",
         "GET /metrics", "GET /timez", "GET /api/stats", "GET /api/cluster",
         "GET /api/nodes/{name}/stats", "GET /api/nodes/{name}/connz", "GET /api/nodes/{name}/timez",
-        "GET /api/topics", "GET /api/topics/{name}",
+        "GET /api/accounts", "GET /api/topics", "GET /api/topics/{name}",
         "GET /api/consumers", "GET /api/topics/{name}/consumers",
         "GET /api/topics/{name}/consumers/{consumer}",
     ]
@@ -50,11 +67,19 @@ struct RouteRule: Sendable {
         "GET /api/login", "POST /api/login", "POST /api/logout", "GET /api/login/nodes/{name}",
     ]
 
-    private static let reading: Set<String> = [
-        notFound, "GET /api/routes", "GET /api/console",
-        "GET /metrics", "GET /timez", "GET /api/stats", "GET /api/logs", "GET /api/cluster",
+    private static let reading = shared.union(inAccount).union([
+        "GET /metrics", "GET /timez", "GET /api/stats", "GET /api/logs", "GET /api/accounts",
         "GET /api/nodes/{name}/stats", "GET /api/nodes/{name}/logs",
         "GET /api/nodes/{name}/connz", "GET /api/nodes/{name}/timez",
+        "GET /api/guides", "GET /api/guides/{id}",
+        "POST /api/sandboxes", "POST /api/sandboxes/{name}", "DELETE /api/sandboxes/{name}",
+    ])
+
+    private static let shared: Set<String> = [notFound, "GET /api/routes", "GET /api/console"]
+
+    /// The routes that read one account.
+    private static let inAccount: Set = [
+        "GET /api/cluster",
         "GET /api/topics", "GET /api/topics/{name}", "GET /api/topics/{name}/history",
         "GET /api/topics/{name}/messages", "GET /api/topics/{name}/messages/{sequence}",
         "GET /api/topics/{name}/removed", "GET /api/topics/{name}/delayed",
@@ -62,15 +87,15 @@ struct RouteRule: Sendable {
         "GET /api/topics/{name}/consumers/{consumer}",
         "GET /api/buckets", "GET /api/objects/{name}", "GET /api/kv/{name}",
         "GET /api/kv/{name}/{key}", "GET /api/kv/{name}/{key}/history",
-        "GET /api/guides", "GET /api/guides/{id}",
-        "POST /api/sandboxes", "POST /api/sandboxes/{name}", "DELETE /api/sandboxes/{name}",
     ]
 
+    /// The routes that write messages in one account.
     private static let writing: Set = [
         "POST /api/topics/{name}/messages", "POST /api/topics/{name}/import",
         "POST /api/kv/{name}/{key}", "DELETE /api/kv/{name}/{key}",
     ]
 
+    /// The routes that manage the topics and consumers of one account.
     private static let managing: Set = [
         "POST /api/topics", "PATCH /api/topics/{name}", "DELETE /api/topics/{name}",
         "POST /api/topics/{name}/transfer", "POST /api/topics/{name}/move",

@@ -45,7 +45,8 @@ final class Sessions: Sendable {
         let key = Signer.digest(id)
         return sessions.withLock { sessions in
             guard let session = sessions[key], now < session.expiry,
-                let user = policy.current(session.user)
+                // An open console must not continue with the topics of another account.
+                let user = policy.current(session.user), user.account == session.user.account
             else {
                 sessions[key] = nil
                 return nil

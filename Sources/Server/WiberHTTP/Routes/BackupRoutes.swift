@@ -64,7 +64,7 @@ struct BackupRoutes: Sendable {
                     do {
                         try await Self.write(first, session, host, for: caller, to: &writer)
                     } catch {
-                        _ = try? await host.administer(.endBackup(session))
+                        _ = try? await host.administer(.endBackup(session), in: caller.account)
                         throw error
                     }
                     try await writer.finish(nil)
@@ -152,6 +152,8 @@ struct BackupRoutes: Sendable {
             )
         }
         var topic = try TopicBlock(try Block.decode(block[...])).restored(as: name)
+        // A backup can name any account, so its own is never used.
+        topic.account = Caller.current.account
         var subjects: [ByteString]?
         for (key, value) in request.uri.queryParameters {
             switch key {

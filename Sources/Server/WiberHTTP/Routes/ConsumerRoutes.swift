@@ -36,7 +36,8 @@ struct ConsumerRoutes: Sendable {
             let listing = try Self.listing(request)
             let search = String(request.uri.queryParameters["search"] ?? "")
             let permissions = Caller.current.user?.permissions ?? Permissions()
-            let topics = try await host.inspect { $0.consumerCounts() }
+            let account = Caller.current.account
+            let topics = try await host.inspect { $0.consumerCounts(in: account) }
                 .filter { permissions.mayPublish(to: "$JS.API.CONSUMER.LIST.\($0.topic)") }
                 .filter { search.isEmpty || $0.topic.utf8.firstRange(of: search.utf8) != nil }
                 .sorted { $0.topic < $1.topic }

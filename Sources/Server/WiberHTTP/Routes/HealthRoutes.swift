@@ -6,7 +6,8 @@ import WiberNIO
 
 /// The health probes.
 ///
-/// Each answers 200, or 503 with the reason. If authentication is on, only users get the reason.
+/// Each answers 200, or 503 with the reason. If authentication is on, only the users who oversee
+/// the cluster get the reason.
 struct HealthRoutes: Sendable {
     /// The paths of the probes.
     static let paths = ["/healthz", "/livez", "/readyz"]
@@ -45,7 +46,7 @@ struct HealthRoutes: Sendable {
         var json = JSONWriter()
         json.object { json in
             json.field("status", "unavailable")
-            if Caller.current.user != nil || !host.authenticator.policy.protectsData {
+            if Caller.current.overseesCluster {
                 json.field("error", problem)
             }
         }

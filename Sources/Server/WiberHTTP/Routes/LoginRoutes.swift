@@ -50,6 +50,8 @@ struct LoginRoutes: Sendable {
             guard let user = Caller.current.user, let role = user.role else { return }
             json.field("user", user.name)
             json.field("role", role.name)
+            json.field("account", user.account.description)
+            json.field("oversees_cluster", Caller.current.overseesCluster)
             let id = logins.session(of: request)
             json.field(
                 "has_session",

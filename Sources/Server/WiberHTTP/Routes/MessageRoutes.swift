@@ -97,9 +97,15 @@ struct MessageRoutes: Sendable {
 }
 
 extension ShardHost {
-    /// A redirect to another node that can answer the request.
+    /// A redirect to another node that can answer the request, in the same account.
     func redirect(to host: String, _ port: Int, _ path: String) -> Response {
         let authority = host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
+        var path = path
+        if Caller.current.isVisiting {
+            path +=
+                (path.contains("?") ? "&" : "?") + "account="
+                + Caller.current.account.description.inURL
+        }
         return Response(
             status: .temporaryRedirect,
             headers: [.location: "\(tls.http == nil ? "http" : "https")://\(authority)\(path)"]

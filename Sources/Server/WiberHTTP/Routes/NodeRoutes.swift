@@ -68,6 +68,7 @@ package struct NodeRoutes: Sendable {
             }
         )
         router.add(middleware: ErrorsAsJSON())
+        router.add(middleware: UnknownAccountGuard(host: host))
         router.add(middleware: BodyBudget(host: host))
         router.add(middleware: ResponseBudget(host: host))
         LoginRoutes(logins: logins, isEncrypted: host.tls.http != nil).add(to: router)
@@ -107,7 +108,11 @@ package struct NodeRoutes: Sendable {
             if let confirmationFailure = try await confirmationFailure(request) {
                 return confirmationFailure
             }
-            return Response.json(try await host.inspect { $0.clusterJSON() })
+            let account = Caller.current.overseesCluster ? nil : Caller.current.account
+            return Response.json(try await host.inspect { $0.clusterJSON(confinedTo: account) })
+        }
+        router.get("/api/accounts") { _, _ in
+            Response.json(try await host.inspect { $0.accountListing() }.json)
         }
         router.get("/api/topics") { request, _ in
             if let confirmationFailure = try await confirmationFailure(request) {
@@ -126,8 +131,9 @@ package struct NodeRoutes: Sendable {
         guard let offset = UInt32(parameters["offset"] ?? "0"),
             let limit = parameters["limit"].map({ UInt32($0) }) ?? .max
         else { return .error(.badRequest, "Invalid `limit` or `offset`: expected a whole number.") }
+        let account = Caller.current.coversAllAccounts ? nil : Caller.current.account
         let page = try await host.inspect { core in
-            core.topicsPage(in: .global, search: search, offset: Int(offset), limit: Int(limit))
+            core.topicsPage(in: account, search: search, offset: Int(offset), limit: Int(limit))
         }
         var response = Response.json(page.json)
         if let name = HTTPField.Name("X-Total-Count") { response.headers[name] = "\(page.total)" }
@@ -143,6 +149,7 @@ package struct NodeRoutes: Sendable {
                 json.object { json in
                     json.field("route", route)
                     json.field("role", RouteRule(route).role?.name)
+                    json.field("scope", RouteRule.scope(of: route).rawValue)
                 }
             }
         }
@@ -152,7 +159,7 @@ package struct NodeRoutes: Sendable {
     /// The error response if `all=true` is set and the meta leader does not confirm the metadata.
     private func confirmationFailure(_ request: Request) async throws -> Response? {
         guard request.uri.queryParameters["all"] == "true" else { return nil }
-        let outcome = try await host.administer(.confirmState)
+        let outcome = try await host.administer(.confirmState, in: Caller.current.account)
         return outcome == .done ? nil : AdminRoutes.response(outcome)
     }
 }
@@ -163,13 +170,14 @@ extension ShardHost {
         _ name: String,
         _ body: ([UInt8]) async throws -> Response
     ) async throws -> Response {
-        if let json = try await inspect({ $0.topicJSON(TopicName(name, in: .global)) }) {
+        let topic = Caller.current.topic(name)
+        if let json = try await inspect({ $0.topicJSON(topic) }) {
             return try await body(json)
         }
         // It may have been created through another node just now.
-        let outcome = try await administer(.confirmState)
+        let outcome = try await administer(.confirmState, in: Caller.current.account)
         guard outcome == .done else { return AdminRoutes.response(outcome) }
-        if let json = try await inspect({ $0.topicJSON(TopicName(name, in: .global)) }) {
+        if let json = try await inspect({ $0.topicJSON(topic) }) {
             return try await body(json)
         }
         return .error(.notFound, "The topic does not exist. GET /api/topics lists all topics.")

@@ -104,15 +104,15 @@ struct TopicDataRoutes: Sendable {
         } catch {
             return .error(.badRequest, "\(error)")
         }
-        let wanted = message.subject
+        let (wanted, name) = (message.subject, Caller.current.topic(topic))
         let subject = try await host.inspect { core -> String? in
             guard
                 let subject = wanted
-                    ?? core.defaultSubject(ofTopic: TopicName(topic, in: .global))?.text
+                    ?? core.defaultSubject(ofTopic: name)?.text
             else {
                 return nil
             }
-            return core.topicName(capturing: subject, in: .global) == ByteString(topic)
+            return core.topicName(capturing: subject, in: name.account) == name.name
                 ? subject : nil
         }
         guard let subject, SubjectFilter(subject)?.isLiteral == true, subject.utf8.count <= 255

@@ -8,7 +8,7 @@ extension ShardHost {
     /// Submits a command to the shard and waits for its outcome, which is a refusal at shutdown.
     public func administer(
         _ command: AdminCommand,
-        in account: AccountName = .global
+        in account: AccountName
     ) async throws -> AdminOutcome {
         let promise = loop.makePromise(of: AdminOutcome.self)
         loop.execute {

@@ -50,6 +50,7 @@ final class AuditLog: Sendable {
         json.object { json in
             json.field("time", Timestamp(wiber_wall_nanoseconds()).rfc3339)
             json.field("user", short(record.user.text))
+            if !record.account.isGlobal { json.field("account", record.account.description) }
             json.field("address", record.address)
             json.field("action", short(record.action))
             json.field("target", short(record.target))
@@ -65,6 +66,7 @@ extension AuditRecord {
         let fields = Dictionary(event.metadata) { first, _ in first }
         self.init(
             user: fields["user"].map { ByteString($0) },
+            account: fields["account"].flatMap { AccountName($0) } ?? .global,
             address: fields["address"] ?? "",
             action: fields["action"] ?? "\(event.message)",
             target: fields["target"] ?? "",

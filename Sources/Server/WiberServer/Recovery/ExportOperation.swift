@@ -14,7 +14,7 @@ package enum ExportOperation {
         var check = BackupCheck()
         let now = SystemClock().time.wall
         for topic in salvage.topics {
-            try target.begin(topic.configuration.name.text)
+            try target.begin(topic.configuration.qualifiedName.description)
             try topic.forEachBlock(backup: .random(), takenAt: now) { bytes in
                 _ = try check.take(try Block.decode(bytes[...]))
                 try target.write(bytes[...])

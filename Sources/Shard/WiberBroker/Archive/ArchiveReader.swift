@@ -56,7 +56,7 @@ package final class ArchiveReader {
         ArchiveName.folder(
             cluster: log.superblock.clusterID,
             group: groups[slot].id,
-            topic: groups[slot].configuration.name
+            topic: groups[slot].qualifiedName
         )
     }
 

@@ -48,10 +48,11 @@ final class AccessLog {
     }
 
     private func record(_ user: ByteString, _ session: Session, _ action: String, outcome: String) {
-        let facts: [(String, any UTF8Text)] = [
+        var facts: [(String, any UTF8Text)] = [
             ("user", user), ("address", session.address), ("action", action),
             ("outcome", outcome),
         ]
+        if !session.account.isGlobal { facts.append(("account", session.account)) }
         shard.trace(.audit, "client request", facts)
     }
 

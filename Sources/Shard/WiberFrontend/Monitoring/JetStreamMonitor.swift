@@ -22,10 +22,10 @@ package final class JetStreamMonitor {
         jetStream = lower.jetStream
     }
 
-    /// The topics of the cluster that have consumers, in no particular order.
-    package func consumerCounts() -> [ConsumerCount] {
+    /// The topics of an account that have consumers, in no particular order.
+    package func consumerCounts(in account: AccountName) -> [ConsumerCount] {
         zip(groups.indices, groups).compactMap { slot, group in
-            guard group.id != .meta, !group.isVacant else { return nil }
+            guard group.id != .meta, !group.isVacant, group.account == account else { return nil }
             let count = count(slot)
             return count.consumers > 0 ? count : nil
         }

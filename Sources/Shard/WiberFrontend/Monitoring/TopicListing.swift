@@ -38,26 +38,27 @@ package final class TopicListing {
 
     /// One page of the topics whose names contain `search`, as a JSON array sorted by name.
     ///
-    /// The search is case-sensitive. `total` counts the matching topics on all pages.
+    /// The search is case-sensitive. `total` counts the matching topics on all pages. Without an
+    /// account, the page has the topics of all accounts, sorted by account first.
     package func topicsPage(
-        in account: AccountName,
+        in account: AccountName?,
         search: String,
         offset: Int,
         limit: Int,
         isVisible: (_ slot: GroupSlot) -> Bool = { _ in true }
     ) -> (json: [UInt8], total: Int) {
         let wanted = Array(search.utf8)
-        var matches: [(name: ByteString, slot: GroupSlot)] = []
+        var matches: [(name: TopicName, slot: GroupSlot)] = []
         for (slot, group) in zip(groups.indices, groups) where group.id != .meta && !group.isVacant
         {
             let name = group.nameBytes
-            guard group.account == account,
+            guard account == nil || group.account == account,
                 name.indices.contains(where: { name[$0...].starts(with: wanted) }),
                 isVisible(slot)
             else {
                 continue
             }
-            matches.append((group.configuration.name, slot))
+            matches.append((group.qualifiedName, slot))
         }
         matches.sort { $0.name < $1.name }
         var json = JSONWriter()

@@ -67,8 +67,13 @@ extension ShardCore {
     /// This node's description of itself for other nodes; `nil` unless it uses routes.
     public var ownDescription: DiscoveredNode? { cluster.discovery.own }
 
-    /// The JSON of `/api/cluster`.
-    public func clusterJSON() -> [UInt8] { status.clusterJSON() }
+    /// The JSON of `/api/cluster`, which reveals nothing of other accounts if one is given.
+    public func clusterJSON(confinedTo account: AccountName? = nil) -> [UInt8] {
+        status.clusterJSON(confinedTo: account)
+    }
+
+    /// The accounts that are configured or have topics.
+    public func accountListing() -> AccountListing { status.accountListing() }
 
     /// The JSON of `/api/stats`.
     public func statsJSON() -> [UInt8] { status.statsJSON() }
@@ -82,8 +87,10 @@ extension ShardCore {
     public func topicJSON(_ name: TopicName) -> [UInt8]? { frontend.listing.topicJSON(name) }
 
     /// One page of the topics whose names contain `search`, and the total number of matches.
+    ///
+    /// Without an account, the page has the topics of all accounts.
     public func topicsPage(
-        in account: AccountName,
+        in account: AccountName?,
         search: String,
         offset: Int,
         limit: Int
@@ -107,8 +114,10 @@ extension ShardCore {
     /// The totals of `/jsz`, over the topics of which this node has a replica.
     public func jetStreamSummary() -> JetStreamSummary { frontend.jetStreamMonitor.summary() }
 
-    /// The topics of the cluster that have consumers, in no particular order.
-    public func consumerCounts() -> [ConsumerCount] { frontend.jetStreamMonitor.consumerCounts() }
+    /// The topics of an account that have consumers, in no particular order.
+    public func consumerCounts(in account: AccountName) -> [ConsumerCount] {
+        frontend.jetStreamMonitor.consumerCounts(in: account)
+    }
 
     /// The JSON of `/connz`.
     public func connzJSON(_ query: MonitoringQuery) -> [UInt8] { frontend.monitor.connzJSON(query) }

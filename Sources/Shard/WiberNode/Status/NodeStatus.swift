@@ -86,8 +86,17 @@ final class NodeStatus {
         return json.bytes
     }
 
-    /// The JSON of `/api/cluster`.
-    func clusterJSON() -> [UInt8] {
+    func accountListing() -> AccountListing {
+        AccountListing(shard.accounts, replicas.groups, cluster.reports)
+    }
+
+    /// The JSON of `/api/cluster`, which reveals nothing of other accounts if one is given.
+    func clusterJSON(confinedTo account: AccountName?) -> [UInt8] {
+        func count(where isIncluded: (Group) -> Bool) -> Int {
+            replicas.groups.count {
+                $0.id != .meta && (account == nil || $0.account == account) && isIncluded($0)
+            }
+        }
         let nodes = transport.peers.present.map { peer in
             var node = ClusterStatus.Node(
                 id: peer.address.name,
@@ -99,8 +108,8 @@ final class NodeStatus {
                 isLeaving: cluster.meta.state.node(peer.id)?.isLeaving ?? false,
                 metaRole: metaRole(of: peer.id),
                 tags: cluster.meta.state.node(peer.id)?.tags ?? [],
-                replicas: replicaCount(peer.id),
-                leaders: replicas.groups.count { $0.id != .meta && $0.leader == peer.id },
+                replicas: count { $0.replicas.contains { $0.node == peer.id } },
+                leaders: count { $0.leader == peer.id },
                 since: peer.healthSince,
                 roundTrip: peer.id == shard.selfID ? nil : peer.roundTrip,
                 levels: peer.id == shard.selfID
@@ -113,13 +122,14 @@ final class NodeStatus {
             node.advertised = peer.address.advertised
             node.clock = status.state
             node.clockOffset = status.reading?.clusterOffset
+            guard account == nil else { return node }
             node.certificate = transport.detector.certificate(of: peer.id).map {
                 ($0, $0.state(at: shard.time.wall))
             }
             node.exhaustedBudgets = transport.detector.exhaustedBudgets(of: peer.id)
             return node
         }
-        return ClusterStatus(
+        var status = ClusterStatus(
             cluster: shard.configuration.cluster,
             clusterID: storage.log.superblock.clusterID,
             node: shard.configuration.nodeName,
@@ -127,7 +137,9 @@ final class NodeStatus {
             level: cluster.meta.level,
             levelWaitsFor: cluster.levels.obstacle,
             nodes: nodes
-        ).json
+        )
+        status.account = account
+        return status.json
     }
 
     /// The release that a node has reported, or else the one that the meta log records.
@@ -143,11 +155,6 @@ final class NodeStatus {
         }
         if configuration.isVoter(node) { return "voter" }
         return configuration.learners.contains(node) ? "learner" : "none"
-    }
-
-    /// The number of topics that have a replica on a node.
-    private func replicaCount(_ node: NodeID) -> Int {
-        replicas.groups.count { $0.id != .meta && $0.replicas.contains { $0.node == node } }
     }
 
     /// Sums up all topics.

@@ -79,9 +79,13 @@ public struct ArchiveName: Hashable, Sendable, CustomStringConvertible {
     /// The directory of a topic's objects, relative to the archive's root.
     ///
     /// The cluster and group IDs identify the topic. Its name is included only for readability, and
-    /// is filtered and truncated to suit every file system.
-    public static func folder(cluster: UniqueID, group: GroupID, topic: some UTF8Text) -> String {
-        "\(cluster)/\(group)-\(TopicConfiguration.pathComponent(for: topic))"
+    /// is filtered and truncated to suit every file system. So is an account other than the global
+    /// one, which follows after `@`.
+    public static func folder(cluster: UniqueID, group: GroupID, topic: TopicName) -> String {
+        let name = TopicConfiguration.pathComponent(for: topic.name)
+        guard !topic.account.isGlobal else { return "\(cluster)/\(group)-\(name)" }
+        let account = TopicConfiguration.pathComponent(for: topic.account)
+        return "\(cluster)/\(group)-\(name.prefix(100))@\(account)"
     }
 }
 

@@ -14,7 +14,7 @@ public struct ContentsBlock: Equatable, Sendable {
 
     /// The summary of one topic in the backup.
     public struct Entry: Equatable, Sendable {
-        /// The topic's name.
+        /// The topic's name, as `account/name` unless the account is the global one.
         public var name: ByteString
         /// The checksum of the topic's end block, which covers all of its blocks.
         public var checksum: UInt32
@@ -78,8 +78,8 @@ public struct ContentsBlock: Equatable, Sendable {
     }
 
     private static func entry(_ reader: inout ByteReader) throws(CodecError) -> Entry {
-        let name = try reader.byteString(limit: 255)
-        guard TopicConfiguration.isValidName(Array(name.utf8)) else {
+        let name = try reader.byteString(limit: TopicName.lengthMax)
+        guard TopicConfiguration.isValidName(TopicName(qualified: name).name.utf8) else {
             throw .invalid(field: "name", value: UInt64(name.utf8.count))
         }
         return Entry(

@@ -108,7 +108,7 @@ public struct BackupCheck: Sendable {
         _ open: Open,
         _ checksum: UInt32
     ) throws(BackupError) -> ContentsBlock.Entry {
-        let name = open.topic.configuration.name
+        let name = ByteString(open.topic.configuration.qualifiedName)
         guard end.last == open.last, end.nextSequence == open.topic.nextSequence,
             end.totals == open.totals, (end.consumers > 0) == open.hasConsumers
         else { throw .misplaced(.end) }

@@ -161,7 +161,7 @@ struct ShardHostTests {
         // A halted shard answers nothing, even if the disk works again.
         test.disk.fail(with: nil)
         try client.send("PING\n")
-        #expect(try await test.host.administer(.confirmState) != .done)
+        #expect(try await test.host.administer(.confirmState, in: .global) != .done)
         await test.host.close()
         #expect((try? client.line()) == nil)
     }

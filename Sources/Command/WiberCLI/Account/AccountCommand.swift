@@ -1,0 +1,66 @@
+import ArgumentParser
+import WiberAdminClient
+
+/// The command `wiber account`.
+struct AccountCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "account",
+        abstract: "List the accounts.",
+        discussion: """
+            An account has its own subjects, topics, buckets and users. A command acts in the \
+            account of its user. A user who oversees the cluster can choose another account with \
+            --account, in `backup`, `restore`, `cluster status`, `cluster transfer`, and all \
+            `topic` commands but `view` and `promote`.
+
+            Examples:
+              wiber account ls
+              wiber topic ls --account billing
+            """,
+        subcommands: [List.self]
+    )
+
+    struct List: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "ls",
+            abstract: "List the accounts, with the size of their topics.",
+            discussion: """
+                This needs a user who oversees the cluster. An account is NOT CONFIGURED if it was \
+                removed from the configuration and still has topics.
+
+                Examples:
+                  wiber account ls
+                  wiber account ls --json
+                """,
+            aliases: ["list"]
+        )
+
+        private struct Entry: JSONReply {
+            let name: String
+            let configured, system, jetstream: Bool
+            let topics, messages, bytes: UInt64
+
+            var row: [String] {
+                let kind = system ? "system" : jetstream ? "ok" : "no JetStream"
+                return [
+                    name, Units.count(topics), Units.count(messages), Units.bytes(bytes),
+                    configured ? kind : "NOT CONFIGURED",
+                ]
+            }
+        }
+
+        @OptionGroup var client: ClientOptions
+
+        func run() async throws {
+            try await client.guarded {
+                let line = try LineClient(servers: client.serverWithAccount)
+                let reply = try await line.read("/api/accounts")
+                guard client.output == .text else { return Terminal.say(reply) }
+                let heading = ["ACCOUNT", "TOPICS", "MESSAGES", "SIZE", "STATUS"]
+                Table(
+                    columns: [.text, .number, .number, .number, .label],
+                    rows: [heading] + (try [Entry](json: reply).map(\.row))
+                ).print()
+            }
+        }
+    }
+}

@@ -1,0 +1,37 @@
+package import WiberBase
+
+/// Chooses the topics of a backup that a restore uses.
+package struct BackupSelection {
+    /// The only topic, as `name` or `account/name`; `nil` for all.
+    package var topic: String?
+    /// The only account of the backup; `nil` for all.
+    package var account: AccountName?
+    /// Whether each topic goes into the account that it had, and not into that of the client.
+    package var keepsAccounts = false
+    private var firstAccount: AccountName?
+
+    /// Selects all topics.
+    package init() {}
+
+    /// Returns whether a topic of the backup is wanted.
+    package func includes(_ name: TopicName) -> Bool {
+        guard account == nil || account == name.account else { return false }
+        return topic.map { TopicName(qualified: $0, default: name.account) == name } ?? true
+    }
+
+    /// Like ``includes(_:)``, for each topic of the backup in turn.
+    ///
+    /// - Throws: ``ClientError/refused(_:)`` if topics of two accounts would end up in one.
+    package mutating func admit(_ name: TopicName) throws -> Bool {
+        guard includes(name) else { return false }
+        let first = firstAccount ?? name.account
+        firstAccount = first
+        guard keepsAccounts || first == name.account else {
+            throw ClientError.refused(
+                "The backup has topics of the accounts \(first) and \(name.account). Choose one with"
+                    + " --from-account, or restore each into its own with --all-accounts."
+            )
+        }
+        return true
+    }
+}

@@ -7,11 +7,12 @@ import json
 import os
 import pathlib
 import shutil
+import subprocess
 import urllib.request
 
 import nkeys
 from nats.js.api import ExternalStream, StreamSource
-from remote_setup import NODES, PORTS, WIBER, add_to_configuration, api, connect, create
+from remote_setup import BINARY, NODES, PORTS, WIBER, add_to_configuration, api, connect, create
 from remote_setup import messages, start_server, until
 
 HUB = {"api": "$JS.hub.API"}
@@ -119,6 +120,9 @@ async def main():
     settings = server_settings()
     server = start_server("hub", settings)
     hub = await connect(url, user_credentials="app.creds")
+    for options in (["--creds", "app.creds"], []):
+        login = subprocess.run([BINARY, "kv", "ls", "--server", url, *options], capture_output=True)
+        assert (login.returncode == 0) == bool(options), login
     await fails(wiber, "M", "stream not found")
     await check_copies(hub, wiber)
     sent = []

@@ -31,6 +31,30 @@ extension EndToEnd {
             try run("remote_origins.py", on: try Cluster.started(nodes: 1), ports: 1)
         }
 
+        @Test func `accounts of a nats-server move one by one, and keep their imports`() throws {
+            try run(
+                "remote_accounts.py",
+                on: try Cluster.started(
+                    nodes: 1,
+                    more: """
+                        accounts:
+                          - name: shop
+                            exports: [{ service: "$JS.API.CONSUMER.>" }, { stream: "deliver.>" }]
+                          - name: audit
+                            imports:
+                              - { service: { account: shop, subject: "$JS.API.CONSUMER.>" }, to: "shop.API.CONSUMER.>" }
+                              - { stream: { account: shop, subject: "deliver.>" } }
+                        authorization:
+                          users:
+                            - { user: shop, token: shop, account: shop }
+                            - { user: audit, token: audit, account: audit }
+
+                        """
+                ),
+                ports: 1
+            )
+        }
+
         @Test func `a standby cluster takes over with the sequences and IDs of the primary`() throws
         {
             let east = try TLSFixture()

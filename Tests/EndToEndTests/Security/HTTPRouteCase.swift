@@ -23,6 +23,22 @@ struct HTTPRouteCase {
         (self.body, self.status, self.isDenied) = (body, status, isDenied)
     }
 
+    /// The part of the cluster that the route concerns: `shared`, `account` or `cluster`.
+    ///
+    /// It is `nil` for a new kind of route, which needs a decision here.
+    var scope: String? {
+        let parts = route.split { $0 == " " || $0 == "/" }.dropFirst().map(String.init)
+        guard role != nil else { return "shared" }
+        guard parts.first == "api" else { return "cluster" }
+        return switch parts[1] {
+        case "routes", "console": "shared"
+        case "topics", "consumers", "buckets", "kv", "objects": "account"
+        case "cluster": parts.count == 2 ? "account" : "cluster"
+        case "accounts", "nodes", "stats", "logs", "guides", "sandboxes": "cluster"
+        default: nil
+        }
+    }
+
     var request: String {
         ["name": name, "sequence": "1", "consumer": "billing", "key": "pin", "id": "none"]
             .reduce(route) { $0.replacing("{\($1.key)}", with: $1.value) } + query
@@ -56,7 +72,7 @@ struct HTTPRouteCase {
         Self("GET /connz", query: "?state=any&auth=1&subs=detail"),
         Self("GET /subsz", query: "?subs=1"), Self("GET /jsz", query: "?consumers=1&config=1"),
         Self("GET /api/routes"), Self("GET /api/console"), Self("GET /api/cluster"),
-        Self("GET /api/stats"), Self("GET /api/logs"),
+        Self("GET /api/accounts"), Self("GET /api/stats"), Self("GET /api/logs"),
         Self("GET /api/nodes/{name}/stats", name: "n1"),
         Self("GET /api/nodes/{name}/logs", name: "n1"),
         Self("GET /api/nodes/{name}/connz", name: "n1"),

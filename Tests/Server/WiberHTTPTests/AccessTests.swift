@@ -10,6 +10,7 @@ struct AccessTests {
     @Test func `an unlisted route needs an admin, and is audited`() {
         #expect(RouteRule("GET /api/new").role == .admin)
         #expect(RouteRule("GET /api/new").isAudited)
+        #expect(RouteRule.scope(of: "GET /api/new") == .cluster)
     }
 
     @Test func `a session expires, and only its own user can displace it`() {

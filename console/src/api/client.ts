@@ -1,3 +1,4 @@
+import { chosenAccount } from "./account";
 import { refreshAll } from "./poll";
 import { Topic } from "./types";
 
@@ -14,11 +15,15 @@ export class ApiError extends Error {
 /** Dispatches `unauthorized` when the server asks for a login. */
 export const apiEvents = new EventTarget();
 
+/** The first segments of the routes that act in an account. */
+const inAccount: unknown[] = ["topics", "consumers", "buckets", "kv", "objects"];
+
 export type Query = Record<string, string | number | undefined>;
 
 /** Builds an API address, such as `api/topics/orders?limit=5`. Empty parameters are left out. */
 export function endpoint(segments: (string | number)[], query: Query = {}): string {
-  const parameters = Object.entries(query)
+  const account = inAccount.includes(segments[0]) ? chosenAccount : undefined;
+  const parameters = Object.entries({ ...query, account })
     .filter(([, value]) => value !== undefined && value !== "")
     .map(([key, value]) => `${key}=${encodeURIComponent(String(value))}`);
   return ["api", ...segments].map(encodeURIComponent).join("/") + (parameters.length ? "?" + parameters.join("&") : "");

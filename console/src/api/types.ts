@@ -16,6 +16,17 @@ export interface Login {
   role?: "reader" | "operator" | "admin";
   /** False if the browser sends a certificate or a password with each request, so that it cannot log out. */
   has_session?: boolean;
+  account?: string;
+  /** Whether the user may see the nodes, and choose another account. */
+  oversees_cluster?: boolean;
+}
+
+export interface Account {
+  name: string;
+  /** False if the account was removed from the configuration, and still has topics. */
+  configured: boolean;
+  system: boolean;
+  topics: number;
 }
 
 export type ClockState = "ok" | "warn" | "outlier" | "unsynchronized";

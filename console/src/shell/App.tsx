@@ -7,7 +7,7 @@ import { KeyPage } from "../buckets/KeyPage";
 import { KeysPage } from "../buckets/KeysPage";
 import { ObjectsPage } from "../buckets/ObjectsPage";
 import { ClusterPage } from "../cluster/ClusterPage";
-import { Badge, Empty, Loaded } from "../components/Status";
+import { Badge, Empty, Loaded, Loading } from "../components/Status";
 import { Toasts } from "../components/Toasts";
 import { ConnectionsPage } from "../connections/ConnectionsPage";
 import { ConsumerPage } from "../consumers/ConsumerPage";
@@ -18,6 +18,7 @@ import { OverviewPage } from "../overview/OverviewPage";
 import { TimePage } from "../time/TimePage";
 import { TopicPage } from "../topics/TopicPage";
 import { TopicsPage } from "../topics/TopicsPage";
+import { AccountMenu, useSuitableAccount } from "./AccountMenu";
 import { Frame } from "./Frame";
 import { LoginPage, UserMenu } from "./Login";
 import { MonitoringOnly } from "./MonitoringOnly";
@@ -36,6 +37,9 @@ const sections = [
   { id: "time", title: "Time" },
   guides,
 ];
+
+/** The sections for a user who is confined to one account. */
+const accountSections = ["topics", "consumers", "buckets"];
 
 export function App() {
   const [needsLogin, setNeedsLogin] = useState(false);
@@ -63,16 +67,20 @@ function Pages() {
       </Frame>
     );
   }
-  if (info.data) return <Console info={info.data} path={route.length ? route : [overview.id]} />;
+  if (info.data) return <Console info={info.data} route={route.length ? route : [overview.id]} />;
   return <Frame sections={[overview]} path={[]}><Loaded polled={info} noun="the console">{() => null}</Loaded></Frame>;
 }
 
-function Console({ info, path }: { info: ConsoleInfo; path: string[] }) {
-  const session = useSessionPolling(info, path[0] === overview.id ? 1000 : 2000);
+function Console({ info, route }: { info: ConsoleInfo; route: string[] }) {
+  const session = useSessionPolling(info, route[0] === overview.id ? 1000 : 2000);
+  const isReady = useSuitableAccount(session);
+  const isVisible = (id: string) => session.overseesCluster !== false || accountSections.includes(id);
+  const path = isVisible(route[0]) ? route : [accountSections[0]];
   const health = describeHealth(session);
   const status = (
     <>
       <span className="topbar-context" title={`Wiber ${info.version}`}>{session.cluster.data?.cluster}</span>
+      <AccountMenu session={session} section={path[0]} />
       {info.read_only && <Badge tone="neutral" label={info.monitoring_only ? "Monitoring only" : "Read-only"} />}
       {health && <a href={href(overview.id)} title={health.sentence}><Badge {...health} /></a>}
       {session.login?.user && <UserMenu login={session.login} />}
@@ -82,8 +90,10 @@ function Console({ info, path }: { info: ConsoleInfo; path: string[] }) {
   const isRefused = info.monitoring_only && hidden.includes(path[0]);
   return (
     <SessionContext.Provider value={session}>
-      <Frame sections={sections.filter(({ id }) => !hidden.includes(id))} path={path} status={status}>
-        <ErrorBoundary path={path}>{isRefused ? <MonitoringOnly /> : <Page path={path} />}</ErrorBoundary>
+      <Frame sections={sections.filter(({ id }) => isVisible(id) && !hidden.includes(id))} path={path} status={status}>
+        <ErrorBoundary path={path}>
+          {!isReady ? <Loading /> : isRefused ? <MonitoringOnly /> : <Page path={path} />}
+        </ErrorBoundary>
       </Frame>
       <Toasts />
     </SessionContext.Provider>

@@ -23,6 +23,8 @@ export interface Session {
   canChange: boolean;
   /** Whether the user may manage nodes and the cluster. */
   canAdminister: boolean;
+  /** Whether the user may see the nodes and all accounts. Absent until the server has named the user. */
+  overseesCluster?: boolean;
   cluster: Polled<Cluster>;
   nodes: NodeView[];
   traffic: Traffic;
@@ -52,14 +54,16 @@ export function useSessionPolling(info: ConsoleInfo, statsIntervalMs: number): S
     { intervalMs: 5000 },
   ).data;
   const isOpen = info.mode !== "node" || login?.auth_required === false;
-  const canAdminister = !info.read_only && (isOpen || login?.role === "admin");
-  const canChange = canAdminister || (!info.read_only && login?.role === "operator");
+  const overseesCluster = isOpen || login?.oversees_cluster;
+  const canAdminister = !info.read_only && (isOpen || (overseesCluster === true && login?.role === "admin"));
+  const canChange = !info.read_only && (isOpen || login?.role === "admin" || login?.role === "operator");
   const nodes = mergeNodes(cluster, processes.error ? [] : processes.data ?? []);
-  const traffic = useTraffic(nodes.filter((node) => node.isUp).map((node) => node.id), statsIntervalMs);
+  const watched = nodes.filter((node) => overseesCluster && node.isUp).map((node) => node.id);
+  const traffic = useTraffic(watched, statsIntervalMs);
   const latest = cluster.data && !cluster.error ? traffic.latest.get(cluster.data.node) : undefined;
   // A node that starts without a majority does not know its topics yet, and would report zeros.
   const stats = latest?.topics === 0 && !cluster.data?.meta_leader ? undefined : latest;
-  return { info, login, canChange, canAdminister, cluster, nodes, traffic, stats };
+  return { info, login, canChange, canAdminister, overseesCluster, cluster, nodes, traffic, stats };
 }
 
 function mergeNodes(cluster: Polled<Cluster>, processes: NodeProcess[]): NodeView[] {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberBase
 import WiberClient
 import WiberConfig
 import WiberRemote
@@ -121,8 +122,9 @@ struct MigrationOptions: ParsableArguments {
     /// Connects to both clusters and prints the plan, then runs `step` unless a stream cannot move.
     func run(_ step: (Migration, [Migration.Item]) async throws -> Void) async throws {
         try await client.guarded {
+            let settings = try readRemote()
             let origin = MigrationOrigin(
-                jetStream: try await connect(),
+                jetStream: try await connect(to: settings),
                 replicas: replicas,
                 imports: keepImport
             )
@@ -130,6 +132,7 @@ struct MigrationOptions: ParsableArguments {
                 guard target.server.isWiber else {
                     throw ClientError.notWiber(address: target.server.address)
                 }
+                try await checkAccount(of: target, against: settings)
                 let migration = Migration(
                     remote: remote,
                     origin: origin,
@@ -151,7 +154,21 @@ struct MigrationOptions: ParsableArguments {
         }
     }
 
-    private func connect() async throws -> JetStream {
+    /// Refuses a user whose account cannot copy from the remote.
+    private func checkAccount(of target: WiberClient, against settings: RemoteSettings) async throws
+    {
+        // If the user's permissions forbid the question, the mirrors report the problem later.
+        guard let reply = try? await target.request("$SYS.REQ.USER.INFO"),
+            let account = EncodedObject(reply.payload.bytes)?.object("data")?.text("account"),
+            account != settings.account.description
+        else { return }
+        throw ClientError.refused(
+            "The remote \(remote) belongs to the account \(settings.account), but this user is in"
+                + " \(account). Log in as a user of \(settings.account), or change the remote's `account`."
+        )
+    }
+
+    private func readRemote() throws -> RemoteSettings {
         let remotes: [RemoteSettings]
         do {
             remotes = try ClusterConfiguration.remotes(in: config)
@@ -163,6 +180,10 @@ struct MigrationOptions: ParsableArguments {
         guard let settings = remotes.first(where: { $0.name == remote }) else {
             throw ClientError.refused("\(config) has no remote '\(remote)'. Add it to `remotes`.")
         }
+        return settings
+    }
+
+    private func connect(to settings: RemoteSettings) async throws -> JetStream {
         do {
             return try await settings.connect(as: "wiber migrate", reconnectTimeout: .seconds(60))
         } catch let error as WiberError {

@@ -1,4 +1,5 @@
 import WiberAdminClient
+import WiberBase
 
 /// The list of topics that `topic ls`, `stats` and `cluster status` print.
 enum TopicTable {

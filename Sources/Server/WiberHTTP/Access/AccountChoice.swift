@@ -3,6 +3,7 @@ import HTTPTypes
 import Hummingbird
 import WiberAuth
 import WiberBase
+import WiberCredentials
 import WiberNIO
 import WiberNode
 

@@ -1,6 +1,7 @@
 import Synchronization
 import WiberAdminClient
 import WiberAuth
+import WiberBase
 import WiberClient
 import WiberCredentials
 import WiberNIO

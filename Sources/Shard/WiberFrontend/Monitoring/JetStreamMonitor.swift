@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 import WiberCluster
 import WiberJetStreamService
 import WiberReplica

@@ -2,7 +2,9 @@ import WiberAuth
 public import WiberBase
 import WiberCluster
 import WiberJSON
+import WiberPeerProtocol
 import WiberReplica
+import WiberTopic
 
 /// The accounts that are configured or still have topics: the document at `/api/accounts`.
 public struct AccountListing: Sendable {

@@ -24,6 +24,8 @@ final class FakeServer: Sendable {
     final class Peer: Sendable {
         private let channel: any Channel
         private let distort: @Sendable ([UInt8]) -> [UInt8]
+        /// The argument of the client's `CONNECT`.
+        let login = Mutex("")
         fileprivate let subscriptions = Mutex<[(prefix: String, id: String)]>([])
 
         fileprivate init(
@@ -101,6 +103,9 @@ final class FakeServer: Sendable {
                 if operation.verb == "SUB", let id = operation.words.last {
                     let prefix = String(operation.subject.dropLast())
                     peer.subscriptions.withLock { $0.append((prefix, id)) }
+                }
+                if operation.verb == "CONNECT" {
+                    peer.login.withLock { $0 = operation.words.dropFirst().joined() }
                 }
                 if operation.verb == "PING" { peer.send("PONG\r\n") }
                 isGreeted = isGreeted || operation.verb == "PING"

@@ -1,3 +1,5 @@
+import Foundation
+import Synchronization
 import Testing
 import WiberClient
 
@@ -31,6 +33,34 @@ extension Hostile {
             let fields = try Credentials.nkey(seed: TestKey.seed).connectFields(nonce: "abc")
             #expect(fields.keys.sorted() == ["nkey", "sig"])
             #expect(fields["nkey"] == TestKey.publicKey)
+        }
+
+        @Test func `a client reads its credentials file again when it reconnects`() async throws {
+            let file = URL(filePath: NSTemporaryDirectory()).appending(path: "\(UUID()).creds")
+            defer { try? FileManager.default.removeItem(at: file) }
+            @Sendable func write(jwt: String) throws {
+                try Data("-----BEGIN NATS USER JWT-----\n\(jwt)\n\n\(TestKey.seed)\n".utf8).write(
+                    to: file
+                )
+            }
+            try write(jwt: "eyJold")
+            try await FakeServer.run { peer in
+                peer.send(#"INFO {"headers":true,"nonce":"abc"}"# + "\r\n")
+            } script: { operation, peer in
+                if operation.subject == "close" { peer.close() }
+                if operation.subject == "who" {
+                    peer.reply(to: operation, peer.login.withLock { $0 })
+                }
+            } body: { server in
+                let credentials = try Credentials.file(file.path)
+                let client = try await server.connect { $0.credentials = credentials }
+                let first = try await client.request("who").payload.text
+                #expect(first.contains(#""jwt":"eyJold""#) && !first.contains(TestKey.seed))
+                try write(jwt: "eyJnew")
+                await #expect(throws: WiberError.self) { try await client.request("close") }
+                #expect(try await client.request("who").payload.text.contains(#""jwt":"eyJnew""#))
+                await client.close()
+            }
         }
 
         @Test func `a client stops reconnecting after three rejections`() async throws {

@@ -40,6 +40,13 @@ final class AccessReview {
                 case .inProcess:
                     identity.user.flatMap { old[$0.name] == policy[$0.name] ? $0 : nil }
                 }
+            if let user, user.account != session.account,
+                let client = router.hub.clients[connection]
+            {
+                // Without an error, the client reconnects and gets the user's new account.
+                router.close(client, .authentication)
+                continue
+            }
             // A connection cannot take its subscriptions to another account.
             guard user != nil || !policy.isEnabled, user?.account ?? .global == session.account
             else {

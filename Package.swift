@@ -429,7 +429,13 @@ targets += folder(
                 "WiberNIO", "WiberNode", "WiberServer", "WiberShardContext",
             ]
         ),
-        tests("WiberRemoteTests", ["WiberBase", "WiberClient", "WiberRemote"]),
+        tests(
+            "WiberRemoteTests",
+            [
+                "WiberBase", "WiberClient", "WiberConfig", "WiberPeerProtocol", "WiberRemote",
+                "WiberShardContext", "Logging",
+            ]
+        ),
         tests(
             "WiberEmbeddedTests",
             ["WiberClient", "WiberEmbedded", "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1"]

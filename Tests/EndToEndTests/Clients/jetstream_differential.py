@@ -54,13 +54,13 @@ Message = collections.namedtuple("Message", "subject reply status headers payloa
 class Connection:
     """A raw NATS connection that keeps the unread messages of each subscription."""
 
-    def __init__(self, port):
+    def __init__(self, port, **login):
         self.socket = socket.create_connection(("127.0.0.1", port))
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.rest = bytearray()
         self.unread = []
         options = {"verbose": False, "pedantic": False, "headers": True, "no_responders": True}
-        self.send(f"CONNECT {json.dumps(options)}\r\n")
+        self.send(f"CONNECT {json.dumps(options | login)}\r\n")
 
     def send(self, text):
         self.socket.settimeout(PATIENCE)
@@ -173,8 +173,8 @@ def described(message):
 class Conversation(Connection):
     """A connection that writes a transcript. The stream is S, and the default consumer is C."""
 
-    def __init__(self, port):
-        super().__init__(port)
+    def __init__(self, port, **login):
+        super().__init__(port, **login)
         self.lines = []
 
     def note(self, text):

@@ -215,7 +215,7 @@ extension EndToEnd {
             #expect(!FileManager.default.fileExists(atPath: dropIn.path(ports)))
         }
 
-        @Test func `a system account leaves the server open, and confines its users`() throws {
+        @Test func `a system account leaves the server open, and has no JetStream`() throws {
             let dropIn = try DropIn()
             let http = try FreePorts.take(1)[0]
             let account = "accounts { $SYS { users: [{ user: sys, password: p }] } }"
@@ -226,10 +226,9 @@ extension EndToEnd {
             #expect(try HTTP.get("/api/logs", port: http).status == 403)
             let login = #"CONNECT {"verbose":false,"user":"sys","pass":"p"}"# + "\r\n"
             let system = try NATSSocket(port: port, connect: login)
-            for command in ["SUB > 1\r\n", "PUB $JS.API.INFO _INBOX.r 0\r\n\r\n"] {
-                try system.send(command)
-                #expect(try system.line().contains("Permissions Violation"))
-            }
+            try system.send("SUB r 1\r\nPUB $JS.API.INFO r 0\r\n\r\n")
+            _ = try system.line()
+            #expect(try system.line().contains("JetStream not enabled for account"))
 
             try dropIn.write(account + "\nauthorization { token: t }", to: "n.conf")
             server.signal(SIGHUP)

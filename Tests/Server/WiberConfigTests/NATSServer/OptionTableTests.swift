@@ -26,7 +26,14 @@ struct OptionTableTests {
         ),
         ("`websocket`", .webSocket, "websocket { % }"),
         ("`websocket.authorization`", .webSocketAuthorization, "websocket { authorization { % } }"),
-        ("The system account", .account, "accounts { $SYS { % } }"),
+        ("An account", .account, "accounts { A { % } }"),
+        ("An export", .export, "accounts { A { exports: [{ service: s, % }] } }"),
+        (
+            "An import", .importRule,
+            "accounts { A { imports: [{ service { account: B, subject: s }, % }] } }"
+        ),
+        ("`limits` of an account", .accountLimits, "accounts { A { limits { % } } }"),
+        ("`jetstream` of an account", .accountJetStream, "accounts { A { jetstream { % } } }"),
     ]
 
     private static let introduction = """

@@ -60,28 +60,6 @@ struct SecurityOptionsTests {
         #expect(try read("authorization { users: [] }").access.isEnabled)
     }
 
-    @Test(arguments: [
-        ("", true), ("authorization { users: [{ user: app }] }", false),
-        ("authorization { token: t }", false), ("tls { \(files), verify: true }", true),
-    ])
-    func `users of the system account get no subject and no role`(
-        rest: String,
-        admitsAnyone: Bool
-    ) throws {
-        let access = try read(
-            """
-            accounts { SYS { users: [{ user: sys, password: p, permissions { publish: ">" } }] } }
-            system_account: SYS, http_port: 8
-            \(rest)
-            """
-        ).access
-        let user = try #require(access["sys"])
-        #expect(user.role == nil && user.permissions.responses == nil)
-        #expect(user.permissions.publish.allow == [] && user.permissions.subscribe.allow == [])
-        #expect((access.anonymousUser?.permissions.isUnrestricted == true) == admitsAnyone)
-        #expect(access.isEnabled && access.protectsData == !rest.isEmpty)
-    }
-
     @Test func `a variable may be named PASS`() throws {
         let file = "authorization { PASS: p, users: [{ user: a, password: $PASS }] }"
         #expect(try read(file).access.users.map(\.proof) == [.password(Secret("p"))])
@@ -125,9 +103,6 @@ struct SecurityOptionsTests {
         ("authorization { token: my hunter2\n timeout: 1 }", "use quotes"),
         ("authorization { token: my,hunter2 x }", "Put it in quotes"),
         ("authorization { users: [{ user: a, clients: [PIGEON] }] }", "such as STANDARD"),
-        ("accounts { A {} }", "account 'A'"), ("accounts: [A]", "account 'A'"),
-        ("accounts { $SYS {}, S {} }, system: S", "account '$SYS'"), ("system: S", "must name"),
-        ("accounts { $SYS { users: [{ user: a }, { user: a }] } }", "Duplicate user"),
         ("jetstream { unique_tag: az }", "`server_tags`"),
         ("tls { certs: [{}, {}] }", "one certificate"),
         ("authorization { users: [{ nkey: hunter2 }] }", "User 1: Invalid nkey"),

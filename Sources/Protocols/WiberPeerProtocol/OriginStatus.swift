@@ -63,7 +63,8 @@ public struct OriginStatus: Sendable, Equatable {
                 "The origin refuses a consumer for this topic. Check its max_consumers, and"
                     + " in a work queue remove the consumers with overlapping filters."
             case .unknownRemote:
-                "The origin's remote is not configured. Add it to `remotes` on every node."
+                "The origin's remote is not configured. Add it to `remotes` on every node, with"
+                    + " the topic's `account`."
             case .notImported:
                 "The account does not import the origin. Import its CONSUMER.CREATE subject as a"
                     + " service with this API prefix, and a stream from the same account."

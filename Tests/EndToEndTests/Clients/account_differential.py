@@ -51,7 +51,7 @@ class Member(Conversation):
         self.flush()
 
     def heard(self, sid):
-        """Records and returns the messages that earlier publishes have brought to a subscription."""
+        """Records and returns the messages that earlier publishes brought to a subscription."""
         self.flush()
         self.note(f"subscription {sid}")
         for message in [m for m in self.unread[sid] if m.subject.startswith("flush.")]:

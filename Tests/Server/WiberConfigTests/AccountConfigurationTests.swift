@@ -15,7 +15,10 @@ struct AccountConfigurationTests {
             Self.accounts + """
                 system_account: sys
                 authorization:
-                  users: [{ user: u, account: a }, { user: root, account: sys, role: admin }, { user: g }]
+                  users:
+                    - { user: u, account: a }
+                    - { user: root, account: sys, role: admin }
+                    - { user: g }
                 websocket: { no_auth_user: u }
                 remotes: [{ name: east, urls: [h], account: b }, { name: west, urls: [h] }]
                 topics:

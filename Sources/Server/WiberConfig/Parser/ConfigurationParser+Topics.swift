@@ -17,8 +17,8 @@ extension ConfigurationParser {
             if let account = accounts[topic.account], account.jetStream == nil {
                 reader.error(
                     entry,
-                    "The account \(account.name) has no JetStream, so it cannot have topics. Give the"
-                        + " topic another `account`."
+                    "The account \(account.name) has no JetStream, so it cannot have topics. Give"
+                        + " the topic another `account`."
                 )
             }
             let name = topic.qualifiedName

@@ -14,6 +14,18 @@ struct AccountTableTests {
         return account
     }
 
+    @Test func `the work for one exporter is limited, and other imports still count`() {
+        let exports = (0..<2_000).map { Export(.service, "\($0)") } + [Export(.stream, ">")]
+        let long = String(repeating: "x", count: 4_000)
+        let imports = (0..<12).map { Import(.stream, "\($0).\(long)", from: name("A")) }
+        let table = AccountTable([
+            account("A", exports: exports), account("C", exports: [Export(.stream, "c")]),
+            account("B", imports: imports + [Import(.stream, "c", from: name("C"))]),
+        ])
+        #expect(table.problems.map(\.position) == [8, 9, 10, 11])
+        #expect(table.problems.allSatisfy { $0.description.contains("too many imports") })
+    }
+
     private func table(_ export: Export, _ rule: Import) -> AccountTable {
         AccountTable([account("A", exports: [export]), account("B", imports: [rule])])
     }

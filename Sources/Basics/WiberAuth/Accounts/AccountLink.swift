@@ -50,6 +50,15 @@ public struct AccountLink: Equatable, Sendable {
         (localPattern, self.transform) = (Self.joined(local).utf8, transform)
     }
 
+    /// Whether a service's request, with its subject in the exporter, stays within the import.
+    ///
+    /// The JetStream API reads the end of a subject as a filter. There, a `>` that has matched a `*`
+    /// of the import would select more than was exported.
+    public func covers(request subject: UnsafeRawBufferPointer) -> Bool {
+        !subject.starts(with: "$JS.".utf8)
+            || rule.subject.utf8.withUnsafeBytes { Subject.covers($0, subject) }
+    }
+
     /// Compares the settings from which the links were made.
     public static func == (one: Self, other: Self) -> Bool {
         one.importer == other.importer && one.rule == other.rule && one.export == other.export

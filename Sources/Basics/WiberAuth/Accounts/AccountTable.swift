@@ -16,8 +16,25 @@ public struct AccountTable: Equatable, Sendable {
         public let description: String
     }
 
-    /// The comparisons that the search for one cycle may take, after which it assumes one.
-    private static let stepsMax = 1 << 16
+    /// The work that the imports of one account from one other may take, in compared bytes.
+    ///
+    /// In operator mode a tenant writes its own imports, and they are resolved on the event loop.
+    private static let workMax = 64 << 20
+    /// The work of a comparison, besides its subjects.
+    private static let stepWork = 32
+
+    /// What is known about one exporter while the imports of one account are added.
+    private struct Source {
+        var work = 0
+        /// The kind, the subject and the local pattern of each link.
+        var links: Set<[[UInt8]]> = []
+
+        /// Counts the comparison of two subjects, and returns whether it is within the limit.
+        mutating func compares(_ one: [UInt8], _ other: [UInt8]) -> Bool {
+            work += AccountTable.stepWork + one.count + other.count
+            return work <= AccountTable.workMax
+        }
+    }
 
     /// The account in which the nodes answer `$SYS` requests and publish events.
     public let system: AccountName
@@ -36,8 +53,15 @@ public struct AccountTable: Equatable, Sendable {
             accounts[account.name] = account
         }
         for account in all {
+            var sources: [AccountName: Source] = [:]
             for (position, rule) in account.imports.enumerated() {
-                guard let cause = add(rule, by: account.name) else { continue }
+                guard
+                    let cause = add(
+                        rule,
+                        by: account.name,
+                        &sources[rule.account, default: Source()]
+                    )
+                else { continue }
                 let text =
                     "Account \(account.name) cannot import the \(rule.kind.rawValue) '\(rule.subject)' from \(rule.account): \(cause)"
                 problems.append(
@@ -63,13 +87,20 @@ public struct AccountTable: Equatable, Sendable {
     public func links(of importer: AccountName) -> [AccountLink] { linksOfImporter[importer] ?? [] }
 
     /// Adds the link for an import, or returns the reason why there is none.
-    private mutating func add(_ rule: Import, by importer: AccountName) -> String? {
+    private mutating func add(
+        _ rule: Import,
+        by importer: AccountName,
+        _ source: inout Source
+    ) -> String? {
+        let excess = "there are too many imports from that account. Combine them with wildcards."
         guard rule.subject.utf8.withUnsafeBytes(Subject.isValid) else {
             return "the subject is not valid. Check it for empty tokens and spaces."
         }
         guard let exporter = accounts[rule.account] else {
             return "that account does not exist. Add it, or correct the name."
         }
+        guard exporter.exports.allSatisfy({ source.compares($0.subject.utf8, rule.subject.utf8) })
+        else { return excess }
         // Of several exports, the narrowest one decides how replies are handled.
         let permitting = exporter.exports.filter { $0.permits(rule, by: importer) }
         guard
@@ -81,20 +112,22 @@ public struct AccountTable: Equatable, Sendable {
         guard let link = AccountLink(rule, by: importer, through: export) else {
             return "the local subject does not fit. Give it the wildcards of the imported subject."
         }
-        let isRepeated = links(of: importer).contains {
-            $0.rule.kind == rule.kind && $0.rule.account == rule.account
-                && $0.rule.subject == rule.subject && $0.localPattern == link.localPattern
-        }
+        let key = [Array(rule.kind.rawValue.utf8), rule.subject.utf8, link.localPattern]
+        let isRepeated = source.links.contains(key)
         guard !isRepeated else { return "it has the same import twice. Remove one." }
-        guard !closesCycle(link) else {
+        guard let isCycle = closesCycle(link, &source) else { return excess }
+        guard !isCycle else {
             return "the import forms a cycle. Remove one of the imports, or rename its subjects."
         }
+        source.links.insert(key)
         linksOfImporter[importer, default: []].append(link)
         return nil
     }
 
     /// Whether a chain of imports would lead from the link's exporter back to the link.
-    private func closesCycle(_ link: AccountLink) -> Bool {
+    ///
+    /// The result is `nil` if the search takes too much work.
+    private func closesCycle(_ link: AccountLink, _ source: inout Source) -> Bool? {
         func continues(_ earlier: AccountLink, with next: AccountLink) -> Bool {
             next.rule.kind == link.rule.kind && next.importer == earlier.rule.account
                 && Subject.overlaps(earlier.rule.subject.utf8, next.localPattern)
@@ -102,13 +135,14 @@ public struct AccountTable: Equatable, Sendable {
                 && (link.rule.kind == .service
                     || Subject.overlaps(link.localPattern, next.localPattern))
         }
-        var (open, steps) = ([link], 0)
+        var open = [link]
         var visited: [AccountName: Set<Int>] = [:]
         while let earlier = open.popLast() {
             if continues(earlier, with: link) { return true }
             for (position, next) in links(of: earlier.rule.account).enumerated() {
-                steps += 1
-                guard steps < Self.stepsMax else { return true }
+                guard source.compares(earlier.rule.subject.utf8, next.localPattern) else {
+                    return nil
+                }
                 if continues(earlier, with: next),
                     visited[next.importer, default: []].insert(position).inserted
                 {

@@ -1,3 +1,4 @@
+import WiberAuth
 package import WiberBase
 import WiberLog
 package import WiberMeta
@@ -245,7 +246,9 @@ package final class CommandRouter {
 
     /// The error for a command that no meta leader accepted in time.
     var metaTimeoutText: String {
-        let reason = readiness.problem() ?? "the meta leader is busy or unreachable"
+        // The node's problem can name a topic or a file of another account.
+        let problem = shard.accounts.hasTenants ? nil : readiness.problem()
+        let reason = problem ?? "the meta leader is busy or unreachable"
         return "Nothing was changed. Try again when `wiber cluster status` shows a leader."
             + " Reason: \(reason)"
     }

@@ -29,6 +29,7 @@ extension AccountTable {
                     let mapped = Array(request.utf8).withUnsafeBytes({
                         link.transform.apply(to: $0)
                     }),
+                    mapped.withUnsafeBytes(link.covers(request:)),
                     let name = mapped.withUnsafeBytes({ Self.stream(createdOn: $0, filters) }),
                     links.contains(where: {
                         $0.rule.kind == .stream && $0.source == link.destination

@@ -26,6 +26,8 @@ final class AccountBridge: MessageHandler {
     private static let depthMax = 8
     /// The most links that one message follows after its first ones, because chains can multiply.
     private static let chainedMax = 256
+    /// The most links of one importer that a message follows, because each repeats its fan-out.
+    static let overlappingMax = 16
 
     /// The links of each importer, with their subscriptions.
     private var installed: [AccountName: [(link: AccountLink, id: SubscriptionID?)]] = [:]
@@ -116,6 +118,7 @@ final class AccountBridge: MessageHandler {
                 var message = message
                 if message.subject.elementsEqual(target) { message.subject = subject }
                 if link.value.rule.kind == .service {
+                    guard link.value.covers(request: subject) else { return drop() }
                     return request(message, by: subject, link, from: sender, storedHops: storedHops)
                 }
                 // Without a sender, a slow subscriber cannot pause the exporter's publisher.
@@ -128,7 +131,7 @@ final class AccountBridge: MessageHandler {
                 )
                 if routing.hitCongestedLink, let sender { router.stall(sender) }
                 if let storedHops, let topic = routing.topic {
-                    router.store(message, in: topic, hops: storedHops)
+                    capture(message, in: topic, hops: storedHops)
                 }
                 return routing.hasReceiver || routing.topic != nil
             }
@@ -185,10 +188,35 @@ final class AccountBridge: MessageHandler {
             if let sender {
                 store(stored, topic, sender)
             } else if let storedHops {
-                router.store(stored, in: topic, hops: storedHops)
+                capture(stored, in: topic, hops: storedHops)
             }
         }
         return true
+    }
+
+    /// Stores a message that no client waits for, unless its headers are not allowed to an outsider.
+    private func capture(_ message: NATSPublish, in topic: GroupID, hops: UInt8) {
+        guard let headers = message.headers else {
+            return router.store(message, in: topic, hops: hops)
+        }
+        // In a republished message, only a rollup still has an effect.
+        let options = PublishOptions(headers)
+        let isRefused =
+            hops > 0
+            ? options.replacesAll(in: headers)
+            : options.reachesOtherSubjects(in: headers)
+                || NATSFrontend.refusal(options, in: headers) != nil
+        if isRefused {
+            counters.dropped += 1
+        } else if NATSHeaders.hasStatus(headers) {
+            NATSHeaders.withoutStatus(headers).withUnsafeBytes { headers in
+                var plain = message
+                plain.headers = headers
+                router.store(plain, in: topic, hops: hops)
+            }
+        } else {
+            router.store(message, in: topic, hops: hops)
+        }
     }
 
     /// Passes a client's request to another account's JetStream API, if it addresses an endpoint.
@@ -325,6 +353,12 @@ final class AccountBridge: MessageHandler {
         return body()
     }
 
+    /// Counts a link among those that one message matches, and returns whether it may follow it.
+    func admit(_ link: NATSSubscription.Link, among counts: inout [AccountName: Int]) -> Bool {
+        counts[link.value.importer, default: 0] += 1
+        return counts[link.value.importer, default: 0] <= Self.overlappingMax || drop()
+    }
+
     private func drop() -> Bool {
         counters.dropped += 1
         return false
@@ -339,7 +373,7 @@ final class AccountBridge: MessageHandler {
             ),
             .counter(
                 "wiber_imported_messages_dropped_total",
-                "Messages not passed on because their subject or their chain of imports was too long.",
+                "Messages not passed on because of their subject, their headers or too many imports.",
                 counters.dropped
             ),
             .gauge(

@@ -15,12 +15,15 @@ extension NATSRouter {
         _ storedHops: UInt8?
     ) -> Bool {
         var hasReceiver = false
+        var followed: [AccountName: Int] = [:]
+        let areFew = matches.plain.count <= AccountBridge.overlappingMax
         for id in matches.plain {
             let isReceived =
                 switch hub[id]?.target {
                 case .handler(let handler):
                     handler.receive(message, by: subject, in: space, from: sender)
-                case .link(let link) where followsLinks:
+                case .link(let link)
+                where followsLinks && (areFew || bridge?.admit(link, among: &followed) == true):
                     bridge?.forward(
                         message,
                         by: subject,

@@ -26,7 +26,7 @@ extension NATSFrontend {
         let ownSubject = group.configuration.stream.storesSubjects ? nil : group.ownSubject
         let refusal = first.headers.flatMap {
             Self.refusal(options, in: $0) ?? Self.refusal(ofSchedule: options, in: $0, client)
-                ?? Self.refusal(ofImported: options, into: group.account, client)
+                ?? Self.refusal(ofImported: options, in: $0, into: group.account, client)
         }
         if refusal == nil, let reply = first.reply, FastIngestSubject.matches(reply) {
             batches.addFast(Self.body(first, options, ownSubject), reply: reply, slot, from: client)
@@ -146,13 +146,17 @@ extension NATSFrontend {
     /// Refuses the headers with which an importer could reach beyond the exported subject.
     private static func refusal(
         ofImported options: PublishOptions,
+        in headers: UnsafeRawBufferPointer,
         into account: AccountName,
         _ client: NATSClient
     ) -> (code: ErrorCode, text: String)? {
-        guard options.has(.schedule) || options.has(.scheduler) || options.has(.replaces),
-            account != client.space.name
-        else { return nil }
-        return (.forbidden, "Another account's topic accepts no schedules and no Wiber-Replaces.")
+        guard options.reachesOtherSubjects(in: headers), account != client.space.name else {
+            return nil
+        }
+        return (
+            .forbidden,
+            "Another account's topic accepts no schedules, Wiber-Replaces or Nats-Rollup: all."
+        )
     }
 
     /// Returns the error for a header block that no topic stores, or `nil` if there is none.

@@ -137,10 +137,10 @@ final class MessageTrace {
     }
 
     /// Returns all steps as JSON objects, starting with the arrival.
-    func allSteps() -> [[UInt8]] {
+    func allSteps(in account: AccountName) -> [[UInt8]] {
         let arrival = step("in") { json in
             source.write(into: &json)
-            json.field("acc", "$G")
+            json.field("acc", account.description)
             json.field("subj", ByteString(bytes: message.subject))
             if let refusal { json.field("error", refusal) }
         }

@@ -60,7 +60,7 @@ final class MessageTracer {
     }
 
     /// Returns this node's event for a trace that has ended.
-    func event(of trace: MessageTrace) -> [UInt8] {
+    func event(of trace: MessageTrace, in account: AccountName) -> [UInt8] {
         eventCount &+= 1
         let message = trace.message
         var json = JSONWriter()
@@ -71,7 +71,7 @@ final class MessageTracer {
                 json.field("msgsize", UInt64(message.payload.count + (message.headers?.count ?? 0)))
             }
             if trace.hopCount > 0 { json.field("hops", trace.hopCount) }
-            json.array("events", trace.allSteps()) { $0.rawValue($1) }
+            json.array("events", trace.allSteps(in: account)) { $0.rawValue($1) }
         }
         shard.work.charge(formatted: json.bytes.count)
         return json.bytes

@@ -23,7 +23,7 @@ extension NATSRouter {
     /// Sends this node's event for a trace that has ended.
     func publish(_ trace: MessageTrace, in space: AccountSpace) {
         guard let destination = MessageTracer.destination(of: trace.message) else { return }
-        tracer.event(of: trace).withUnsafeBytes {
+        tracer.event(of: trace, in: space.name).withUnsafeBytes {
             _ = routeOwn(NATSPublish(subject: destination, payload: $0), in: space)
         }
     }

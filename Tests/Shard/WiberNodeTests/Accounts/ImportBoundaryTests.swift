@@ -1,0 +1,106 @@
+import Testing
+import WiberAuth
+import WiberBase
+import WiberShardContext
+
+@testable import WiberCluster
+@testable import WiberNode
+
+@Suite("What an import does not permit")
+struct ImportBoundaryTests {
+    private static func share(
+        _ kind: SharingKind,
+        _ subject: ByteString,
+        as local: ByteString? = nil,
+        in accounts: inout [String: Account]
+    ) {
+        accounts["A"]?.exports.append(Export(kind, subject))
+        accounts["B"]?.imports.append(Import(kind, subject, from: .tenant("A"), as: local))
+    }
+
+    private func count(_ topic: String, _ harness: NodeHarness) -> UInt64? {
+        harness.machines[0].core?.inspector.view(of: topic)?.messages
+    }
+
+    @Test(
+        arguments: [SharingKind.stream, .service],
+        [
+            "Nats-Schedule: @every 1s\r\nNats-Schedule-Source: o.own\r\nNats-Schedule-Target: o.run",
+            "Nats-Rollup: all", "Nats-Stream-Source: X 9",
+        ]
+    )
+    func `another account's headers cannot reach a topic's other subjects`(
+        kind: SharingKind,
+        header: String
+    ) {
+        let harness = NodeHarness.tenants(nodes: 1) { Self.share(kind, "o.open", in: &$0) }
+        let names = kind == .stream ? ["B", "A"] : ["A", "B"]
+        let (owner, outsider) = (harness.tenant(names[0]), harness.tenant(names[1]))
+        harness.tenantStream(
+            owner,
+            "O",
+            #""subjects":["o.*"],"allow_msg_schedules":true,"allow_rollup_hdrs":true"#
+        )
+        harness.tenantRequest(owner, "o.own")
+        harness.tenantRequest(outsider, "o.open", header: "Plain: 1")
+        harness.tenantRequest(outsider, "o.open", header: header)
+        #expect(count("\(names[0])/O", harness) == 2)
+    }
+
+    @Test func `a wildcard in a request does not widen an exported filter`() {
+        let harness = NodeHarness.tenants(nodes: 1) {
+            Self.share(.service, "$JS.API.DIRECT.GET.O.o.*", as: "A.API.DIRECT.GET.O.o.*", in: &$0)
+            Self.share(
+                .service,
+                "$JS.API.CONSUMER.CREATE.O.*.o.*",
+                as: "A.API.CONSUMER.CREATE.O.*.o.*",
+                in: &$0
+            )
+            Self.share(.stream, "deliver.>", in: &$0)
+        }
+        let (owner, client) = (harness.tenant("A"), harness.tenant("B"))
+        harness.tenantStream(owner, "O", #""subjects":["o.>"],"allow_direct":true"#)
+        harness.tenantRequest(owner, "o.open", "shown")
+        harness.tenantRequest(owner, "o.own.1", "hidden")
+        #expect(harness.tenantRequest(client, "A.API.DIRECT.GET.O.o.open").contains("shown"))
+        #expect(harness.tenantRequest(client, "A.API.DIRECT.GET.O.o.>").contains("503"))
+        for (name, filter) in [("narrow", "o.*"), ("wide", "o.>")] {
+            harness.tenantStream(
+                client,
+                name,
+                #""mirror":{"name":"O","filter_subject":"\#(filter)","external":{"api":"A.API"}}"#
+            )
+        }
+        #expect(count("B/narrow", harness) == 1 && count("B/wide", harness) == 0)
+    }
+
+    @Test func `overlapping imports multiply a message only up to a limit`() {
+        let harness = NodeHarness.tenants(nodes: 1) {
+            for number in 1...40 { Self.share(.stream, "e", as: "e.\(number)", in: &$0) }
+            $0["C"]?.imports = [Import(.stream, "e", from: .tenant("A"))]
+        }
+        let (greedy, other) = (
+            harness.tenant("B", subscribing: "e.*"), harness.tenant("C", subscribing: "e")
+        )
+        harness.say(harness.tenant("A"), "PUB e 0\r\n")
+        #expect(greedy.deliveries.count == 16 && other.deliveries.count == 1)
+    }
+
+    @Test func `the error of a late command names no file of another account`() throws {
+        let harness = NodeHarness.tenants(nodes: 1)
+        harness.handle(0, .diskFull(.flush, path: "topics/7-secret/1.segment"))
+        let core = try #require(harness.machines[0].core)
+        #expect(core.readiness()?.contains("secret") == true)
+        #expect(!core.cluster.commands.metaTimeoutText.contains("secret"))
+    }
+
+    @Test func `a trace names the publisher's account`() {
+        let harness = NodeHarness.tenants(nodes: 1)
+        let client = harness.tenant("A", subscribing: "trace")
+        #expect(
+            harness.tenantRequest(client, "x", header: "Nats-Trace-Dest: trace").contains(
+                #""acc":"A""#
+            )
+        )
+    }
+}

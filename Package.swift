@@ -449,7 +449,8 @@ targets += folder(
         pure(
             "WiberSim",
             [
-                "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberConsumer", "WiberDedup",
+                "WiberAuth", "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberConsumer",
+                "WiberDedup",
                 "WiberJSON", "WiberJetStream", "WiberLog", "WiberMeta", "WiberNode",
                 "WiberPeerProtocol", "WiberRaft", "WiberReplica", "WiberShardContext", "WiberTime",
                 "WiberTopic",
@@ -474,8 +475,9 @@ targets += folder(
             "WiberFuzz",
             [
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberConfig",
-                "WiberConsumer", "WiberDedup", "WiberJetStream", "WiberLog", "WiberNATSProtocol",
-                "WiberNode", "WiberPeerProtocol", "WiberShardContext", "WiberSim", "WiberSnapshot",
+                "WiberConsumer", "WiberDedup", "WiberJSON", "WiberJetStream", "WiberLog",
+                "WiberNATSProtocol", "WiberNode", "WiberPeerProtocol", "WiberReplica",
+                "WiberShardContext", "WiberSim", "WiberSnapshot",
                 "WiberSubject", "WiberTopic",
             ]
         ),

@@ -7,6 +7,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
     case config
     case node
     case snapshot
+    case accounts
 
     /// Passes an input to the target's probe, and traps if a property fails.
     package func check(_ bytes: UnsafeRawBufferPointer) {
@@ -18,6 +19,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
         case .config: ConfigurationProbe.check(bytes)
         case .node: NodeProbe.check(bytes)
         case .snapshot: SnapshotProbe.check(bytes)
+        case .accounts: AccountProbe.check(bytes)
         }
     }
 }

@@ -284,7 +284,7 @@ package final class ShardInspector {
         guard let raft = replicas.groups[slot].raft else { return nil }
         return GroupView(
             id: replicas.groups[slot].id,
-            name: replicas.groups[slot].configuration.name.text,
+            name: replicas.groups[slot].qualifiedName.description,
             isArchived: replicas.groups[slot].configuration.isArchived,
             configuration: raft.configuration,
             role: raft.role,

@@ -49,6 +49,7 @@ final class SafetyChecker {
     let consumers = ConsumerChecker()
     let copies = CopyChecker()
     let features = FeatureChecker()
+    let isolation = IsolationChecker()
 
     /// Records a violation unless `condition` holds.
     ///
@@ -258,7 +259,9 @@ final class SafetyChecker {
                 require(position < known, "log", "entry \(index) of \(view.name) cannot be read")
                 continue
             }
-            if world.history.restores[view.name] == nil, !CopyChecker.isCopy(view.name) {
+            if world.history.restores[view.name] == nil, !CopyChecker.isCopy(view.name),
+                !view.name.hasSuffix("/\(Team.mirror)")
+            {
                 causality.applied(chunk, on: machine)
             }
             if position < known, let entry = groups[view.id]?.entries[position] {
@@ -310,6 +313,8 @@ final class SafetyChecker {
         } else if FeatureChecker.names.contains(view.name) {
             features.committed(chunk, in: view.name, world)
             return checkRelocation(chunk, view, world)
+        } else if let team = Team(owning: view.name) {
+            return isolation.committed(chunk, in: view.name, of: team, world)
         } else if copies.committed(chunk, in: view.name, world) {
             return  // No client has published to this topic.
         } else if world.history.restores[view.name] != nil {

@@ -56,6 +56,12 @@ final class SimClient {
     var ordered: OrderedSubscription?
     /// Receives all input instead of this client, which then only provides the connection.
     weak var session: NATSSession?
+    /// Like ``session``, for a text client of an account.
+    weak var tenant: TextTenant?
+    /// The client's account; `nil` for the global one.
+    var team: Team?
+    /// The input after the last line feed, which ``IsolationChecker`` has yet to scan.
+    var unscanned: [UInt8] = []
     private var rest: [UInt8] = []
     private var published = 0
     /// The last sequence that each topic acknowledged on this connection.
@@ -103,7 +109,7 @@ final class SimClient {
 
     func connect(_ world: World, to machineIndex: Int) {
         epoch += 1
-        rest = []
+        (rest, unscanned) = ([], [])
         lastStored = [:]
         link = world.network.connect(self, to: machineIndex)
         if speaksNATS { sendNATSHandshake(world) }
@@ -208,7 +214,9 @@ final class SimClient {
     // MARK: Receiving
 
     func receive(_ bytes: [UInt8], _ world: World) {
+        if world.sharing != nil { world.checker.isolation.received(bytes, by: self, world) }
         if let session { return session.receive(bytes, world) }
+        if let tenant { return tenant.receive(bytes, world) }
         rest += bytes
         var start = 0
         while let end = rest[start...].position(of: UInt8(ascii: "\n")) {

@@ -31,9 +31,13 @@ final class NATSSession {
     private var subjectCount = 0
     private var subscriptionCount = 0
 
-    init(name: String, seed: UInt64) {
-        client = SimClient(name: name, seed: seed)
-        client.session = self
+    /// The start of the reply subjects, which is the same for the clients of one name in all accounts.
+    private let inbox: String
+
+    init(name: String, of team: Team? = nil, seed: UInt64) {
+        client = SimClient(name: team.map { "\(name)\($0.rawValue)" } ?? name, seed: seed)
+        inbox = "_INBOX.\(name)"
+        (client.session, client.team) = (self, team)
     }
 
     var name: String { client.name }
@@ -43,11 +47,12 @@ final class NATSSession {
     func connect(_ world: World) {
         (input, subscriptions, requests) = ([], [:], [:])
         client.reconnect(world)
+        let login = client.team.map { #","user":"\#($0.user)","pass":"\#(Team.password)""# } ?? ""
         client.send(
-            "CONNECT {\"verbose\":false,\"headers\":true,\"no_responders\":true}\r\n",
+            "CONNECT {\"verbose\":false,\"headers\":true,\"no_responders\":true\(login)}\r\n",
             world
         )
-        subscribe("_INBOX.\(name).*", world) { [unowned self] message, world in
+        subscribe("\(inbox).*", world) { [unowned self] message, world in
             requests.removeValue(forKey: message.subject)?(message, world)
         }
     }
@@ -103,7 +108,7 @@ final class NATSSession {
         then: @escaping Handler
     ) {
         subjectCount += 1
-        let reply = "_INBOX.\(name).\(subjectCount)"
+        let reply = "\(inbox).\(subjectCount)"
         requests[reply] = then
         publish(subject, payload, reply: reply, headers: headers, world)
     }

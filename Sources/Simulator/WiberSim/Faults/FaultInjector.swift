@@ -63,12 +63,10 @@ struct FaultInjector {
                 machine.cutAfterInstall = (random.draw(0...30_000_000), fault.length)
             }
         case .transfer:
-            let topic = random.pick(world.settings.faultTopics) ?? "news"
+            let topic = TopicName(qualified: random.pick(world.settings.faultTopics) ?? "news")
             let node = world.machines[random.index(below: world.machines.count)].name
-            world.handle(
-                machineIndex,
-                .admin(UInt64(fault.number), .transfer(topic: topic, node: node))
-            )
+            let command = AdminCommand.transfer(topic: topic.name.text, node: node)
+            world.handle(machineIndex, .admin(UInt64(fault.number), command, in: topic.account))
         case .move: topics.move(fault, machineIndex, &random)
         case .scratch: topics.scratch(fault, machineIndex, &random)
         case .drain: topics.drain(fault, machineIndex, &random)

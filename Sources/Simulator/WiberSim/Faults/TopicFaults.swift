@@ -9,11 +9,12 @@ struct TopicFaults {
 
     /// Moves a topic to a random set of nodes, and sometimes to a second set right away.
     func move(_ fault: Fault, _ machineIndex: Int, _ random: inout RandomSource) {
-        let topic = random.pick(world.settings.faultTopics) ?? "news"
+        let topic = TopicName(qualified: random.pick(world.settings.faultTopics) ?? "news")
         for number in 0..<(random.chance(perMille: 200) ? 2 : 1) {
             let nodes = someNodes(&random)
             let token = UInt64(fault.number * 4 + number) + 1 << 32
-            world.handle(machineIndex, .admin(token, .moveTopic(name: topic, nodes: nodes)))
+            let command = AdminCommand.moveTopic(name: topic.name.text, nodes: nodes)
+            world.handle(machineIndex, .admin(token, command, in: topic.account))
         }
     }
 

@@ -76,11 +76,13 @@ package enum Simulation {
         if settings.scenario == .features {
             for number in 1...4 { FeatureClient(name: "f\(number)", in: world).live(world) }
         }
+        let tenants = world.sharing.map { TenantWorkload($0, in: world) }
         world.run(until: FaultPlan.end)
         world.checkLiveness()
         consumers?.pause(world)
         world.checkConvergence()
         consumers?.finish(world)
+        tenants?.finish(world)
         world.checker.copies.finish(world)
         world.checker.features.timers.finish(world)
         world.run(until: length)

@@ -38,6 +38,9 @@ package struct Statistics: Sendable {
     package var atomicBatches = 0
     package var increments = 0
     package var ingested = 0
+    /// The numbers of marks that reached another account through an import, and of checked counts.
+    package var importedMarks = 0
+    package var accountCounts = 0
     /// The number of complete checkpoints in the meta log.
     package var metaCheckpoints = 0
     /// The number of Raft steps that the reference implementation validated.

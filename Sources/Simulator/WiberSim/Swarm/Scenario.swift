@@ -60,6 +60,11 @@ package enum Scenario: String, CaseIterable, Sendable {
     /// `./dev check` also runs this scenario.
     case features
 
+    /// Four accounts use the same names, while reloads add and withdraw their imports.
+    ///
+    /// `./dev check` also runs this scenario.
+    case accounts
+
     /// The kinds of fault, weighted by how often each is listed, or `nil` if the seed chooses them.
     var kinds: [Fault.Kind]? {
         switch self {
@@ -146,7 +151,7 @@ package enum Scenario: String, CaseIterable, Sendable {
                 .cutAtInstall, .transfer, .transfer, .move, .move, .remove, .remove, .remove,
                 .purge, .purge,
             ]
-        case .features:
+        case .features, .accounts:
             [
                 .kill, .kill, .powerCut, .powerCutAll, .crashAtEffect, .shutdown, .pause, .isolate,
                 .isolate, .oneWay, .split, .partial, .reset, .stall, .hungDisk, .fullDisk,
@@ -163,7 +168,7 @@ package enum Scenario: String, CaseIterable, Sendable {
 
     /// Whether topics move between a fixed set of nodes.
     var hasMoves: Bool {
-        [.moves, .repairs, .copies, .metadata, .features].contains(self) || hasConsumers
+        [.moves, .repairs, .copies, .metadata, .features, .accounts].contains(self) || hasConsumers
     }
 
     /// Whether NATS clients use consumers.
@@ -187,7 +192,8 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .power, .damage, .restarts, .idleExpiry, .metadata: 500_000_000
         case .moves, .repairs, .removals, .nodes, .turnover, .upgrades, .operations, .clocks:
             700_000_000
-        case .leaders, .wipes, .absences, .consumers, .queues, .copies, .features: 1_000_000_000
+        case .leaders, .wipes, .absences, .consumers, .queues, .copies, .features, .accounts:
+            1_000_000_000
         }
     }
 
@@ -210,7 +216,8 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .leaders, .wipes, .moves, .repairs, .removals, .nodes, .turnover, .upgrades,
             .operations, .clocks:
             2_000_000_000
-        case .idleExpiry, .consumers, .queues, .copies, .metadata, .features: 4_000_000_000
+        case .idleExpiry, .consumers, .queues, .copies, .metadata, .features, .accounts:
+            4_000_000_000
         case .absences: 8_000_000_000
         }
     }
@@ -270,6 +277,9 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .consumers, .copies: settings.drawForConsumers(&random)
         case .queues: settings.drawForQueues(&random)
         case .features: settings.drawForFeatures(&random)
+        case .accounts:
+            settings.drawForConsumers(&random)
+            settings.workload.clients = 2
         }
     }
 }

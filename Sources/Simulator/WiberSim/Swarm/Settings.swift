@@ -76,7 +76,10 @@ package struct Settings {
     }
     /// The topics that faults move, and whose leaders they prefer.
     var faultTopics: [String] {
-        scenario == .features ? FeatureChecker.names + [FeatureChecker.jobs, "ids"] : topics
+        if scenario == .accounts {
+            return Team.topics(replicas: 1).map(\.qualifiedName.description) + ["ids"]
+        }
+        return scenario == .features ? FeatureChecker.names + [FeatureChecker.jobs, "ids"] : topics
     }
     /// The number of subjects in `keys`.
     ///
@@ -329,6 +332,7 @@ package struct Settings {
         if scenario == .features {
             return [ids, same, short] + FeatureChecker.topics(self, replicas: replicas)
         }
+        if scenario == .accounts { return [ids, same, short] + Team.topics(replicas: replicas) }
         guard scenario.hasKeys else { return [ids, same, short] }
         var keys = TopicConfiguration(name: "keys", replicas: replicas)
         keys.retention.maxPerSubject = keysMax

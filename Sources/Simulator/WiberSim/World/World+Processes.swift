@@ -34,8 +34,10 @@ extension World {
                 identity: identity
             )
             checker.recovered(recovery, on: machine, self)
+            var configuration = settings.configuration(of: machine)
+            if let sharing { configuration.access = sharing.policy }
             machine.core = ShardCore(
-                configuration: settings.configuration(of: machine),
+                configuration: configuration,
                 limits: settings.limits,
                 store: store,
                 recovery: recovery,

@@ -96,7 +96,8 @@ extension World {
             trace.note(outcome)
             if outcome == .done, let promise = promises[token] { checker.told(promise, self) }
             pendingRequests.removeValue(forKey: token)?(self, outcome)
-        case .authenticate: break  // Simulated nodes have no users.
+        case .authenticate(let connection, let login):
+            sharing?.authenticate(login, on: connection, of: machineIndex, self)
         case .stopListening: break  // No simulated fault asks for lame duck mode.
         case .runLog(let job):
             machines[machineIndex].logJob = job

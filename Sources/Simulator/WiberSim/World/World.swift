@@ -20,6 +20,8 @@ package final class World {
     package private(set) lazy var network = SimNetwork(self)
     var clients: [SimClient] = []
     let checker = SafetyChecker()
+    /// The users and imports of the scenario `accounts`; `nil` in all others.
+    let sharing: SharingPlan?
     var references = ReferenceNodes()
     let archive = SimArchive()
     /// A separate random source, so that archiving does not change the other random choices.
@@ -50,6 +52,7 @@ package final class World {
         history = ClientHistory(shortWindow: settings.shortWindow)
         if let hold = settings.keysHold { history.raiseHold("keys", to: hold) }
         self.settings = settings
+        sharing = settings.scenario == .accounts ? SharingPlan() : nil
         self.trace = trace
         archiveRandom = RandomSource(seed: settings.seed &* 31 &+ 5)
         random = RandomSource(seed: settings.seed &* 0x9e37_79b9 &+ 17)

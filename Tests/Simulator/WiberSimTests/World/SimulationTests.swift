@@ -62,6 +62,11 @@ struct SimulationTests {
         #expect(counts.increments > 20 && counts.ingested > 50)
     }
 
+    @Test func `the accounts scenario has imported messages and checked counts`() {
+        let counts = Simulation.run(seed: 9, SimulationOptions(.accounts)).statistics
+        #expect(counts.importedMarks > 20 && counts.accountCounts > 200)
+    }
+
     @Test func `the consumers scenario has confirmed acks, checkpoints and dead letters`() {
         // Not every seed has a consumer with dead letters.
         let hasAll = (3...8).contains { (seed: UInt64) in

@@ -1,0 +1,93 @@
+import WiberAuth
+import WiberBase
+import WiberShardContext
+
+/// The users, exports and imports of the scenario `accounts`, and their reloads.
+///
+/// Every account asks for every import, so only the exports keep the wrong ones out.
+final class SharingPlan {
+    /// The state of a grant in the configuration.
+    enum State: CaseIterable { case open, notExported, notImported }
+
+    /// The longest time until a change has been passed to all nodes, in nanoseconds.
+    static let reloadSpan: UInt64 = 800_000_000
+
+    private var states: [Grant: State] = [:]
+
+    /// The configuration that a starting node reads.
+    var policy: AccessPolicy {
+        let proof = User.Proof.password(Secret(Team.password))
+        let users = Team.allCases.map { User(name: $0.user, proof: proof, account: $0.account) }
+        var policy = AccessPolicy(
+            users: users + [User(name: "guest", proof: .none)],
+            anonymousUser: "guest"
+        )
+        policy.accounts = AccountTable(Team.allCases.map(account))
+        return policy
+    }
+
+    func isOpen(_ grant: Grant) -> Bool { states[grant, default: .open] == .open }
+
+    /// Changes a grant, and reloads each node at a time of its own.
+    ///
+    /// Two changes must be ``reloadSpan`` apart, or the nodes could get them in the wrong order.
+    func set(_ grants: [Grant], to state: State, _ world: World) {
+        for grant in grants {
+            if state == .open {
+                world.checker.isolation.open(grant)
+            } else if isOpen(grant) {
+                world.checker.isolation.withdraw(grant, by: world.now + Self.reloadSpan)
+            }
+            states[grant] = state
+            world.trace.record("reload", node: "all", [(grant.rawValue, "\(state)")], world.now)
+        }
+        let event = ShardEvent.accessReloaded(policy)
+        for index in world.machines.indices {
+            world.after(world.random.draw(0...Self.reloadSpan - 1)) { world in
+                world.whenResumed(index) { $0.handle(index, event) }
+            }
+        }
+    }
+
+    /// Stands in for the host, whose checks of credentials have tests of their own.
+    func authenticate(
+        _ login: Login,
+        on connection: ConnectionID,
+        of machineIndex: Int,
+        _ world: World
+    ) {
+        let verdict = login.user.flatMap { policy[$0] }.map(Verdict.accepted) ?? .rejected
+        world.onMachine(machineIndex, after: world.random.draw(10_000...2_000_000)) { world, _ in
+            world.handle(machineIndex, .authenticated(connection, verdict))
+        }
+    }
+
+    private func account(of team: Team) -> Account {
+        var account = Account(team.account, hasJetStream: true)
+        for grant in Grant.allCases {
+            let rule = Self.rule(of: grant)
+            if team != grant.importer || states[grant] != .notImported {
+                account.imports.append(rule)
+            }
+            guard team == grant.exporter else { continue }
+            var export = Export(rule.kind, rule.subject)
+            export.importers = states[grant] == .notExported ? [] : [grant.importer.account]
+            account.exports.append(export)
+        }
+        // A mirror needs a stream from its origin's account. This one must not pass on the events.
+        var passedOn = Export(.stream, "from_a.>")
+        passedOn.importers = [Team.c.account]
+        if team == .b { account.exports.append(passedOn) }
+        account.imports.append(Import(.stream, "from_a.>", from: Team.b.account, as: "from_b.>"))
+        return account
+    }
+
+    private static func rule(of grant: Grant) -> Import {
+        let (exporter, create) = (grant.exporter.account, "API.CONSUMER.CREATE.\(Team.origin)")
+        return switch grant {
+        case .events: Import(.stream, "events.>", from: exporter, as: "from_a.events.>")
+        case .service: Import(.service, "svc.*", from: exporter, as: "remote.svc.*")
+        case .mirror: Import(.service, "$JS.\(create)", from: exporter, as: "b.\(create)")
+        }
+    }
+}

@@ -241,7 +241,8 @@ targets += folder(
         pure(
             "WiberBroker",
             [
-                "WiberBackup", "WiberBase", "WiberCluster", "WiberConsumer", "WiberJSON",
+                "WiberAuth", "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberCluster",
+                "WiberConsumer", "WiberJSON",
                 "WiberJetStream", "WiberLog", "WiberMeta", "WiberPeerProtocol", "WiberRaft",
                 "WiberRepair", "WiberReplica", "WiberShardContext", "WiberStorage", "WiberSubject",
                 "WiberTime", "WiberTopic", "WiberTransport",

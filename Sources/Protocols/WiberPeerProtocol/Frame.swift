@@ -49,6 +49,8 @@ public enum Frame: Sendable, Equatable {
     case routed([UInt8])
     /// Asks the receiver to pause the publishers of routed messages, or lets them continue.
     case routingBacklog(isBehind: Bool)
+    /// Changes in the numbers of the sender's clients, for accounts that limit them.
+    case connectionCounts([ConnectionCount])
     /// Changes to a topic's volatile consumers, from its leader.
     case consumerCopies(ConsumerCopies)
     /// The response to a JetStream request of the receiver's HTTP API.
@@ -228,6 +230,8 @@ public enum PublishOutcome: UInt8, Sendable, CaseIterable {
     case quotaOfBytes = 51
     /// Not stored: the subject has reached its limit, and the topic refuses further messages.
     case quotaOfSubject = 52
+    /// Not stored: the topic's account would exceed its limit on storage.
+    case accountFull = 53
     /// Not stored: `Wiber-Event-Time` is not a time.
     case eventTimeInvalid = 60
     /// Not stored: `Wiber-After` is not a number, or is too far ahead.

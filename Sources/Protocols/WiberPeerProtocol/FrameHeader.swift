@@ -95,6 +95,7 @@ enum FrameKind: UInt8 {
     case gatewayResponse = 26
     case appliedRequest = 27
     case routingBacklog = 30
+    case connectionCounts = 31
     case originRequest = 32
     case originReply = 33
     case tunnel = 34

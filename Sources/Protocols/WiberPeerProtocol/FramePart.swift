@@ -63,7 +63,8 @@ extension Frame {
         case .hello, .helloReply, .goodbye, .heartbeat, .forwardReply, .readIndexRequest,
             .readIndexReply, .createTopic, .topicReport, .repairRequest, .lostEntriesRequest,
             .transferLeadership, .commandReply, .topicUse, .catchUpOffer, .interest,
-            .routingBacklog, .consumerCopies, .originRequest, .appliedRequest, .tunnel, .part,
+            .routingBacklog, .connectionCounts, .consumerCopies, .originRequest, .appliedRequest,
+            .tunnel, .part,
             .partsReceived:
             nil
         }
@@ -94,7 +95,8 @@ extension Frame {
         case .hello, .helloReply, .goodbye, .heartbeat, .forwardReply, .readIndexRequest,
             .readIndexReply, .createTopic, .topicReport, .repairRequest, .lostEntriesRequest,
             .transferLeadership, .commandReply, .topicUse, .catchUpOffer, .interest,
-            .routingBacklog, .consumerCopies, .originRequest, .appliedRequest, .tunnel, .part,
+            .routingBacklog, .connectionCounts, .consumerCopies, .originRequest, .appliedRequest,
+            .tunnel, .part,
             .partsReceived:
             return nil
         }

@@ -158,6 +158,7 @@ public struct FrameReader: Sendable {
         case .catchUpOffer: return .catchUpOffer(try CatchUpOffer.decode(&reader))
         case .routed: return .routed(try reader.blob())
         case .routingBacklog: return .routingBacklog(isBehind: try reader.integer(UInt8.self) != 0)
+        case .connectionCounts: return .connectionCounts(try ConnectionCount.decodeAll(&reader))
         case .consumerCopies: return .consumerCopies(try ConsumerCopies.decode(&reader))
         case .originRequest: return .originRequest(try OriginRequest.decode(&reader))
         case .originReply: return .originReply(try OriginReply.decode(&reader))

@@ -53,6 +53,7 @@ package enum FrameWalk {
         case .hello, .helloReply, .goodbye, .forwardPublish, .forwardReply, .readIndexRequest,
             .readIndexReply, .createTopic, .topicReport, .repairRequest,
             .repairReply, .lostEntriesRequest, .interest, .routed, .routingBacklog,
+            .connectionCounts,
             .originRequest, .originReply, .transferLeadership, .commandRequest, .commandReply,
             .topicUse, .tunnel, .part, .partsReceived,
             .catchUpOffer, .forwardRequests, .consumerCopies, .gatewayResponse, .appliedRequest:

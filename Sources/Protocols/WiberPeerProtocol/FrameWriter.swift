@@ -113,6 +113,7 @@ public enum FrameWriter {
         case .interest: .interest
         case .routed: .routed
         case .routingBacklog: .routingBacklog
+        case .connectionCounts: .connectionCounts
         case .installSnapshot: .installSnapshot
         case .transferLeadership: .transferLeadership
         case .commandRequest: .commandRequest
@@ -172,6 +173,7 @@ public enum FrameWriter {
             for change in changes { change.encode(into: &bytes) }
         case .routed(let messages): bytes.appendBlob(messages)
         case .routingBacklog(let isBehind): bytes.append(isBehind ? 1 : 0)
+        case .connectionCounts(let counts): ConnectionCount.encode(counts, into: &bytes)
         case .consumerCopies(let copies): copies.encode(into: &bytes)
         case .originRequest(let request): request.encode(into: &bytes)
         case .originReply(let reply): reply.encode(into: &bytes)

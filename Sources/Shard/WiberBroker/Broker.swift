@@ -16,6 +16,7 @@ package final class Broker {
     private let groups: GroupTable
     private let topics: TopicWriter
     private let commands: CommandRouter
+    private let quotas: AccountQuotas
     private let admission: PublishAdmission
     private let restorer: Restorer
 
@@ -59,6 +60,7 @@ package final class Broker {
         groups = replicas.groups
         topics = lower.topics
         commands = cluster.commands
+        quotas = cluster.quotas
         commits = CommitQueue(lower)
         consumerLog = ConsumerLog(lower)
         idle = IdleExpiry(lower, commits)
@@ -109,6 +111,7 @@ package final class Broker {
         if groups[slot].isLeader { retention.loadHead(slot) }
         commits.answerWaiters(slot)
         purger.answerPurges(slot)
+        quotas.didCommit(in: slot)
     }
 
     /// Fails any requests that this node accepted while it led the group.

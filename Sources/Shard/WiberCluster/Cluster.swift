@@ -23,6 +23,7 @@ package final class Cluster {
     package let firstElection: FirstElection
     package let placement: TopicPlacement
     package let reports: TopicReports
+    package let quotas: AccountQuotas
     package let barrier: ApplyBarrier
     package let commands: CommandRouter
     package let reassigner: Reassigner
@@ -59,6 +60,7 @@ package final class Cluster {
         firstElection = FirstElection(lower, topicSync)
         placement = TopicPlacement(lower, meta)
         reports = TopicReports(lower, leadership)
+        quotas = AccountQuotas(lower, meta, reports)
         barrier = ApplyBarrier(lower, meta)
         commands = CommandRouter(
             lower,
@@ -68,6 +70,7 @@ package final class Cluster {
             leadership,
             placement,
             reports,
+            quotas,
             barrier
         )
         reassigner = Reassigner(lower, meta, topicSync, levels, leadership, placement, commands)
@@ -79,6 +82,7 @@ package final class Cluster {
             formation,
             levels,
             placement,
+            quotas,
             commands
         )
         checkpoints = MetaCheckpoints(lower, meta, topicSync)

@@ -24,6 +24,7 @@ package final class Controller {
     private let formation: Formation
     private let levels: FeatureLevels
     private let placement: TopicPlacement
+    private let quotas: AccountQuotas
     private let commands: CommandRouter
 
     /// The maximum number of topics that are proposed in one batch.
@@ -45,6 +46,7 @@ package final class Controller {
         _ formation: Formation,
         _ levels: FeatureLevels,
         _ placement: TopicPlacement,
+        _ quotas: AccountQuotas,
         _ commands: CommandRouter
     ) {
         shard = lower.shard
@@ -58,6 +60,7 @@ package final class Controller {
         self.formation = formation
         self.levels = levels
         self.placement = placement
+        self.quotas = quotas
         self.commands = commands
     }
 
@@ -138,11 +141,15 @@ package final class Controller {
         // Planning copies the table of topics, which a single topic does not need.
         if requestedTopics.count > 1 { placement.plannedMeta = meta.state }
         defer { placement.plannedMeta = nil }
+        var planned: [TopicConfiguration] = []
         for _ in 0..<Self.topicBatchMax {
             guard let topic = requestedTopics.popFirst() else { return }
             requestedNames.remove(topic.qualifiedName)
-            guard placement.refusal(ofAnotherTopic: topic.qualifiedName) == nil else { continue }
-            if meta.state.group(named: topic.qualifiedName) == nil { create(topic) }
+            guard placement.refusal(ofAnotherTopic: topic.qualifiedName) == nil,
+                meta.state.group(named: topic.qualifiedName) == nil,
+                quotas.refusal(ofImplicit: topic, besides: planned) == nil
+            else { continue }
+            if create(topic) { planned.append(topic) }
         }
     }
 

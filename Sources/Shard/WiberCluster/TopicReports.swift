@@ -60,6 +60,14 @@ package final class TopicReports: TopicComponent {
         links.broadcast(.topicReport(report))
     }
 
+    /// Broadcasts the report of a topic that this node leads, even if none is due.
+    func sendNow(_ slot: GroupSlot) {
+        guard peers.count > 1 else { return }
+        let report = report(slot)
+        states[slot].sent = (report, shard.now)
+        links.broadcast(.topicReport(report))
+    }
+
     /// Schedules the report that announces a new leader.
     package func didBecomeLeader(_ slot: GroupSlot) { states[slot].isNewLeader = true }
 

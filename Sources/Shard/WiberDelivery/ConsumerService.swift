@@ -206,15 +206,15 @@ package final class ConsumerService: InterestOracle, TopicComponent {
     // MARK: - Metrics
 
     /// An estimate of the memory that all consumers use, in bytes.
-    package var memoryBytes: Int { context.memoryBytes }
+    package var memoryBytes: Int { context.memory.used }
 
     /// The use of `consumer_memory`.
     package var budgetUse: BudgetUse {
         BudgetUse(
             .consumerMemory,
-            used: context.memoryBytes,
+            used: memoryBytes,
             limit: context.shard.configuration.memory.consumers,
-            isExhausted: !context.hasMemory
+            isExhausted: memoryBytes >= context.memory.limit
         )
     }
 

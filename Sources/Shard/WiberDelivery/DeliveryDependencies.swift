@@ -1,3 +1,4 @@
+import WiberBase
 import WiberBroker
 import WiberCluster
 import WiberReplica
@@ -25,7 +26,7 @@ final class DeliveryContext {
     let rangeIndexes: RangeIndexCache
     let pushTargets: PushTargets
     /// An estimate of the memory that all consumers use, in bytes.
-    var memoryBytes = 0
+    var memory: SharedBudget
     var counters = Counters()
 
     struct Counters {
@@ -43,12 +44,16 @@ final class DeliveryContext {
     init(_ lower: DeliveryDependencies) {
         self.lower = lower
         shard = lower.shard
+        memory = SharedBudget(
+            limit: lower.shard.configuration.memory.consumers,
+            lower.shard.tenancy
+        )
         scheduler = Scheduler(lower.shard)
         cache = ChunkCache(lower, scheduler)
         rangeIndexes = RangeIndexCache(limit: lower.shard.configuration.memory.consumers / 2)
         pushTargets = PushTargets(lower.shard, scheduler)
     }
 
-    /// Whether consumers are below `consumer_memory`.
-    var hasMemory: Bool { memoryBytes < shard.configuration.memory.consumers }
+    /// Whether the consumers are below `consumer_memory`, and those of an account below its share.
+    func hasMemory(in account: AccountName) -> Bool { memory.hasSpace(for: 1, in: account) }
 }

@@ -31,6 +31,7 @@ package final class Frontend {
     package let listing: TopicListing
     package let monitor: NATSMonitor
     package let jetStreamMonitor: JetStreamMonitor
+    package let quotas: ClientQuotas
     private let nats: NATSFrontend
     private let outlet: NATSOutlet
     private let bridge: AccountBridge
@@ -87,7 +88,8 @@ package final class Frontend {
         lines = LineFrontend(lower, sessions, nats, meter, requests)
         jetStreamMonitor = JetStreamMonitor(lower)
         monitor = NATSMonitor(lower, sessions, router, announcer, jetStreamMonitor)
-        gate = Gatekeeper(lower, sessions)
+        quotas = ClientQuotas(lower, router, announcer, subscriptions)
+        gate = Gatekeeper(lower, sessions, quotas)
         review = AccessReview(lower, router, gate)
         gate.admit = { [unowned self] connection, input, hasEnded in
             if !input.isEmpty { _ = input.withUnsafeBytes { receive($0, on: connection) } }
@@ -95,6 +97,7 @@ package final class Frontend {
         }
         gate.expel = { [unowned self] in closeSession($0, $1) }
         review.expel = gate.expel
+        quotas.expel = gate.expel
         bridge.store = { [unowned nats] in nats.store($0, in: $1, from: $2) }
         bridge.reach = { [unowned outlet] in outlet.reach(of: $0, $1, in: $2, followsLinks: false) }
         bridge.reload()
@@ -221,6 +224,7 @@ package final class Frontend {
     private func closeSession(_ connection: ConnectionID, _ reason: CloseReason? = nil) {
         guard let session = sessions[connection] else { return }
         monitor.rememberClosed(session, reason)
+        quotas.leave(session)
         sessions.clientMemory.close(session.ledger)
         gate.closed(connection)
         nats.closed(connection)
@@ -249,6 +253,9 @@ package final class Frontend {
         router.hub.hasWaiting || router.hub.hasStale || router.hub.hasPostponedOutput
             || !router.postponed.isEmpty || sessions.input.hasWaiting || history.hasYielded
     }
+
+    /// The time at which a client that waits for a rate limit can continue.
+    package var nextDeadline: Instant { sessions.input.nextDeadline }
 
     /// Whether so much output is waiting that the turn should end before more input is taken.
     package var hasMuchToSend: Bool {
@@ -286,6 +293,7 @@ package final class Frontend {
         }
         sessions.clientMemory.deliveredBytes = 0
         sessions.clientMemory.discardedBytes = 0
+        quotas.flush()
         router.flushRoutes()
     }
 
@@ -322,6 +330,7 @@ package final class Frontend {
         shard.reload(policy.accounts)
         bridge.reload()
         review.reload(policy)
+        quotas.reload()
     }
 
     /// Replaces the subject mappings of the global account.
@@ -433,7 +442,7 @@ package final class Frontend {
     package var metrics: [Metric] {
         [
             sessions.metrics, router.metrics, subscriptions.metrics, proxy.metrics, history.metrics,
-            bridge.metrics,
+            bridge.metrics, quotas.metrics,
         ].flatMap { $0 }
     }
 }

@@ -18,10 +18,14 @@ final class ResponseScheduler {
 
     private final class Client {
         let key: [UInt8]
+        let account: AccountName
         var jobs = RingBuffer<Waiting>()
         var byteCount = 0
 
-        init(key: [UInt8]) { self.key = key }
+        init(key: [UInt8], in account: AccountName) {
+            self.key = key
+            self.account = account
+        }
     }
 
     /// The memory that all waiting requests may use, in bytes; one client may use half.
@@ -34,13 +38,16 @@ final class ResponseScheduler {
     private let shard: ShardContext
     private var clients: [[UInt8]: Client] = [:]
     /// The clients with waiting jobs, next first.
-    private var order = RingBuffer<Client>()
-    private var waitingBytes = 0
+    private let order = FairQueue<Client>()
+    private var budget: SharedBudget
     private var unsentBytes = 0
     /// Whether a job is running, so that its next step need not wait again.
     private var isRunning = false
 
-    init(_ shard: ShardContext) { self.shard = shard }
+    init(_ shard: ShardContext) {
+        self.shard = shard
+        budget = SharedBudget(limit: Self.waitingBytesMax, shard.tenancy)
+    }
 
     /// Whether ``resume()`` has work, so that the next turn should start at once.
     var hasWork: Bool { !order.isEmpty && unsentBytes < Self.unsentBytesMax }
@@ -53,20 +60,20 @@ final class ResponseScheduler {
         let key = request.account.utf8 + [UInt8(ascii: " ")] + Array(inbox)
         shard.work.perform(.responses) {
             guard clients[key] != nil || !mayRun else { return run(job) }
-            let client = clients[key] ?? Client(key: key)
+            let client = clients[key] ?? Client(key: key, in: request.account)
             let size = min(request.byteCount + bytes, Self.waitingBytesMax / 2)
-            guard waitingBytes + size <= Self.waitingBytesMax,
+            guard budget.admits(size, in: client.account),
                 client.byteCount + size <= Self.waitingBytesMax / 2
             else { return job(false) }
             if client.jobs.isEmpty {
                 clients[key] = client
-                order.append(client)
+                order.append(client, for: client.account)
             }
             client.jobs.append(
                 Waiting(job: job, byteCount: size, deadline: shard.now + Self.waitMax)
             )
             client.byteCount += size
-            waitingBytes += size
+            budget.charge(size, to: client.account)
         }
     }
 
@@ -76,8 +83,12 @@ final class ResponseScheduler {
         shard.work.perform(.responses) {
             while mayRun, let client = order.popFirst(), let waiting = client.jobs.popFirst() {
                 client.byteCount -= waiting.byteCount
-                waitingBytes -= waiting.byteCount
-                if client.jobs.isEmpty { clients[client.key] = nil } else { order.append(client) }
+                budget.charge(-waiting.byteCount, to: client.account)
+                if client.jobs.isEmpty {
+                    clients[client.key] = nil
+                } else {
+                    order.append(client, for: client.account)
+                }
                 if shard.now < waiting.deadline { run(waiting.job) } else { waiting.job(false) }
             }
         }
@@ -87,7 +98,7 @@ final class ResponseScheduler {
     func chargeUnsent(_ bytes: Int) { unsentBytes += bytes }
 
     var queueLimits: [QueueLimit] {
-        [QueueLimit("bytes of waiting list requests", waitingBytes, limit: Self.waitingBytesMax)]
+        [QueueLimit("bytes of waiting list requests", budget.used, limit: Self.waitingBytesMax)]
     }
 
     private var mayRun: Bool { !shard.work.isExhausted && unsentBytes < Self.unsentBytesMax }

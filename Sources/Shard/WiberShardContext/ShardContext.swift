@@ -14,6 +14,7 @@ package final class ShardContext {
     package let clock: NodeClock
     package let work: WorkMeter
     package let budgets = BudgetMonitor()
+    package let tenancy = Tenancy()
     /// The monotonic time at which the shard was created.
     package let startedAt: Instant
     /// The `server_id` that clients see, which is the fingerprint of the store ID.
@@ -21,7 +22,7 @@ package final class ShardContext {
 
     @exclusivity(unchecked) package private(set) var limits: NodeLimits
     /// The accounts that are in force.
-    package private(set) var accounts: AccountTable
+    package private(set) var accounts: AccountTable { didSet { accountsChanged() } }
     /// This node's number, which changes only when a new node joins a cluster.
     @exclusivity(unchecked) package private(set) var selfID: NodeID
     /// The seeded random source, whose draws must keep their order for a simulation to replay.
@@ -71,6 +72,7 @@ package final class ShardContext {
         serverID = fingerprint(of: superblock.storeID).description
         if Mutant.nodeNumberListed.isOn { selfID = configuration.nodeID }
         if Mutant.requestsNumberedAnew.isOn { nextToken = 1 }
+        accountsChanged()
     }
 
     // MARK: The node
@@ -91,6 +93,15 @@ package final class ShardContext {
 
     /// Replaces the accounts.
     package func reload(_ new: AccountTable) { accounts = new }
+
+    private func accountsChanged() {
+        let global = accounts[.global]
+        tenancy.reload(
+            hasTenants: accounts.hasTenants,
+            hasGlobalLimits: global?.limits != AccountLimits()
+                || global?.jetStream != JetStreamLimits()
+        )
+    }
 
     /// Sets ``isLameDuck`` for the rest of the process.
     package func markLameDuck() { isLameDuck = true }

@@ -60,6 +60,7 @@ enum FrameSamples {
             )
         ),
         .routingBacklog(isBehind: true),
+        .connectionCounts([ConnectionCount(3, in: .system), ConnectionCount(0, in: .global)]),
         .interest([]), .interest(interest), .routed([]), .routed(Array(1...50)),
         .originRequest(originRequest), .originReply(originReply),
         .originReply(OriginReply(request: 23, problem: .unavailable)), .topicReport(copyReport),

@@ -207,6 +207,9 @@ public enum NATSWriter {
 
     /// The reason why a publish was not stored, in JetStream's terms.
     public struct Refusal: Sendable {
+        /// The start of the text for a `quota` error that an account's limit causes.
+        public static let accountFullText = "resource limits exceeded for account"
+
         private let status: UInt64
         private let number: UInt64
         private let text: String
@@ -214,7 +217,8 @@ public enum NATSWriter {
         /// Translates an error, and returns `nil` if the message may have been stored.
         public init?(_ code: ErrorCode, _ text: String) {
             guard let known = jetStreamCode(code) else { return nil }
-            (status, number) = known
+            let isOfAccount = code == .quota && text.hasPrefix(Self.accountFullText)
+            (status, number) = isOfAccount ? (400, 10_002) : known
             self.text = jetStreamText(code, text)
         }
 

@@ -8,6 +8,10 @@ extension APIError {
     /// The stream has as many consumers as it may have.
     public static let consumerLimit = APIError(400, 10_026, "maximum consumers limit reached")
 
+    static func ackPendingLimit(_ limit: UInt64) -> APIError {
+        APIError(400, 10_121, "consumer max ack pending exceeds system limit of \(limit)")
+    }
+
     /// The consumer cannot be reset to the requested sequence.
     public static func invalidReset(_ reason: String) -> APIError {
         APIError(400, 10_204, "invalid reset: \(reason)")

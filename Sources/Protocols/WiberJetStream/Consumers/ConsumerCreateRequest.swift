@@ -50,7 +50,8 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
     /// Parses and checks a request.
     ///
     /// `stream`, `consumer` and `filter` come from the subject, and the last two may be empty.
-    /// `isDurable` tells whether a durable consumer with a given name exists.
+    /// `isDurable` tells whether a durable consumer with a given name exists. `ackPendingMax` is the
+    /// account's limit, which also lowers the default.
     public init(
         payload: [UInt8],
         endpoint: Endpoint,
@@ -58,6 +59,7 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         consumer: ByteString,
         filter: ByteString,
         topic: TopicConfiguration,
+        ackPendingMax: Int? = nil,
         isDurable: (ByteString) -> Bool = { _ in false }
     ) throws(APIError) {
         let envelope = try Envelope.table.decode(ConsumerRequests.bounded(payload))
@@ -73,7 +75,12 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         if envelope.isPedantic, let refusal = fields.pedanticRefusal(limits: topic.stream) {
             throw refusal
         }
+        let (isDefault, most) = (fields.ackPendingMax == 0, Int64(ackPendingMax ?? 0))
         fields.applyDefaults(limits: topic.stream)
+        if most > 0, fields.ackPendingMax > most {
+            guard isDefault else { throw .ackPendingLimit(UInt64(most)) }
+            fields.ackPendingMax = most
+        }
         if !envelope.isPedantic { fields.applyFlowControl() }
         configuration = try ConsumerRules.check(fields, topic: topic)
         action = envelope.action

@@ -172,11 +172,9 @@ struct ConsumerRules {
 
     private func checkStreamLimits() throws(APIError) {
         let ackPendingMax = topic.stream.consumerAckPendingMax
-        try require(
-            ackPendingMax == 0 || settings.ackPendingMax <= ackPendingMax,
-            10_121,
-            "consumer max ack pending exceeds system limit of \(ackPendingMax)"
-        )
+        guard ackPendingMax == 0 || settings.ackPendingMax <= ackPendingMax else {
+            throw .ackPendingLimit(ackPendingMax)
+        }
         let threshold = topic.stream.consumerInactiveThreshold
         try require(
             threshold == 0 || settings.inactiveThreshold <= threshold,

@@ -1,67 +1,6 @@
 public import WiberBase
 public import WiberJSON
 
-/// The totals of all streams, which `$JS.API.INFO` returns.
-public struct AccountInfo: Sendable {
-    private var used: (memory: UInt64, storage: UInt64) = (0, 0)
-    private var reserved: (memory: UInt64, storage: UInt64) = (0, 0)
-    private var streams: UInt64 = 0
-    private var consumers: UInt64 = 0
-    private let streamsMax: Int?
-    private let requests: (total: UInt64, errors: UInt64)
-
-    /// Creates the totals of no streams, with the number of requests that the node has answered.
-    public init(streamsMax: Int?, requests: UInt64, errors: UInt64) {
-        self.streamsMax = streamsMax
-        self.requests = (requests, errors)
-    }
-
-    /// Adds a stream with `bytes` of messages, which count once for each replica.
-    public mutating func add(_ topic: TopicConfiguration, bytes: UInt64, consumers: UInt64) {
-        func add(_ bytes: UInt64, to sum: inout UInt64) {
-            let limit = UInt64(Int64.max)
-            for _ in 0..<topic.replicas { sum = min(limit, sum + min(limit, bytes)) }
-        }
-        let bytesMax =
-            (topic.stream.discardsNew ? topic.quota.bytes : topic.retention.maxBytes) ?? 0
-        if topic.stream.isMemory {
-            add(bytes, to: &used.memory)
-            add(bytesMax, to: &reserved.memory)
-        } else {
-            add(bytes, to: &used.storage)
-            add(bytesMax, to: &reserved.storage)
-        }
-        streams += 1
-        self.consumers += consumers
-    }
-
-    /// Writes the fields into an object that the caller has opened.
-    public func write(domain: String, into json: inout JSONWriter) {
-        json.field("memory", used.memory)
-        json.field("storage", used.storage)
-        json.field("reserved_memory", reserved.memory)
-        json.field("reserved_storage", reserved.storage)
-        json.field("streams", streams)
-        json.field("consumers", consumers)
-        json.object("limits") { json in
-            json.field("max_memory", signed: -1)
-            json.field("max_storage", signed: -1)
-            json.field("max_streams", signed: Int64(streamsMax ?? -1))
-            json.field("max_consumers", signed: -1)
-            json.field("max_ack_pending", signed: -1)
-            json.field("memory_max_stream_bytes", signed: -1)
-            json.field("storage_max_stream_bytes", signed: -1)
-            json.field("max_bytes_required", false)
-        }
-        if !domain.isEmpty { json.field("domain", domain) }
-        json.object("api") { json in
-            json.field("level", APIResponse.level)
-            json.field("total", requests.total)
-            json.field("errors", requests.errors)
-        }
-    }
-}
-
 /// The parts of responses to stream and message requests.
 public enum StreamResponse {
     /// A change of a stream, which an advisory reports.

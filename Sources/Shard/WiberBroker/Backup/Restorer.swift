@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBackup
 import WiberBase
 import WiberCluster
@@ -24,6 +25,7 @@ final class Restorer: TopicComponent {
     private let groups: GroupTable
     private let consensus: RaftDriver
     private let commands: CommandRouter
+    private let quotas: AccountQuotas
     private let commits: CommitQueue
     private let consumerLog: ConsumerLog
     private let purger: Purger
@@ -53,6 +55,7 @@ final class Restorer: TopicComponent {
         groups = lower.replicas.groups
         consensus = lower.replicas.consensus
         commands = lower.cluster.commands
+        quotas = lower.cluster.quotas
         self.commits = commits
         self.consumerLog = consumerLog
         self.purger = purger
@@ -79,7 +82,9 @@ final class Restorer: TopicComponent {
         guard task.nextSequence == nil || consumerLog.mayAppend(slot) else {
             return commands.answer(origin, .notNow)
         }
-        if let text = refusal(of: task, slot) ?? refusal(ofConsumersIn: task, slot) {
+        if let text = refusal(of: task, slot) ?? refusal(ofConsumersIn: task, slot)
+            ?? refusal(ofSizeOf: task, slot)
+        {
             return purger.refuseAsLeader(origin, text, slot)
         }
         states[slot].importTask = task
@@ -197,10 +202,32 @@ final class Restorer: TopicComponent {
         if let error = piece.configurations.lazy.compactMap(\.refusalAsStored).first {
             return "A consumer in the backup is invalid: \(error.text).\(advice)"
         }
+        let ackPendingMax = quotas.limits(slot)?.ackPending ?? 0
+        guard quotas.admits(consumers: max(piece.configurations.count, present.count), slot),
+            ackPendingMax <= 0
+                || piece.configurations.allSatisfy({ $0.ackPendingMax <= ackPendingMax })
+        else {
+            return
+                "The backup's consumers exceed the account's max_consumers or max_ack_pending.\(advice)"
+        }
         // The sum would count a repeated block twice. The next block checks the new total.
         guard max(piece.memoryBytes, present.memoryBytes) <= shard.configuration.memory.consumers
         else { return "The backup's consumers need more than consumer_memory.\(advice)" }
         return nil
+    }
+
+    /// Returns an error message if the account has no space for a block's messages.
+    private func refusal(ofSizeOf task: ImportTask, _ slot: GroupSlot) -> String? {
+        guard !task.messages.isEmpty, let allowance = quotas.allowance(slot) else { return nil }
+        let (messages, bytes) = groups.withTopic(slot) { $0.importTotals }
+        let size = groups[slot].configuration.stream.size(
+            messages: messages &+ UInt64(task.messages.count),
+            bodies: task.messages.reduce(bytes) { $0 &+ UInt64($1.body.count) }
+        )
+        guard !allowance.admits(size: size) else { return nil }
+        shard.tenancy.noteRefusal(by: .storage, in: groups[slot].account)
+        return
+            "The backup exceeds the account's limit on storage. Free space, or raise max_disk or max_memory. Then restore it again."
     }
 
     /// Returns whether the log accepts another chunk now.

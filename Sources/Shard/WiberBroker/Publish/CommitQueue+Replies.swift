@@ -1,4 +1,5 @@
 import WiberBase
+import WiberClientProtocols
 import WiberPeerProtocol
 import WiberReplica
 import WiberTopic
@@ -9,6 +10,10 @@ extension CommitQueue {
     private static let idsUnavailableText =
         "The message ID could not be checked in time, because the node is reading or writing"
         + " its older IDs. The message was not stored. Try again, or raise dedup_memory."
+    private static let accountFullText =
+        NATSWriter.Refusal.accountFullText
+        + ": its topics have reached its limit on storage. The message was not stored. Purge messages, or raise max_disk or max_memory."
+
     private static let badSubjectText =
         "Nats-Expected-Last-Subject-Sequence-Subject must be a valid subject, and requires"
         + " Nats-Expected-Last-Subject-Sequence. At most \(TopicState.wildcardSubjectsMax)"
@@ -94,6 +99,7 @@ extension CommitQueue {
                 "Topic \(name) is being restored from a backup. The message was not stored."
                 + " Wait for `wiber restore` to finish, or run it again if it was interrupted."
             return .failed(.restoring, text, count: count)
+        case .accountFull: return .failed(.quota, Self.accountFullText, count: count)
         case .quotaOfMessages, .quotaOfBytes, .quotaOfSubject:
             return .failed(.quota, quotaText(result.outcome, slot), count: count)
         }

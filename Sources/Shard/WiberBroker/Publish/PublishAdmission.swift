@@ -26,6 +26,7 @@ final class PublishAdmission: TopicComponent {
     private let throttle: CatchUpThrottle
     private let meta: MetaStore
     private let topicSync: TopicSync
+    let quotas: AccountQuotas
     let commits: CommitQueue
     private let idle: IdleExpiry
     unowned var interest: (any InterestOracle)?
@@ -46,10 +47,14 @@ final class PublishAdmission: TopicComponent {
         let slot: GroupSlot
         let group: Group
         let rules: PublishRules
+        /// `nil` if the storage of the topic's account has no limit.
+        let allowance: StorageAllowance?
         /// The earliest timestamp for the next message.
         var now: Timestamp
         /// The timestamp of the last message that was added.
         var newest: Timestamp?
+        /// Whether the account had no space for the last message.
+        var isAccountFull = false
     }
 
     init(_ lower: BrokerDependencies, _ commits: CommitQueue, _ idle: IdleExpiry) {
@@ -63,6 +68,7 @@ final class PublishAdmission: TopicComponent {
         throttle = lower.repair.throttle
         meta = lower.cluster.meta
         topicSync = lower.cluster.topicSync
+        quotas = lower.cluster.quotas
         self.commits = commits
         self.idle = idle
         lastIDs = LastIDLoader(lower, commits)
@@ -160,12 +166,19 @@ final class PublishAdmission: TopicComponent {
 
     private func context(_ slot: GroupSlot, now: Timestamp) -> Context {
         let group = groups[slot]
-        return Context(slot: slot, group: group, rules: PublishRules(group.configuration), now: now)
+        return Context(
+            slot: slot,
+            group: group,
+            rules: PublishRules(group.configuration),
+            allowance: quotas.allowance(slot),
+            now: now
+        )
     }
 
     private func finish(_ context: Context) {
         shard.work.charge(steps: groups.subjectBudget.takeSteps())
         guard let newest = context.newest else { return }
+        if context.allowance != nil { quotas.didGrow(context.slot) }
         shard.clock.merge(LogicalTime(hlc: newest, lamport: 0))
         clocks.updatedClock(context.slot)
     }
@@ -326,6 +339,9 @@ final class PublishAdmission: TopicComponent {
         case .otherID(let last):
             let refusal = PublishRefusal(.idConflict, quoting: context.group.topic.lastID.utf8)
             outcomes.recordConflict(refusal, last: last)
+        case .refused where context.isAccountFull:
+            shard.tenancy.noteRefusal(by: .storage, in: context.group.account)
+            throw PublishRefusal(.accountFull)
         case .refused(let reason):
             if [.quotaOfBytes, .quotaOfMessages, .quotaOfSubject].contains(reason) {
                 counters.refusedQuota += 1
@@ -341,12 +357,26 @@ final class PublishAdmission: TopicComponent {
     @inline(__always)
     func add(
         _ body: MessageBody,
-        _ conditions: PublishConditions,
+        _ wanted: PublishConditions,
         _ key: PublishRun.Key,
         _ context: inout Context
     ) -> Admission? {
+        context.isAccountFull = false
         guard case .known(let earlier) = key.older else { return .refused(.idsUnavailable) }
         let (slot, now) = (context.slot, context.now)
+        var conditions = wanted
+        // Dead letters have an internal ID. They move messages that the account has already stored.
+        if let allowance = context.allowance, !wanted.isExempt,
+            !hasSpace(
+                length: body.encodedLength,
+                isPrivileged: body.internalID != nil,
+                within: allowance,
+                slot
+            )
+        {
+            // A condition that cannot hold stores nothing, but still lets a retry find its original.
+            (context.isAccountFull, conditions.lastSequence) = (true, .max)
+        }
         let previous =
             context.rules.republishes ? republisher.previousSequence(of: body, slot) : nil
         let admission = topics.update(slot) { topic -> Admission? in
@@ -362,6 +392,7 @@ final class PublishAdmission: TopicComponent {
                 conditions: conditions
             )
         }
+        if context.isAccountFull, case .conflict = admission { return .refused(.quotaOfBytes) }
         guard case .accepted(let sequence, let time) = admission else { return admission }
         context.newest = time
         if context.rules.rewrites || body.timer != nil {

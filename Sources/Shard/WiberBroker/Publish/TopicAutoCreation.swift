@@ -29,11 +29,14 @@ package final class TopicAutoCreation {
     private let meta: MetaStore
     private let readiness: Readiness
     private let placement: TopicPlacement
+    private let quotas: AccountQuotas
     private let controller: Controller
     private let publisher: Publisher
 
     /// The topics that are being created, by name.
     private var pendingTopics: [TopicName: PendingTopic] = [:]
+    /// The number of ``pendingTopics``.
+    private var budget: SharedBudget
 
     init(_ lower: BrokerDependencies, _ publisher: Publisher) {
         shard = lower.shard
@@ -43,8 +46,10 @@ package final class TopicAutoCreation {
         meta = lower.cluster.meta
         readiness = lower.cluster.readiness
         placement = lower.cluster.placement
+        quotas = lower.cluster.quotas
         controller = lower.cluster.controller
         self.publisher = publisher
+        budget = SharedBudget(limit: shard.limits.pendingTopics, shard.tenancy)
     }
 
     /// Requests a topic, and holds a publish until the topic exists.
@@ -65,10 +70,10 @@ package final class TopicAutoCreation {
                 + "Create it with `wiber topic add \(topic)`."
             return clients.fail(connection, ticket, .noTopic, text)
         }
-        if let text = placement.refusal(ofAnotherTopic: name) {
+        if let text = refusal(of: name, configuration) {
             return clients.fail(connection, ticket, .limit, text)
         }
-        guard pendingTopics[name] != nil || pendingTopics.count < shard.limits.pendingTopics else {
+        guard pendingTopics[name] != nil || budget.admits(1, in: name.account) else {
             return clients.fail(
                 connection,
                 ticket,
@@ -78,6 +83,7 @@ package final class TopicAutoCreation {
         }
         // Mutate the entry in place, to avoid copying all waiting publishes.
         if pendingTopics[name] == nil {
+            budget.charge(1, to: name.account)
             pendingTopics[name] = PendingTopic(
                 since: shard.now,
                 lastRequest: .zero,
@@ -105,6 +111,7 @@ package final class TopicAutoCreation {
     /// Queues the publishes that waited for a topic, in order.
     package func topicCreated(_ name: TopicName, _ slot: GroupSlot) {
         guard let pending = pendingTopics.removeValue(forKey: name) else { return }
+        budget.charge(-1, to: name.account)
         var batch = PublishBatch(order: shard.token(), since: shard.now)
         for (connection, ticket, bytes) in pending.publishes {
             bytes.withUnsafeBytes { raw in
@@ -127,9 +134,7 @@ package final class TopicAutoCreation {
             let failure: (code: ErrorCode, text: String)
             if publisher.refusesForFullDisk(GroupSlot.meta) {
                 failure = (.diskFull, publisher.fullDiskText(GroupSlot.meta))
-            } else if let text = placement.refusal(
-                ofAnotherTopic: name
-            ) {
+            } else if let text = refusal(of: name, pending.configuration) {
                 failure = (.limit, text)
             } else if shard.now.since(pending.since) > peers.leaderWait {
                 failure = (.noLeader, timeoutText)
@@ -138,6 +143,7 @@ package final class TopicAutoCreation {
                 continue
             }
             pendingTopics[name] = nil
+            budget.charge(-1, to: name.account)
             for (connection, ticket, _) in pending.publishes {
                 clients.fail(connection, ticket, failure.code, failure.text)
             }
@@ -156,15 +162,29 @@ package final class TopicAutoCreation {
                 || shard.now.since(pending.lastRequest) > .milliseconds(100)
         else { return }
 
-        // Capturing `name.>` would turn requests to services below that name into stored messages.
-        var implicit = TopicConfiguration(name, replicas: meta.defaultReplicas)
-        implicit.subjects = [name.name]
-        implicit.replicaGoal = .clusterDefault
         // A publish may arrive before the meta leader has created the configured topics.
         let topic =
             shard.configuration.topics.first { $0.qualifiedName == name } ?? pending.configuration
-            ?? implicit
+            ?? implicitTopic(name)
         if controller.requestTopic(topic) { pendingTopics[name]?.lastRequest = shard.now }
+    }
+
+    private func implicitTopic(_ name: TopicName) -> TopicConfiguration {
+        // Capturing `name.>` would turn requests to services below that name into stored messages.
+        var topic = TopicConfiguration(name, replicas: meta.defaultReplicas)
+        topic.subjects = [name.name]
+        topic.replicaGoal = .clusterDefault
+        return topic
+    }
+
+    /// The reason why the limits of the cluster or of the account forbid a new topic, or `nil`.
+    private func refusal(of name: TopicName, _ configuration: TopicConfiguration?) -> String? {
+        if let text = placement.refusal(ofAnotherTopic: name) { return text }
+        guard shard.tenancy.isEnabled,
+            let cause = quotas.refusal(ofImplicit: configuration ?? implicitTopic(name))
+        else { return nil }
+        shard.tenancy.noteRefusal(by: cause.limit, in: name.account)
+        return "Cannot create topic \(name.name). \(cause.text)"
     }
 
     private var timeoutText: String {

@@ -249,7 +249,11 @@ package final class TimerWriter: TopicComponent {
             let subject = rewriter.subject(of: own, slot)
             let headers = schedule.headers(from: template, subject: subject, next: next)
             return Rewrite(subject: schedule.target, headers: headers).apply(to: body) {
-                store($0, conditions, slot)
+                // A repeating schedule could fill any storage, so it skips its runs in a full account.
+                let isSkipped =
+                    next != nil && !schedule.rollsUp && !admission.hasSpace(for: $0, slot)
+                if isSkipped { shard.tenancy.noteRefusal(by: .storage, in: groups[slot].account) }
+                return isSkipped || store($0, conditions, slot)
             }
         }
     }

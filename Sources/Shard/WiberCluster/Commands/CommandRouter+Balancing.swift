@@ -77,12 +77,20 @@ extension CommandRouter {
         func hasLiveLeader(_ group: GroupID) -> Bool {
             groups.slotOfGroup[group].flatMap { groups[$0].leader }.map(peers.isUp) ?? false
         }
+        // The balancer would propose the missing replicas again and again.
+        func isMovable(_ group: GroupID) -> Bool {
+            guard shard.tenancy.isEnabled, var topic = meta.state.topic(group)?.configuration else {
+                return hasLiveLeader(group)
+            }
+            topic.replicas = topic.wantedReplicas(default: meta.defaultReplicas)
+            return hasLiveLeader(group) && quotas.refusal(of: topic) == nil
+        }
         let moving = meta.state.movingTopics.count { topic in
             hasLiveLeader(topic.group)
                 && topic.move.map { placement.canFinish($0, of: topic) } ?? false
         }
         let move =
-            moving < TopicPlacement.movesMax ? balancer.nextMove(isMovable: hasLiveLeader) : nil
+            moving < TopicPlacement.movesMax ? balancer.nextMove(isMovable: isMovable) : nil
         if moving == 0, move == nil, meta.isCurrent {
             return balanceLeaders(token, outcome: .balanced(shortTopics: balancer.shortTopicCount))
         }

@@ -30,6 +30,7 @@ package final class CommandRouter {
     let leadership: Leadership
     let placement: TopicPlacement
     let reports: TopicReports
+    let quotas: AccountQuotas
     private let barrier: ApplyBarrier
     unowned var delegate: (any ClusterDelegate)?
 
@@ -67,6 +68,7 @@ package final class CommandRouter {
         _ leadership: Leadership,
         _ placement: TopicPlacement,
         _ reports: TopicReports,
+        _ quotas: AccountQuotas,
         _ barrier: ApplyBarrier
     ) {
         shard = lower.shard
@@ -81,6 +83,7 @@ package final class CommandRouter {
         self.leadership = leadership
         self.placement = placement
         self.reports = reports
+        self.quotas = quotas
         self.barrier = barrier
     }
 
@@ -358,6 +361,10 @@ package final class CommandRouter {
         }
         if let text = meta.state.refusal(of: command) ?? refusal(ofNew: command) {
             return answer(origin, .refused, at: groups[slot].applied, text: text)
+        }
+        if let (account, cause) = quotas.refusal(of: command) {
+            shard.tenancy.noteRefusal(by: cause.limit, in: account)
+            return answer(origin, .refused, at: groups[slot].applied, text: cause.text)
         }
         guard command.level <= meta.state.level else {
             let text =

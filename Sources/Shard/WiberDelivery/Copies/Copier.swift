@@ -78,6 +78,8 @@ final class Copier: Job {
         }
 
         if position.next > .zero { status.sequence = position.next.previous }
+        super.init()
+        owner = groups[slot].account
     }
 
     // MARK: Events

@@ -95,6 +95,9 @@ final class CopyConsumers {
         var work = 0
         defer { topic.context.shard.work.charge(bytes: work) }
         guard topic.hasMemory, stream.consumersMax == 0 || topic.count < stream.consumersMax,
+            // A due message must reach its topic whatever the limits are.
+            stream.isDelayQueue
+                || topic.context.lower.cluster.quotas.admits(consumers: topic.count + 1, topic.slot),
             stream.retentionPolicy != .workQueue
                 || (try? WorkQueueRules.check(settings, besides: others, work: &work)) != nil
         else { return .consumerRefused }

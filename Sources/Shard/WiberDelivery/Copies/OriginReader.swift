@@ -52,6 +52,8 @@ final class OriginReader: Job {
         deadline = context.shard.now + OriginRequest.waitMax
         reply = OriginReply(request: request.request)
         reply.next = request.from
+        super.init()
+        owner = groups[slot].account
     }
 
     /// Ends the request without messages.

@@ -48,6 +48,8 @@ final class DeadLetterCourier: Job {
         self.topic = topic
         self.consumer = consumer
         self.lostCount = lostCount
+        super.init()
+        owner = topic.account
     }
 
     /// Why copies are not stored, or `nil` if there is no known reason.

@@ -73,6 +73,8 @@ final class DirectGet: Job {
         context = service.context
         groups = context.lower.replicas.groups
         original = (Array(message.subject), Array(message.payload))
+        super.init()
+        owner = group.account
     }
 
     /// Starts the request, or passes it to the leader if this replica cannot answer it now.
@@ -107,7 +109,7 @@ final class DirectGet: Job {
     func charge() -> Bool {
         let bytes =
             640 + reply.count + 2 * original.subject.count + patternBytes + (search?.byteCount ?? 0)
-        guard service.reserve(bytes - chargedBytes) else { return false }
+        guard service.reserve(bytes - chargedBytes, for: owner) else { return false }
         chargedBytes = bytes
         return true
     }
@@ -118,7 +120,7 @@ final class DirectGet: Job {
     /// Ends the request, with a status unless the last reply has been sent.
     func finish(_ status: DirectGetStatus?) {
         if let status { output.send(headers: status.headers, to: reply) }
-        _ = service.reserve(-chargedBytes)
+        _ = service.reserve(-chargedBytes, for: owner)
         (stage, search, unstarted, chargedBytes) = (.finished, nil, nil, 0)
         context.scheduler.cancel(self)
     }

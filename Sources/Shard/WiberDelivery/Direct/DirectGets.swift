@@ -20,7 +20,7 @@ package final class DirectGets {
 
     /// The requests that wait for a read index, by topic.
     private var queues: [GroupID: DirectGetQueue] = [:]
-    private var byteCount = 0
+    private var budget: SharedBudget
     /// The buffer in which the headers of each reply are built.
     var headers: [UInt8] = []
     /// The number of requests that this node has answered from its own replicas.
@@ -28,6 +28,7 @@ package final class DirectGets {
 
     init(_ context: DeliveryContext) {
         self.context = context
+        budget = SharedBudget(limit: Self.bytesMax, context.shard.tenancy)
         groups = context.lower.replicas.groups
         publisher = context.lower.broker.publisher
         topicSync = context.lower.cluster.topicSync
@@ -66,6 +67,7 @@ package final class DirectGets {
             )
             guard get.charge() else { return get.finish(.tooManyRequests) }
             let queue = queues[id] ?? DirectGetQueue(id, in: self)
+            queue.owner = get.owner
             queues[id] = queue
             queue.add(get)
         } catch {
@@ -76,16 +78,16 @@ package final class DirectGets {
     /// Forgets the queue of a topic, which is empty.
     func removeQueue(of group: GroupID) { queues[group] = nil }
 
-    /// Changes the memory in use, unless that would exceed the limit.
-    func reserve(_ bytes: Int) -> Bool {
-        guard byteCount + bytes <= Self.bytesMax else { return false }
-        byteCount += bytes
+    /// Changes the memory in use, unless that would exceed the limit or the account's share.
+    func reserve(_ bytes: Int, for account: AccountName) -> Bool {
+        guard budget.admits(bytes, in: account) else { return false }
+        budget.charge(bytes, to: account)
         return true
     }
 
     /// The current size and the limit of the requests in progress.
     package var queueLimits: [QueueLimit] {
-        [QueueLimit("bytes of direct gets", byteCount, limit: Self.bytesMax)]
+        [QueueLimit("bytes of direct gets", budget.used, limit: Self.bytesMax)]
     }
 
     var metrics: [Metric] {
@@ -98,7 +100,7 @@ package final class DirectGets {
             .gauge(
                 "wiber_direct_get_bytes",
                 "Memory used by direct gets in progress, in bytes.",
-                byteCount
+                budget.used
             ),
         ]
     }

@@ -50,6 +50,8 @@ final class BacklogSearch: Job {
         groups = context.lower.replicas.groups
         slot = filters.slot
         stage = isRecent ? .rangeIndexes : .new(until: context.shard.now + Self.indexWait)
+        super.init()
+        owner = filters.owner
     }
 
     /// The next message that the search needs.
@@ -78,7 +80,8 @@ final class BacklogSearch: Job {
         guard consumer.scanPosition != nil else { return filters.finish(self) }
         charge(indexSearch?.byteCount ?? 0)
         consumer.charge()
-        if consumer.isNew, !context.hasMemory, chargedBytes + consumer.memoryBytes > Self.smallBytes
+        if consumer.isNew, !context.hasMemory(in: owner),
+            chargedBytes + consumer.memoryBytes > Self.smallBytes
         {
             return filters.refuse(consumer)
         }
@@ -210,7 +213,7 @@ final class BacklogSearch: Job {
     }
 
     private func charge(_ bytes: Int) {
-        context.memoryBytes += bytes - chargedBytes
+        context.memory.charge(bytes - chargedBytes, to: owner)
         chargedBytes = bytes
     }
 }

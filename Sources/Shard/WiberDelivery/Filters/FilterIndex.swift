@@ -46,6 +46,8 @@ final class FilterIndex: Job {
         groups = context.lower.replicas.groups
         indexer = RangeIndexer(context, slot)
         table = SubjectTable(seed: groups.subjectBudget.seed)
+        super.init()
+        owner = topic.account
     }
 
     /// Adds a consumer with the filters that its definition has now.

@@ -47,6 +47,8 @@ final class Reaper: Job {
         self.topic = topic
         interest = isWorkQueue ? nil : InterestTable()
         checkedEnd = topic.horizon
+        super.init()
+        owner = topic.account
     }
 
     /// Whether deliveries must wait, because the log does not take the removals.

@@ -3,6 +3,8 @@ import WiberShardContext
 
 /// Work that the ``Scheduler`` runs when it is woken, or when its timer fires.
 package class Job {
+    /// The account whose turn the job uses.
+    var owner = AccountName.global
     fileprivate var isQueued = false
     fileprivate var isCongested = false
     fileprivate var timer = Instant.distantFuture
@@ -19,12 +21,14 @@ package class Job {
 ///
 /// A job without work costs nothing, and its timers do not keep its topic active. The jobs that
 /// were woken and those that continue long work get equal shares of a turn, so a short job never
-/// waits for a round of the long ones (decision 49).
+/// waits for a round of the long ones (decision 49). Within each kind, accounts take turns.
 final class Scheduler {
     private let shard: ShardContext
 
     /// The bytes that all jobs together may send or scan in one turn.
     private static let turnBytesMax = 4 << 20
+    /// The same while several accounts are active, whose clients wait for the end of each turn.
+    private static let contendedTurnBytesMax = 256 << 10
 
     private struct Timer: Comparable {
         let time: Instant
@@ -39,9 +43,9 @@ final class Scheduler {
         static func == (left: Self, right: Self) -> Bool { left.number == right.number }
     }
 
-    private var ready = RingBuffer<Job>()
+    private let ready = FairQueue<Job>()
     /// The jobs that continue long work.
-    private var continuing = RingBuffer<Job>()
+    private let continuing = FairQueue<Job>()
     /// The work of the woken jobs minus that of the continuing ones, while both kinds are waiting.
     private var imbalance = 0
     /// The jobs that continue in the next turn.
@@ -53,6 +57,7 @@ final class Scheduler {
     private var timerCount = 0
     private var nextTimerNumber: UInt64 = 0
     private var turnBytes = 0
+    private var turnBytesLimit = Scheduler.turnBytesMax
     private var inlineBytes = 0
     /// Whether a job is running, so that the work meter shows the work of all jobs.
     private var isRunning = false
@@ -61,7 +66,7 @@ final class Scheduler {
 
     /// Whether a job can run in this turn.
     var hasWork: Bool { !(ready.isEmpty && continuing.isEmpty) && hasBudget }
-    var hasBudget: Bool { turnBytes < Self.turnBytesMax && !(isRunning && shard.work.isExhausted) }
+    var hasBudget: Bool { turnBytes < turnBytesLimit && !(isRunning && shard.work.isExhausted) }
 
     /// Whether work for many consumers may still be done at once, while a message is handled.
     ///
@@ -78,7 +83,7 @@ final class Scheduler {
     func wake(_ job: Job) {
         guard !job.isQueued, !job.isCancelled else { return }
         job.isQueued = true
-        ready.append(job)
+        ready.append(job, for: job.owner)
     }
 
     /// Runs a job in the next turn, so that other work is not held up.
@@ -92,7 +97,7 @@ final class Scheduler {
     func requeue(_ job: Job) {
         guard !job.isQueued else { return }
         job.isQueued = true
-        continuing.append(job)
+        continuing.append(job, for: job.owner)
     }
 
     /// Runs a job when any connection becomes writable.
@@ -136,8 +141,10 @@ final class Scheduler {
     /// Wakes the jobs that are due, at the start of a turn's end.
     func beginTurn() {
         turnBytes = 0  // The pull requests that were served at once must not starve the jobs.
+        let isContended = shard.tenancy.isContended(at: shard.now)
+        turnBytesLimit = isContended ? Self.contendedTurnBytesMax : Self.turnBytesMax
         if !yielded.isEmpty {
-            for job in yielded { continuing.append(job) }
+            for job in yielded { continuing.append(job, for: job.owner) }
             yielded.removeAll(keepingCapacity: true)
         }
         while let timer = timers.first, timer.time <= shard.now {
@@ -162,7 +169,7 @@ final class Scheduler {
             if !job.isCancelled { job.run() }
             imbalance += isWoken ? shard.work.used - before : before - shard.work.used
         }
-        if !hasBudget { turnBytes = Self.turnBytesMax }
+        if !hasBudget { turnBytes = turnBytesLimit }
         isRunning = false
     }
 

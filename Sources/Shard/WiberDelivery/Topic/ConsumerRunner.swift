@@ -54,6 +54,7 @@ package final class ConsumerRunner: Job {
         host = RunnerHost(context, topic.slot, configuration)
         dispatcher = Dispatcher(stored, origin: origin, host)
         super.init()
+        owner = topic.account
         host.job = self
         startCourier(lostCount: stored.progress.deadLetterCounts.lost)
         measure(configuration)
@@ -319,7 +320,7 @@ package final class ConsumerRunner: Job {
         if isDeleted { dispatcher.close(host) }
         context.scheduler.cancel(self)
         if let courier { context.scheduler.cancel(courier) }
-        context.memoryBytes -= chargedBytes
+        context.memory.charge(-chargedBytes, to: owner)
         chargedBytes = 0
     }
 
@@ -358,7 +359,7 @@ package final class ConsumerRunner: Job {
     /// Updates the memory that is charged to the node's budget.
     func charge() {
         let bytes = memoryBytes
-        context.memoryBytes += bytes - chargedBytes
+        context.memory.charge(bytes - chargedBytes, to: owner)
         chargedBytes = bytes
     }
 }

@@ -30,6 +30,8 @@ final class CopySender: Job {
         peers = context.lower.transport.peers
         links = context.lower.transport.links
         group = context.lower.replicas.groups[slot]
+        super.init()
+        owner = group.account
     }
 
     func add(_ consumer: ConsumerRunner) { consumers[consumer.number] = consumer }

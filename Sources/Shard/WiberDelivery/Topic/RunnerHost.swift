@@ -59,7 +59,7 @@ final class RunnerHost: DispatchHost {
 
     var now: Instant { shard.now }
     var time: Timestamp { shard.clock.estimate }
-    var hasMemory: Bool { context.hasMemory }
+    var hasMemory: Bool { context.hasMemory(in: account) }
     var logTime: Timestamp { groups.withTopic(slot) { $0.lastTime } }
 
     var nextSequence: Sequence {

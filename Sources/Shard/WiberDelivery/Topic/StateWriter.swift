@@ -48,6 +48,8 @@ final class StateWriter: Job {
         consumerLog = context.lower.broker.consumerLog
         segmentSize = context.lower.storage.log.groups.segmentSize
         nextCheck = UInt64(segmentSize)
+        super.init()
+        owner = context.lower.replicas.groups[slot].account
     }
 
     // MARK: Changes

@@ -101,7 +101,7 @@ package final class TopicConsumers {
     }
 
     /// Whether the node has memory for another consumer.
-    package var hasMemory: Bool { context.hasMemory }
+    package var hasMemory: Bool { context.hasMemory(in: account) }
 
     /// The topic's next sequence, including the messages that are not committed yet.
     var horizon: Sequence { groups.withTopic(slot) { $0.admittedNextSequence } }

@@ -15,6 +15,7 @@ final class Gatekeeper {
 
     private let shard: ShardContext
     private let sessions: SessionTable
+    private let quotas: ClientQuotas
 
     /// The total input that all connections may have pipelined behind their credentials, in bytes.
     private static let pipelinedBytesMax = 8 << 20
@@ -59,9 +60,10 @@ final class Gatekeeper {
     private var pipelinedBytes = 0
     private var nextSweep = Instant.zero
 
-    init(_ lower: FrontendDependencies, _ sessions: SessionTable) {
+    init(_ lower: FrontendDependencies, _ sessions: SessionTable, _ quotas: ClientQuotas) {
         shard = lower.shard
         self.sessions = sessions
+        self.quotas = quotas
     }
 
     /// Whether a connection has yet to authenticate.
@@ -189,6 +191,11 @@ final class Gatekeeper {
         candidate.session.identity?.origin = origin
         candidate.session.assign(user)
         if candidate.greeting != nil { shard.emit(.setReading(connection, true)) }
+        guard quotas.admit(candidate.session) else {
+            let isNATS = candidate.input.withUnsafeBytes(NATSScanner.isNATS) != false
+            ClientQuotas.writeRefusal(isNATS: isNATS, into: &candidate.session.out)
+            return close(candidate.session, .accountConnections)
+        }
         if let user, let length = candidate.greeting?.commandLength, length > 0 {
             candidate.session.isProtocolUnknown = false
             candidate.input.removeFirst(length)

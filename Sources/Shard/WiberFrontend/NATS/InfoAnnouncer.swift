@@ -132,9 +132,9 @@ package final class InfoAnnouncer {
     func update(_ client: NATSClient) {
         guard needsUpdate(client) else { return }
         client.infoVersion = infoVersion
-        info(client.connection, client.address, on: client.session.port).write(
-            into: &client.output.tail
-        )
+        var info = info(client.connection, client.address, on: client.session.port)
+        info.payloadMax = client.session.limits.payloadMax(within: shard.limits.clients)
+        info.write(into: &client.output.tail)
         router.hub.touch(client)
     }
 

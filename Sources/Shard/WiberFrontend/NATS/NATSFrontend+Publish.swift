@@ -140,10 +140,20 @@ extension NATSFrontend {
             run.messages[0].payload.count <= sizeMax
         else { return 0 }
         let (pending, payloadMax) = (
-            client.acknowledgements.count, shard.limits.clients.payloadBytes
+            client.acknowledgements.count,
+            client.session.limits.payloadMax(within: shard.limits.clients)
         )
-        let countMax = min(Self.runMax.count, shard.limits.clients.requestsPerConnection - pending)
-        let bytesMax = min(Self.runMax.bytes, shard.limits.clients.publishBytesPerConnection / 8)
+        let tokens = client.session.share?.tokens(at: shard.now) ?? (messages: .max, bytes: .max)
+        let countMax = min(
+            Self.runMax.count,
+            shard.limits.clients.requestsPerConnection - pending,
+            tokens.messages
+        )
+        let bytesMax = min(
+            Self.runMax.bytes,
+            shard.limits.clients.publishBytesPerConnection / 8,
+            tokens.bytes
+        )
         let (window, hasHeaders) = (bytes.prefix(bytesMax), client.options.hasHeaders)
         let permit = client.session.permit
         // A permission to reply is used up by each message.
@@ -255,6 +265,7 @@ extension NATSFrontend {
 
     /// Counts a client's publishes; `bytes` is the size of their headers and payloads.
     private func didReceive(_ count: Int, bytes: Int, from client: NATSClient) {
+        client.session.share?.didPublish(count, size: bytes, at: shard.now)
         client.messagesIn &+= UInt64(count)
         sessions.counters.natsMessagesIn &+= UInt64(count)
         client.bytesIn &+= UInt64(bytes)

@@ -305,7 +305,8 @@ extension NATSFrontend {
         let fastBytes = client.acknowledgements.isEmpty ? 0 : client.batches?.fastBytes ?? 0
         return max(replyBytes, fastBytes) >= shard.limits.clients.publishBytesPerConnection
             || client.acknowledgements.count >= shard.limits.clients.requestsPerConnection
-            || replyBytes >= ClientMemory.allowance && sessions.clientMemory.throttlesPublishes
+            || replyBytes >= ClientMemory.allowance
+                && sessions.clientMemory.throttlesPublishes(of: client.session.ledger)
             || sessions.isCongested(client.session)
     }
 }

@@ -109,6 +109,9 @@ final class NATSFrontend {
     private func fail(_ client: NATSClient, _ failure: NATSFailure) {
         if let text = failure.text { NATSWriter.error(text, into: &client.output.tail) }
         if failure == .stale { sessions.counters.staleConnections += 1 }
+        if failure == .payload, client.session.limits.payloadBytes != nil {
+            shard.tenancy.noteRefusal(by: .payload, in: client.space.name)
+        }
         router.close(client, CloseReason(failure))
     }
 
@@ -178,20 +181,24 @@ final class NATSFrontend {
     /// Performs the complete operations in `bytes`, and returns the number of bytes consumed.
     private func perform(_ bytes: UnsafeRawBufferPointer, _ client: NATSClient) -> Int {
         var offset = 0
-        let payloadMax = shard.limits.clients.payloadBytes
+        let (session, start) = (client.session, shard.work.used)
+        defer { sessions.input.finish(session, since: start) }
+        let payloadMax = session.limits.payloadMax(within: shard.limits.clients)
         while offset < bytes.count, !client.isClosing, !client.isHeld {
             let rest = UnsafeRawBufferPointer(rebasing: bytes[offset...])
             let hasHeaders = client.options.hasHeaders
             switch NATSScanner.next(in: rest, takesHeaders: hasHeaders, payloadMax: payloadMax) {
             case .needMore: return offset
             case .operation(let operation, let consumed):
-                if topicSync.holdsRequests, case .publish = operation {
+                let isPublish = if case .publish = operation { true } else { false }
+                if topicSync.holdsRequests, isPublish {
                     // A topic that this node does not know yet may capture the subject.
                     hold(client)
                     return offset
                 }
-                if sessions.input.mustYield, !operation.isKeepAlive {
-                    sessions.input.yield(client.session)
+                if !operation.isKeepAlive,
+                    sessions.input.yields(session, isPublish: isPublish, since: start)
+                {
                     hold(client)
                     return offset
                 }
@@ -258,7 +265,10 @@ final class NATSFrontend {
         let sid = Array(request.sid)
         // If the sid is in use, nats-server keeps the old subscription and reports no error.
         guard client.subscriptions[sid] == nil else { return sendOK(to: client) }
-        guard client.subscriptions.count < shard.limits.clients.natsSubscriptionsPerConnection
+        let isAtOwnLimit = client.subscriptions.count >= client.session.limits.subscriptions ?? .max
+        if isAtOwnLimit { shard.tenancy.noteRefusal(by: .subscriptions, in: client.space.name) }
+        guard !isAtOwnLimit,
+            client.subscriptions.count < shard.limits.clients.natsSubscriptionsPerConnection
         else {
             return NATSWriter.error("maximum subscriptions exceeded", into: &client.output.tail)
         }
@@ -359,7 +369,9 @@ final class NATSFrontend {
     private func ping(_ client: NATSClient) {
         let (isFirst, interval) = (client.ping.isFirst, pingInterval(of: client.session))
         client.ping.next = shard.now + interval
-        if !isFirst, shard.now.since(client.lastHeard) < interval {
+        // The PONG of a throttled client would wait behind its publishes.
+        let isThrottled = client.session.hasYielded && client.session.share != nil
+        if isThrottled || !isFirst && shard.now.since(client.lastHeard) < interval {
             client.ping.unanswered = 0
             return
         }

@@ -19,6 +19,8 @@ extension NATSRouter {
     private static let waitingBytesMax = 64 << 20
     /// The size of queue group names from which a message can outgrow any pause of its publisher.
     private static let longNamesBytes = 4 << 10
+    /// The bytes that an account may add to congested links before its publishers pause.
+    private static let congestedBytesMax = 64 << 10
 
     /// How well core messages reach a node, which is congested while it has asked for a pause.
     func reach(ofPeer peerIndex: PeerIndex) -> Peer.Reach {
@@ -114,7 +116,13 @@ extension NATSRouter {
             hub.routes[peerIndex].isPlain = false
             hub.routes[peerIndex].queues.removeAll()
             if reach(ofPeer: peerIndex) == .congested {
-                if let sender { stall(sender) }
+                if let sender {
+                    let size = run.reduce(0) {
+                        $0 + $1.subject.count + $1.payload.count + ($1.headers?.count ?? 0)
+                            + ($1.reply?.count ?? 0) + 32
+                    }
+                    stall(sender, afterSending: size)
+                }
                 hitCongestedLink = true
             }
         }
@@ -325,6 +333,18 @@ extension NATSRouter {
         if !client.isHeld { shard.emit(.setReading(client.connection, false)) }
     }
 
+    /// Pauses a client that has sent to a congested link, unless its account has added only little.
+    ///
+    /// Otherwise the account that fills a link would pause the publishers of all others.
+    private func stall(_ client: NATSClient, afterSending bytes: Int) {
+        guard shard.tenancy.hasTenants, let share = client.session.share else {
+            return stall(client)
+        }
+        let earlier = share.congestion.period == congestionPeriod ? share.congestion.bytes : 0
+        share.congestion = (congestionPeriod, earlier + bytes)
+        if earlier + bytes > Self.congestedBytesMax { stall(client) }
+    }
+
     /// Pauses reading from a text-protocol client in the same way.
     func stall(_ connection: ConnectionID) {
         guard sessions[connection]?.isStalled == false else { return }
@@ -334,7 +354,7 @@ extension NATSRouter {
 
     /// Pauses a client if any peer link is congested, because interest changes go to every node.
     func stallIfLinksAreFull(_ client: NATSClient) {
-        if !areLinksWritable { stall(client) }
+        if !areLinksWritable { stall(client, afterSending: 1 << 10) }
     }
 
     /// Resumes the stalled clients, unless a peer link or `client_memory` still requires the pause.
@@ -342,7 +362,9 @@ extension NATSRouter {
         guard !hub.stalled.isEmpty || !hub.stalledSessions.isEmpty, areLinksWritable,
             !hub.hasPostponedOutput
         else { return }
-        guard !sessions.clientMemory.pausesPublishers(at: shard.now) else { return }
+        congestionPeriod += 1
+        let memory = sessions.clientMemory
+        guard shard.tenancy.hasTenants || !memory.pausesPublishers(at: shard.now) else { return }
         for connection in hub.stalledSessions {
             sessions[connection]?.isStalled = false
             clients.touch(connection)
@@ -354,6 +376,10 @@ extension NATSRouter {
             let flow = FrameFlow.client(client.connection)
             if peers.contains(where: { $0.health == .alive && $0.holds(flow) }) {
                 hub.stalled.append(client)  // Its next message would wait behind its large one.
+                continue
+            }
+            if memory.pausesPublishers(in: client.session.share, at: shard.now) {
+                hub.stalled.append(client)
                 continue
             }
             client.isStalled = false

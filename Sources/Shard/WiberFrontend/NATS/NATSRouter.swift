@@ -19,6 +19,8 @@ package final class NATSRouter {
     var hub: NATSHub
     let postponed: PostponedMessages
     let tracer: MessageTracer
+    /// Advances whenever stalled clients find the peer links writable again.
+    var congestionPeriod: UInt64 = 0
     /// Follows the imports; it is set before any event.
     unowned var bridge: AccountBridge?
     private let groups: GroupTable
@@ -333,7 +335,11 @@ package final class NATSRouter {
     func limitBacklog(of client: NATSClient, from sender: NATSClient?) {
         if client.isOutputPostponed, let sender { stall(sender) }
         if client.unwritableSince != nil, let sender,
-            sessions.clientMemory.beginsPause(for: client.session.ledger, at: shard.now)
+            sessions.clientMemory.beginsPause(
+                of: sender.session.ledger,
+                for: client.session.ledger,
+                at: shard.now
+            )
         {
             stall(sender)
         }

@@ -14,15 +14,18 @@ final class PostponedMessages {
 
     private let shard: ShardContext
     private let memory: ClientMemory
-    private var waiting = RingBuffer<(encoded: [UInt8], storedHops: UInt8?, deadline: Instant)>()
+    private let waiting = FairQueue<
+        (encoded: [UInt8], account: AccountName, storedHops: UInt8?, deadline: Instant)
+    >()
     /// The number of waiting messages for each subject, whose later messages must not overtake them.
     private var counts: [Interest: Int] = [:]
-    private var byteCount = 0
+    private var budget: SharedBudget
     private(set) var droppedCount: UInt64 = 0
 
     init(_ shard: ShardContext, _ memory: ClientMemory) {
         self.shard = shard
         self.memory = memory
+        budget = SharedBudget(limit: memory.limit / 8, shard.tenancy)
     }
 
     var isEmpty: Bool { waiting.isEmpty }
@@ -41,22 +44,23 @@ final class PostponedMessages {
     ) {
         var routed = RoutedMessage(message: message, in: account, isPlain: true, queues: [])
         routed.target = target
-        guard isEmpty || byteCount + routed.encodedLength <= memory.limit / 8 else { return drop() }
+        budget.limit = memory.limit / 8
+        guard isEmpty || budget.admits(routed.encodedLength, in: account) else { return drop() }
         var encoded: [UInt8] = []
         routed.encode(into: &encoded)
         shard.work.charge(bytes: encoded.count + 4 * WorkMeter.step)
-        waiting.append((encoded, storedHops, shard.now + Self.waitMax))
+        waiting.append((encoded, account, storedHops, shard.now + Self.waitMax), for: account)
         counts[Interest(subject: Array(target), queue: nil, account: account), default: 0] += 1
-        charge(encoded.count + Self.overhead)
+        charge(encoded.count + Self.overhead, to: account)
     }
 
-    /// Passes the oldest message to `send`, unless it has waited too long.
+    /// Passes the oldest message of the next account to `send`, unless it has waited too long.
     func popFirst(
         _ send: (NATSPublish, _ target: UnsafeRawBufferPointer, AccountName, _ storedHops: UInt8?)
             -> Void
     ) {
-        guard let (encoded, storedHops, deadline) = waiting.popFirst() else { return }
-        charge(-encoded.count - Self.overhead)
+        guard let (encoded, account, storedHops, deadline) = waiting.popFirst() else { return }
+        charge(-encoded.count - Self.overhead, to: account)
         shard.work.charge(steps: 4)
         encoded.withUnsafeBytes { bytes in
             var reader = ByteReader(bytes)
@@ -72,8 +76,8 @@ final class PostponedMessages {
         }
     }
 
-    private func charge(_ bytes: Int) {
-        byteCount += bytes
+    private func charge(_ bytes: Int, to account: AccountName) {
+        budget.charge(bytes, to: account)
         memory.chargeShared(bytes)
     }
 

@@ -11,6 +11,10 @@ import WiberShardContext
 package final class ClientMemory {
     /// A client is never throttled, and an HTTP body is never counted, below this many bytes.
     static let allowance = 64 << 10
+    /// The publishes of one account that may be in flight while several are active, in bytes.
+    ///
+    /// All topics share the WAL and the peer links, so the other accounts wait for these bytes.
+    private static let contendedPublishBytes = 512 << 10
 
     /// The budget, in bytes.
     var limit: Int
@@ -31,11 +35,15 @@ package final class ClientMemory {
     private var recentPeak = 0
     private var releasesLeft = 0
     private var pauseEnd = Instant.zero
+    /// The number of accounts that have a connection.
+    private var accountCount = 0
     private let budgets: BudgetMonitor
+    private let shard: ShardContext
 
-    init(limit: Int, _ budgets: BudgetMonitor) {
+    init(limit: Int, _ shard: ShardContext) {
         self.limit = limit
-        self.budgets = budgets
+        self.shard = shard
+        budgets = shard.budgets
     }
 
     /// The bytes in use.
@@ -47,8 +55,19 @@ package final class ClientMemory {
 
     var isExceeded: Bool { used > limit }
 
-    /// Whether publishers must wait for their acknowledgements before they send more.
-    var throttlesPublishes: Bool { publishBytes > limit / 2 }
+    /// Whether a publisher must wait for its acknowledgements before it sends more.
+    func throttlesPublishes(of ledger: MemoryLedger) -> Bool {
+        guard let own = ledger.share?.memory.publishes else { return publishBytes > limit / 2 }
+        return publishBytes > limit / 2 && own > equalShare(of: limit / 2)
+            || own > Self.contendedPublishBytes && shard.tenancy.isContended(at: shard.now)
+    }
+
+    private func equalShare(of bytes: Int) -> Int { bytes / max(1, accountCount) }
+
+    /// Whether a client's account holds more than its share of `bytes`, or no accounts share them.
+    private func isOverShare(_ ledger: MemoryLedger, of bytes: Int) -> Bool {
+        accountCount < 2 || ledger.share?.memory.held ?? .max > equalShare(of: bytes)
+    }
 
     /// Whether further text-protocol subscribers must wait for the next turn.
     var throttlesDelivery: Bool { deliveredBytes > min(limit / 8, 16 << 20) }
@@ -62,14 +81,23 @@ package final class ClientMemory {
     ///
     /// It must if half of the budget is used and the subscriber still reads. Otherwise a burst
     /// would disconnect subscribers that are only slower than the publisher.
-    func beginsPause(for subscriber: MemoryLedger, at now: Instant) -> Bool {
-        guard used > limit / 2, subscriber.isReading(at: now) else { return false }
+    func beginsPause(
+        of publisher: MemoryLedger,
+        for subscriber: MemoryLedger,
+        at now: Instant
+    ) -> Bool {
+        guard used > limit / 2, subscriber.isReading(at: now),
+            isOverShare(subscriber, of: limit / 4)
+        else { return false }
         pauseEnd = now + .milliseconds(100)
+        publisher.share?.pauseEnd = pauseEnd
         return true
     }
 
-    /// Whether a pause of ``beginsPause(for:at:)`` continues.
-    func pausesPublishers(at now: Instant) -> Bool { now < pauseEnd && used > limit / 2 }
+    /// Whether a pause of ``beginsPause(of:for:at:)`` continues, in one account or else in any.
+    func pausesPublishers(in share: AccountShare? = nil, at now: Instant) -> Bool {
+        now < share?.pauseEnd ?? pauseEnd && used > limit / 2
+    }
 
     // MARK: Accounting
 
@@ -81,6 +109,19 @@ package final class ClientMemory {
         recentPeak = max(recentPeak, used)
     }
 
+    /// Moves a ledger to an account, or out of its account.
+    func assign(_ ledger: MemoryLedger, to share: AccountShare?) {
+        if let old = ledger.share {
+            old.sessionCount -= 1
+            if old.sessionCount == 0 { accountCount -= 1 }
+        }
+        if let share {
+            if share.sessionCount == 0 { accountCount += 1 }
+            share.sessionCount += 1
+        }
+        charge(ledger) { $0.share = share }
+    }
+
     /// Removes the ledger of a connection that has ended.
     func close(_ ledger: MemoryLedger) { add(ledger, times: -1) }
 
@@ -88,6 +129,9 @@ package final class ClientMemory {
         ownBytes += sign * ledger.ownBytes
         historyBytes += sign * ledger.usage.history
         publishBytes += sign * ledger.usage.publishes
+        guard let share = ledger.share else { return }
+        share.memory.held += sign * ledger.byteCount
+        share.memory.publishes += sign * ledger.usage.publishes
     }
 
     /// Counts a new shared payload, or a released one if `bytes` is negative.
@@ -120,19 +164,22 @@ package final class ClientMemory {
     ///
     /// They free an eighth of the budget beyond the excess, so that the next search is far off.
     func victims(among sessions: [ConnectionID: Session], at now: Instant) -> [Session] {
-        let ranked = sessions.values.filter { $0.ledger.byteCount > 0 }
+        var ranked = sessions.values.filter { $0.ledger.byteCount > 0 }
             .map { (badness: $0.ledger.badness(at: now), session: $0) }
             .sorted { one, other in
                 guard one.badness == other.badness else { return one.badness > other.badness }
                 return one.session.connection.rawValue > other.session.connection.rawValue
             }
+        if shard.tenancy.hasTenants { ranked = Self.largestAccountFirst(ranked) }
         var excess = used - limit
         var margin = limit / 8
         var victims: [Session] = []
         for (badness, session) in ranked {
             // Do not disconnect a client that is much better than the worst only to gain the
             // margin.
-            guard excess > 0 || margin > 0 && badness * 4 >= ranked[0].badness else { break }
+            let isAsBad =
+                badness * 4 >= ranked[0].badness && session.account == ranked[0].session.account
+            guard excess > 0 || margin > 0 && isAsBad else { break }
             victims.append(session)
             margin -= max(0, session.ledger.byteCount - max(0, excess))
             excess -= session.ledger.byteCount
@@ -142,13 +189,29 @@ package final class ClientMemory {
         return victims
     }
 
+    private typealias Candidate = (badness: Double, session: Session)
+
+    /// Reorders clients, so that each is the worst one of the account that then holds the most.
+    private static func largestAccountFirst(_ ranked: [Candidate]) -> [Candidate] {
+        var totals: [AccountName: Int] = [:]
+        var remaining = [Int](repeating: 0, count: ranked.count)
+        for index in ranked.indices.reversed() {
+            let session = ranked[index].session
+            remaining[index] = (totals[session.account] ?? 0) + session.ledger.byteCount
+            totals[session.account] = remaining[index]
+        }
+        return ranked.indices.sorted { (remaining[$1], $0) < (remaining[$0], $1) }.map {
+            ranked[$0]
+        }
+    }
+
     /// Whether a client that a message is being copied for must be disconnected now; counts it if so.
     ///
     /// It must if the budget is exceeded by a quarter, and the client uses more than an equal share.
     /// A smaller excess waits for the end of the turn, when the worst clients can be chosen.
     func shedsAtOnce(_ ledger: MemoryLedger, among clients: Int) -> Bool {
         guard used + discardedBytes > limit + limit / 4,
-            ledger.usage.output > limit / max(1, clients)
+            ledger.usage.output > limit / max(1, clients), isOverShare(ledger, of: limit)
         else {
             return false
         }

@@ -16,6 +16,8 @@ package enum CloseReason: String {
     case authenticationTimeout = "Authentication Timeout"
     case lameDuck = "Server Shutdown"
     case connections = "Maximum Connections Exceeded"
+    case accountConnections = "Maximum Account Connections Exceeded"
+    case subscriptions = "Maximum Subscriptions Exceeded"
 
     /// The status in a WebSocket's close frame (RFC 6455 §7.4.1), as nats-server chooses it.
     package var webSocketStatus: UInt16 {
@@ -24,7 +26,7 @@ package enum CloseReason: String {
         case .stale, .lameDuck: 1_001
         case .parseError, .protocolViolation, .clientProtocol: 1_002
         case .pendingBytes, .writeDeadline, .clientMemory, .controlLine, .authentication,
-            .authenticationTimeout, .connections:
+            .authenticationTimeout, .connections, .accountConnections, .subscriptions:
             1_008
         case .payload: 1_009
         }

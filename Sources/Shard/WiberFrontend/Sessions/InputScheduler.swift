@@ -5,43 +5,132 @@ import WiberShardContext
 ///
 /// A client that yields keeps its input, and waits behind the others that have yielded. They have a
 /// budget of their own, so new input neither starves them nor waits for them.
+///
+/// Accounts take turns before their clients do. While several are active, each gets only a slice of
+/// the budget, which keeps turns short. A client also waits here for its account's rate limit
+/// (decision 73).
 final class InputScheduler {
     /// The number of waiting clients that can use a full share in one turn.
     private static let sharesPerTurn = 8
+    /// The number of accounts that can use a full slice in one turn.
+    private static let slicesPerTurn = 64
+    /// Throttled clients wait this much longer than necessary, so that they send several messages.
+    private static let throttleSlack = Instant.Span.milliseconds(1)
 
+    private let shard: ShardContext
     private let work: WorkMeter
-    private var waiting = RingBuffer<Session>()
+    private let waiting = FairQueue<Session>()
     /// The reading of the meter at which the current client must yield.
     @exclusivity(unchecked) private var limit: Int
+    /// Advances twice in a turn, so that an account has a slice for new input and one for old.
+    private var round: UInt64 = 1
+    /// The accounts with clients that wait for the rate limit.
+    private var throttled: [AccountShare] = []
+    /// The throttled client whose turn it is.
+    private var resumed: Session?
+    /// The time at which a throttled client can continue.
+    private(set) var nextDeadline = Instant.distantFuture
 
-    init(_ work: WorkMeter) {
-        self.work = work
+    init(_ shard: ShardContext) {
+        self.shard = shard
+        work = shard.work
         limit = work.budget
     }
 
-    /// Whether the current client's next operation must wait for a later turn.
-    var mustYield: Bool { work.used >= limit }
-
     var hasWaiting: Bool { !waiting.isEmpty }
 
-    /// Puts a client, whose input the caller pauses, at the end of the line.
-    func yield(_ session: Session) {
-        guard !session.hasYielded else { return }
-        session.hasYielded = true
-        waiting.append(session)
+    /// Returns whether a client's next operation must wait, and then puts the client in line.
+    ///
+    /// The caller pauses the client's input. `start` is the reading of the meter at which it began
+    /// with this input, and which it passes to ``finish(_:since:)`` afterwards.
+    @inline(__always)
+    func yields(_ session: Session, isPublish: Bool, since start: Int) -> Bool {
+        if let share = session.share {
+            shard.tenancy.noteWork(for: share.name, at: shard.now)
+            if isPublish,
+                shard.now < share.readyAt || !share.throttled.isEmpty && resumed !== session
+            {
+                throttle(session, share)
+                return true
+            }
+            if work.used - start >= slice(of: share) {
+                yield(session)
+                return true
+            }
+        }
+        guard work.used >= limit else { return false }
+        yield(session)
+        return true
+    }
+
+    /// Charges a client's account for the work since the meter read `start`.
+    func finish(_ session: Session, since start: Int) {
+        guard let share = session.share else { return }
+        share.work = (round, (share.work.round == round ? share.work.used : 0) + work.used - start)
     }
 
     /// Calls `resume` for the first waiting clients, as far as the budget allows.
     func resumeWaiting(_ resume: (Session) -> Void) {
-        guard hasWaiting else { return }
+        round += 1
+        defer { round += 1 }
+        guard hasWaiting || nextDeadline <= shard.now else { return }
         work.perform(.waitingClients) {
+            if nextDeadline <= shard.now { resumeThrottled(resume) }
             for _ in 0..<waiting.count {
-                guard !work.isExhausted, let session = waiting.popFirst() else { break }
-                session.hasYielded = false
-                limit = work.used + max(1, work.budget / Self.sharesPerTurn)
-                resume(session)
+                guard !work.isExhausted,
+                    let session = waiting.popFirst(where: { ($0.share.map(slice) ?? .max) > 0 })
+                else { break }
+                run(session, resume)
             }
         }
         limit = work.budget
+    }
+
+    /// Checks the throttled clients in this turn, because the limits may have been raised.
+    func ratesChanged() { if !throttled.isEmpty { nextDeadline = shard.now } }
+
+    /// The work that an account may still do in this round.
+    private func slice(of share: AccountShare) -> Int {
+        guard shard.tenancy.isContended(at: shard.now) else { return .max }
+        return max(1, work.budget / Self.slicesPerTurn)
+            - (share.work.round == round ? share.work.used : 0)
+    }
+
+    private func yield(_ session: Session) {
+        guard !session.hasYielded else { return }
+        session.hasYielded = true
+        waiting.append(session, for: session.account)
+    }
+
+    private func throttle(_ session: Session, _ share: AccountShare) {
+        guard !session.hasYielded else { return }
+        session.hasYielded = true
+        share.throttled.append(session)
+        share.throttleCount += 1
+        if !share.isListed { throttled.append(share) }
+        share.isListed = true
+        nextDeadline = min(nextDeadline, share.readyAt + Self.throttleSlack)
+    }
+
+    private func resumeThrottled(_ resume: (Session) -> Void) {
+        for share in throttled {
+            for _ in 0..<share.throttled.count {
+                guard share.readyAt <= shard.now, slice(of: share) > 0, !work.isExhausted,
+                    let session = share.throttled.popFirst()
+                else { break }
+                resumed = session
+                run(session, resume)
+            }
+        }
+        resumed = nil
+        for share in throttled { share.isListed = !share.throttled.isEmpty }
+        throttled.removeAll { !$0.isListed }
+        nextDeadline = throttled.map { $0.readyAt + Self.throttleSlack }.min() ?? .distantFuture
+    }
+
+    private func run(_ session: Session, _ resume: (Session) -> Void) {
+        session.hasYielded = false
+        limit = work.used + max(1, work.budget / Self.sharesPerTurn)
+        resume(session)
     }
 }

@@ -18,6 +18,10 @@ struct ClientUsage {
 
 /// One client's share of the ``ClientMemory``, and how long the client has been stalled.
 final class MemoryLedger {
+    /// The client's account, which only ``ClientMemory/assign(_:to:)`` changes.
+    ///
+    /// It skips the dynamic exclusivity check, because it is never passed `inout`.
+    @exclusivity(unchecked) var share: AccountShare?
     private(set) var usage = ClientUsage()
     /// Output that the host could not write to the socket yet, in bytes.
     private var backlog = (own: 0, shared: 0)

@@ -45,6 +45,8 @@ final class Session {
     var account = AccountName.global
     /// `nil` if the client may use every subject.
     private(set) var permit: Permit?
+    /// The limits of the account and the user.
+    var limits = SessionLimits()
     /// The topics of the text subscriptions, including the proxied ones.
     var subscribedTopics: Set<GroupID> = []
 
@@ -67,10 +69,9 @@ final class Session {
     var readToken: UInt64?
 
     /// The name in the last publish, cached with its slot to save a lookup.
-    var lastTopicName: [UInt8] = []
-    var lastTopicSlot: GroupSlot?
-    /// The cache is valid while this equals the group table's `topicsVersion`.
-    var lastTopicVersion: UInt64 = 0
+    ///
+    /// The cache is valid while `version` equals the group table's `topicsVersion`.
+    var lastTopic: (name: [UInt8], slot: GroupSlot?, version: UInt64) = ([], nil, 0)
     /// The missing topic that was last published to, so that its creation is audited once.
     var lastCreatedTopic: [UInt8] = []
 
@@ -106,6 +107,9 @@ final class Session {
         lastHeard = now
     }
 
+    /// The resources of the connection's account; `nil` if no account has limits or neighbors.
+    var share: AccountShare? { ledger.share }
+
     /// Gives the connection a user, or none, and that user's permissions.
     func assign(_ user: User?) {
         identity?.user = user
@@ -123,7 +127,8 @@ final class Session {
             || channel.replies.requestCount >= limits.requestsPerConnection
             || channel.replies.byteCount >= limits.publishBytesPerConnection
             || out.count >= 4 << 20
-            || channel.replies.memoryBytes >= ClientMemory.allowance && memory.throttlesPublishes
+            || channel.replies.memoryBytes >= ClientMemory.allowance
+                && memory.throttlesPublishes(of: ledger)
     }
 
     /// Measures a text-protocol client; `proxyBytes` is the buffered input of its proxied reads.

@@ -24,10 +24,10 @@ package final class SessionTable {
         shard = lower.shard
         clients = lower.transport.clients
         accessLog = AccessLog(shard)
-        input = InputScheduler(shard.work)
+        input = InputScheduler(shard)
         spaces = AccountSpaces(shard, seed: seed)
         policy = shard.configuration.access
-        clientMemory = ClientMemory(limit: shard.limits.clients.memoryBytes, shard.budgets)
+        clientMemory = ClientMemory(limit: shard.limits.clients.memoryBytes, shard)
         large = LargeMessages(shard, lower.transport.peers, clientMemory)
     }
 

@@ -90,17 +90,21 @@ final class LineFrontend {
 
     /// Handles the complete lines in `bytes`, and returns the number of bytes consumed.
     private func parse(_ connection: ConnectionID, _ bytes: UnsafeRawBufferPointer) -> Int {
-        guard var scanner = sessions[connection]?.scanner else { return bytes.count }
-        var offset = 0
+        guard let client = sessions[connection] else { return bytes.count }
+        var (scanner, offset) = (client.scanner, 0)
+        let (start, payloadMax) = (
+            shard.work.used, client.limits.payloadMax(within: shard.limits.clients)
+        )
+        defer { sessions.input.finish(client, since: start) }
         loop: while offset < bytes.count {
             let rest = UnsafeRawBufferPointer(rebasing: bytes[offset...])
-            switch scanner.next(in: rest, payloadMax: shard.limits.clients.payloadBytes) {
+            switch scanner.next(in: rest, payloadMax: payloadMax) {
             case .needMore: break loop
             case .skipped(let consumed): offset += consumed
             case .request(let request, let consumed):
                 if mustWait(request, connection) { break loop }
-                if sessions.input.mustYield, let session = sessions[connection] {
-                    sessions.input.yield(session)
+                let isPublish = if case .publish = request { true } else { false }
+                if sessions.input.yields(client, isPublish: isPublish, since: start) {
                     setReading(connection, false)
                     break loop
                 }
@@ -111,6 +115,9 @@ final class LineFrontend {
                 offset += consumed
                 shard.work.charge(formatted: error.text.utf8.count)
                 sessions.counters.badRequests += 1
+                if error.code == .tooLong, client.limits.payloadBytes != nil {
+                    shard.tenancy.noteRefusal(by: .payload, in: client.account)
+                }
                 sessions.reply(connection, error: error.code, error.text)
                 // Any web page can make a browser send a POST, so its body must not run as
                 // commands.
@@ -157,6 +164,8 @@ final class LineFrontend {
     private func setReading(_ connection: ConnectionID, _ isReading: Bool) {
         guard sessions[connection]?.isReading != isReading else { return }
         sessions[connection]?.isReading = isReading
+        // A wait for the rate limit does not count against an incomplete line.
+        if sessions[connection]?.share != nil { sessions[connection]?.lastHeard = shard.now }
         sessions.counters.readingPauses += isReading ? 0 : 1
         shard.emit(.setReading(connection, isReading))
     }

@@ -77,7 +77,9 @@ final class LineRequests {
         case .authenticate:
             sessions.reply(connection, Array("OK authentication is not required\r\n".utf8))
         case .ping: sessions.reply(connection, Array("PONG\r\n".utf8))
-        case .publish(let publish): handle(publish, connection)
+        case .publish(let publish):
+            session.share?.didPublish(1, size: publish.payload.count, at: shard.now)
+            handle(publish, connection)
         case .subscribe(let topic, let options): handleSubscribe(topic, options, connection)
         case .unsubscribe(let topic): handleUnsubscribe(topic, connection)
         case .history(let topic, let from, let limit):
@@ -178,15 +180,13 @@ final class LineRequests {
         _ connection: ConnectionID
     ) -> GroupSlot? {
         guard let session = sessions[connection] else { return nil }
-        if session.lastTopicVersion == groups.topicsVersion,
-            session.lastTopicName.elementsEqual(name)
+        if session.lastTopic.version == groups.topicsVersion,
+            session.lastTopic.name.elementsEqual(name)
         {
-            return session.lastTopicSlot
+            return session.lastTopic.slot
         }
         guard let slot = slot(named: name, for: connection) else { return nil }
-        sessions[connection]?.lastTopicName = Array(name)
-        sessions[connection]?.lastTopicSlot = slot
-        sessions[connection]?.lastTopicVersion = groups.topicsVersion
+        session.lastTopic = (Array(name), slot, groups.topicsVersion)
         return slot
     }
 
@@ -244,16 +244,9 @@ final class LineRequests {
     /// Checks the connection's subscription limit, and fails the request if it is reached.
     private func admitSubscription(_ connection: ConnectionID, at ticket: UInt64) -> Bool {
         guard let session = sessions[connection] else { return false }
-        let limit = shard.limits.clients.subscriptionsPerConnection
-        guard
-            session.subscriptions.count + subscriptions.waiting.count(of: connection)
-                < limit
-        else {
-            let text = "A connection can subscribe to at most \(limit) topics. UNSUB one first."
-            clients.fail(connection, ticket, .limit, text)
-            return false
-        }
-        return true
+        guard let text = subscriptions.refusal(ofAnotherOf: session) else { return true }
+        clients.fail(connection, ticket, .limit, text)
+        return false
     }
 
     private func handleUnsubscribe(_ topic: UnsafeRawBufferPointer, _ connection: ConnectionID) {

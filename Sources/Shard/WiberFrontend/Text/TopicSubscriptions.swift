@@ -45,6 +45,23 @@ package final class TopicSubscriptions: TopicComponent {
 
     // MARK: Subscribing
 
+    /// The subscriptions of a text-protocol client, including the proxied and the waiting ones.
+    func count(of session: Session) -> Int {
+        session.subscribedTopics.count + waiting.count(of: session.connection)
+    }
+
+    /// The error for a client that has reached its limit on subscriptions, or `nil`.
+    func refusal(ofAnotherOf session: Session) -> String? {
+        var limit = shard.limits.clients.subscriptionsPerConnection
+        if let own = session.limits.subscriptions, count(of: session) >= own {
+            shard.tenancy.noteRefusal(by: .subscriptions, in: session.account)
+            limit = own
+        } else if session.subscriptions.count + waiting.count(of: session.connection) < limit {
+            return nil
+        }
+        return "A connection can subscribe to at most \(limit) topics. UNSUB one first."
+    }
+
     /// The connections on this node that are subscribed to a topic.
     package func subscribers(_ slot: GroupSlot) -> [ConnectionID] { states[slot].subscribers }
 

@@ -1,5 +1,7 @@
+import WiberAuth
 import WiberBase
 import WiberBroker
+import WiberCluster
 import WiberConsumer
 import WiberDelivery
 import WiberJSON
@@ -16,6 +18,7 @@ final class ConsumerAPI {
     private let groups: GroupTable
     private let service: ConsumerService
     private let messages: MessageReader
+    private let quotas: AccountQuotas
     private let responder: Responder
     private let describer: StreamDescriber
 
@@ -28,6 +31,7 @@ final class ConsumerAPI {
         groups = lower.replicas.groups
         service = lower.consumers
         messages = lower.broker.messages
+        quotas = lower.cluster.quotas
         self.responder = responder
         describer = StreamDescriber(lower)
     }
@@ -92,6 +96,7 @@ final class ConsumerAPI {
             consumer: request.consumer,
             filter: request.filter,
             topic: groups[slot].configuration,
+            ackPendingMax: quotas.limits(slot)?.ackPending,
             isDurable: { topic[$0]?.definition.configuration.isDurable == true }
         )
         // Validation has compared each filter with all others.
@@ -133,7 +138,8 @@ final class ConsumerAPI {
             throw APIError(400, 10_003, "a delay queue has no consumers: consume from its topic")
         }
         let most = groups[slot].configuration.stream.consumersMax
-        guard most == 0 || topic.count < most else { throw .consumerLimit }
+        guard most == 0 || topic.count < most, quotas.admits(consumers: topic.count + 1, slot)
+        else { throw .consumerLimit }
         try checkWorkQueue(configuration, topic, slot)
         guard topic.hasMemory else { throw .consumerMemoryFull }
         let (start, latestBefore) =

@@ -153,7 +153,7 @@ final class Redriver {
     }
 
     private func remove(_ sequence: Sequence, _ page: Page) {
-        queue.submit { [commands] token in
+        queue.submit(for: page.request.account) { [commands] token in
             commands.begin(token, TopicCommand.remove(sequence).encoded, page.group)
         } completion: { [unowned self] outcome in
             let problem = "Dead letter \(sequence) was sent back, but could not be deleted"

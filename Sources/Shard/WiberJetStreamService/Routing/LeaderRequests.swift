@@ -37,6 +37,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
     }
 
     private final class Queue {
+        let account: AccountName
         var requests = RingBuffer<Waiting>()
         /// The number of first requests that arrived before a successful confirmation began.
         var confirmedCount = 0
@@ -44,13 +45,15 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         var confirmingCount: Int?
         /// Whether the queue is in `yielded`.
         var hasYielded = false
+
+        init(_ account: AccountName) { self.account = account }
     }
 
     /// The requests that wait, by slot.
     private var queues: [GroupSlot: Queue] = [:]
-    private var waitingBytes = 0
+    private var budget: SharedBudget
     /// The queues with ready requests for which a turn had no budget, next first.
-    private var yielded = RingBuffer<(slot: GroupSlot, queue: Queue)>()
+    private let yielded = FairQueue<(slot: GroupSlot, queue: Queue)>()
 
     init(
         _ lower: JetStreamDependencies,
@@ -64,6 +67,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         publisher = lower.broker.publisher
         consumers = lower.consumers
         output = lower.output
+        budget = SharedBudget(limit: Self.waitingBytesMax, shard.tenancy)
         self.responder = responder
         self.streamAPI = streamAPI
         self.consumerAPI = consumerAPI
@@ -83,7 +87,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
             guard request.reply != nil else { return }
         }
         let stored = StoredRequest(request)
-        guard waitingBytes + stored.byteCount <= Self.waitingBytesMax else {
+        guard budget.admits(stored.byteCount, in: groups[slot].account) else {
             return responder.refuse(
                 request,
                 subject.endpoint,
@@ -92,8 +96,8 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
                 or: .leadershipChange
             )
         }
-        waitingBytes += stored.byteCount
-        let queue = queues[slot] ?? Queue()
+        let queue = queues[slot] ?? Queue(groups[slot].account)
+        budget.charge(stored.byteCount, to: queue.account)
         queues[slot] = queue
         let horizon = groups.withTopic(slot) { $0.admittedNextSequence }
         let fence = consumers[slot]?.logRemovals() ?? .zero
@@ -155,7 +159,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         while queue.confirmedCount > 0, let first = queue.requests.first, isReady(first, slot) {
             guard !shard.work.isExhausted else {
                 queue.hasYielded = true
-                return yielded.append((slot, queue))
+                return yielded.append((slot, queue), for: queue.account)
             }
             popFirst(queue, slot)
             shard.work.charge(steps: 32)
@@ -215,7 +219,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
     }
 
     private func popFirst(_ queue: Queue, _ slot: GroupSlot) {
-        waitingBytes -= queue.requests.popFirst()?.request.byteCount ?? 0
+        budget.charge(-(queue.requests.popFirst()?.request.byteCount ?? 0), to: queue.account)
         queue.confirmedCount = max(0, queue.confirmedCount - 1)
         queue.confirmingCount = queue.confirmingCount.map { max(0, $0 - 1) }
         if queue.requests.isEmpty { queues[slot] = nil }
@@ -308,7 +312,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
     }
 
     var queueLimits: [QueueLimit] {
-        [QueueLimit("bytes of requests on the leader", waitingBytes, limit: Self.waitingBytesMax)]
+        [QueueLimit("bytes of requests on the leader", budget.used, limit: Self.waitingBytesMax)]
     }
 }
 

@@ -81,7 +81,12 @@ final class SnapshotReceiver: TopicComponent {
         if sessions.count == Self.sessionsMax {
             sessions.removeAll { if case .failed = $0.stage { true } else { false } }
         }
-        guard sessions.count < Self.sessionsMax else { throw .tooManyRequests }
+        let (own, free) = (
+            sessions.count { $0.account == request.account }, Self.sessionsMax - sessions.count
+        )
+        guard free > 0, shard.tenancy.isFair(own: own + 1, free: free - 1) else {
+            throw .tooManyRequests
+        }
         let session = RestoreSession(
             id: UniqueID(high: shard.random.next(), low: shard.random.next() | 1),
             topic: request.topic,
@@ -111,7 +116,8 @@ final class SnapshotReceiver: TopicComponent {
                 do throws(APIError) { _ = try plan(topic) } catch {
                     return refuse(session, request, error)
                 }
-                return refuse(session, request, failure.map(APIError.restoreFailed) ?? .unavailable)
+                let error = planner.limitError(for: command) ?? failure.map(APIError.restoreFailed)
+                return refuse(session, request, error ?? .unavailable)
             }
             let limits = SnapshotDecoder.Limits(
                 payload: shard.limits.clients.payloadBytes,

@@ -17,6 +17,7 @@ final class CommandThrottle {
     }
 
     private struct Command {
+        let account: AccountName
         let deadline: Instant
         let start: (_ token: UInt64) -> Void
         let completion: (Outcome) -> Void
@@ -28,19 +29,34 @@ final class CommandThrottle {
     private static let waitMax = Instant.Span.seconds(10)
 
     private let shard: ShardContext
-    private var waiting = RingBuffer<Command>()
+    private let waiting = FairQueue<Command>()
+    /// The number of waiting commands.
+    private var budget: SharedBudget
     private var runningCount = 0
     /// Whether ``startWaiting()`` is on the stack, which a command that ends at once reenters.
     private var isStarting = false
 
-    init(_ lower: JetStreamDependencies) { shard = lower.shard }
+    init(_ lower: JetStreamDependencies) {
+        shard = lower.shard
+        budget = SharedBudget(limit: Self.waitingMax, shard.tenancy)
+    }
 
     /// Calls `start` with the token of an admin command, and `completion` once that has ended.
-    func submit(start: @escaping (_ token: UInt64) -> Void, completion: @escaping (Outcome) -> Void)
-    {
-        guard waiting.count < Self.waitingMax else { return completion(.failed(.tooManyRequests)) }
+    func submit(
+        for account: AccountName,
+        start: @escaping (_ token: UInt64) -> Void,
+        completion: @escaping (Outcome) -> Void
+    ) {
+        guard budget.admits(1, in: account) else { return completion(.failed(.tooManyRequests)) }
+        budget.charge(1, to: account)
         waiting.append(
-            Command(deadline: shard.now + Self.waitMax, start: start, completion: completion)
+            Command(
+                account: account,
+                deadline: shard.now + Self.waitMax,
+                start: start,
+                completion: completion
+            ),
+            for: account
         )
         startWaiting()
     }
@@ -54,6 +70,7 @@ final class CommandThrottle {
         isStarting = true
         defer { isStarting = false }
         while runningCount < Self.runningMax, let command = waiting.popFirst() {
+            budget.charge(-1, to: command.account)
             guard shard.now < command.deadline else {
                 command.completion(.failed(.unavailable))
                 continue

@@ -34,7 +34,7 @@ final class LeaderStepDown {
         // Like nats-server, report success if no other replica exists.
         guard groups[slot].hasOtherVoters else { return succeed(request) }
         let (group, target) = (groups[slot].id, try successor(query.placement, slot))
-        queue.submit { [commands] token in
+        queue.submit(for: request.account) { [commands] token in
             commands.transfer(token, group, to: target)
         } completion: { [unowned self] outcome in
             switch outcome {

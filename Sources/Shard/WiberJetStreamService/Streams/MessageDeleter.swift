@@ -147,7 +147,7 @@ final class MessageDeleter {
         refused: @escaping (String) -> APIError
     ) {
         let group = groups[slot].id
-        queue.submit { [commands] token in
+        queue.submit(for: request.account) { [commands] token in
             commands.begin(token, command.encoded, group)
         } completion: { [groups, responder] outcome in
             switch outcome {

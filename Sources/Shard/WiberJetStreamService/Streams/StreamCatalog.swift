@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 import WiberCluster
 import WiberJSON
@@ -15,6 +16,7 @@ final class StreamCatalog {
     private let shard: ShardContext
     private let groups: GroupTable
     private let lookups: TopicLookups
+    private let quotas: AccountQuotas
     private let responder: Responder
     private let describer: StreamDescriber
 
@@ -22,19 +24,20 @@ final class StreamCatalog {
         shard = lower.shard
         groups = lower.replicas.groups
         lookups = lower.cluster.lookups
+        quotas = lower.cluster.quotas
         self.responder = responder
         self.describer = describer
     }
 
     func describeAccount(_ request: APIRequest) {
         respond(to: request) { [unowned self] json in
-            let counts = responder.counts[request.account] ?? (0, 0)
-            var account = AccountInfo(
-                streamsMax: shard.limits.clients.topics,
-                requests: counts.total,
-                errors: counts.errors
+            shard.work.charge(steps: 8 * groups.count)
+            let account = AccountInfo(
+                usage: quotas.usage(of: request.account),
+                limits: shard.accounts[request.account]?.jetStream ?? JetStreamLimits(),
+                topicsMax: shard.limits.clients.topics,
+                requests: responder.counts[request.account] ?? (0, 0)
             )
-            for slot in topicSlots(of: request.account) { describer.add(slot, to: &account) }
             account.write(domain: shard.configuration.jetStream.domain, into: &json)
         }
     }

@@ -64,17 +64,6 @@ struct StreamDescriber {
         return info
     }
 
-    /// Adds a stream to the account's totals.
-    func add(_ slot: GroupSlot, to account: inout AccountInfo) {
-        let (group, report) = (groups[slot], reports.current(slot))
-        account.add(
-            group.configuration,
-            bytes: usesReplica(group, besides: report)
-                ? group.topic.countedBytes : report?.bytes ?? 0,
-            consumers: UInt64(report?.consumers ?? 0)
-        )
-    }
-
     func write(_ info: StreamInfo, into json: inout JSONWriter) {
         info.write(
             domain: shard.configuration.jetStream.domain,

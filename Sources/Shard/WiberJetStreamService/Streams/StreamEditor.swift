@@ -38,7 +38,7 @@ final class StreamEditor {
     private let queue: CommandThrottle
 
     /// The total size of the jobs in progress.
-    private var byteCount = 0
+    private var budget: SharedBudget
 
     init(
         _ lower: JetStreamDependencies,
@@ -54,20 +54,21 @@ final class StreamEditor {
         self.describer = describer
         planner = StreamPlanner(lower)
         self.queue = queue
+        budget = SharedBudget(limit: Self.bytesMax, shard.tenancy)
     }
 
     var queueLimits: [QueueLimit] {
-        [QueueLimit("bytes of stream changes", byteCount, limit: Self.bytesMax)]
+        [QueueLimit("bytes of stream changes", budget.used, limit: Self.bytesMax)]
     }
 
     func begin(_ request: APIRequest, _ payload: [UInt8]) throws(APIError) {
-        guard byteCount + payload.count <= Self.bytesMax else { throw .tooManyRequests }
+        guard budget.admits(payload.count, in: request.account) else { throw .tooManyRequests }
         let job = Job(
             request: request,
             byteCount: payload.count,
             change: try change(request, payload)
         )
-        byteCount += job.byteCount
+        budget.charge(job.byteCount, to: request.account)
         advance(job, isCurrent: false)
     }
 
@@ -110,11 +111,12 @@ final class StreamEditor {
         if let refusal = job.refusal,
             refusal.command == step.command || job.refusalCount > Self.refusalsMax
         {
-            return fail(job, Self.error(refusal.text, job.change))
+            let error = planner.limitError(for: step.command)
+            return fail(job, error ?? Self.error(refusal.text, job.change))
         }
         // A move has no precondition that the meta leader could check.
         if case .move = step.command, !isCurrent { return refresh(job) }
-        queue.submit { [commands] token in
+        queue.submit(for: job.request.account) { [commands] token in
             commands.begin(token, step.command)
         } completion: { [unowned self] outcome in
             finish(step, of: job, outcome)
@@ -160,7 +162,7 @@ final class StreamEditor {
     // MARK: Responding
 
     private func fail(_ job: Job, _ error: APIError) {
-        byteCount -= job.byteCount
+        budget.charge(-job.byteCount, to: job.request.account)
         responder.fail(job.request, error)
     }
 
@@ -185,7 +187,7 @@ final class StreamEditor {
             announce(.delete, request.topic)
         case .removePeer: responder.respond(to: request) { $0.field("success", true) }
         }
-        byteCount -= job.byteCount
+        budget.charge(-job.byteCount, to: job.request.account)
     }
 
     private func announce(_ action: StreamResponse.Action, _ stream: TopicName) {

@@ -30,6 +30,7 @@ struct StreamPlanner {
     private let groups: GroupTable
     private let meta: MetaStore
     private let placement: TopicPlacement
+    private let quotas: AccountQuotas
 
     init(_ lower: JetStreamDependencies) {
         shard = lower.shard
@@ -37,6 +38,7 @@ struct StreamPlanner {
         groups = lower.replicas.groups
         meta = lower.cluster.meta
         placement = lower.cluster.placement
+        quotas = lower.cluster.quotas
     }
 
     /// Returns the next step, or `nil` if the stream already is as the request wants it.
@@ -52,6 +54,11 @@ struct StreamPlanner {
         case (.delete, let record?): return Step(command: .deleteTopic(record.group))
         case (.removePeer(let name), let record?): return try remove(name, from: record)
         }
+    }
+
+    /// The error for a command that the meta leader has refused, if a limit of the account explains it.
+    func limitError(for command: MetaCommand) -> APIError? {
+        quotas.refusal(of: command).map { APIError($0.cause) }
     }
 
     private func create(
@@ -89,6 +96,8 @@ struct StreamPlanner {
         }
         let count = new.replicas
         if count != old.replicas || new.placement != old.placement { try checkPlacement(of: new) }
+        // The first step must not take effect if the second one would be refused.
+        if count != old.replicas, let refusal = quotas.refusal(of: new) { throw APIError(refusal) }
         new.replicas = old.replicas
         new.inheritSubjects(of: old)
         guard new != old else { return resize(record, to: count) }

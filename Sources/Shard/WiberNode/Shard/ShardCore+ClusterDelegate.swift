@@ -6,6 +6,7 @@ import WiberFrontend
 extension ShardCore: ClusterDelegate {
     package func linkOpened(to peerIndex: PeerIndex) {
         frontend.router.sendInterest(to: peerIndex)
+        frontend.quotas.sendCounts(to: peerIndex)
         cluster.reports.resendAll()
         frontend.announcer.nodesChanged()
     }

@@ -61,6 +61,7 @@ extension ShardCore: TransportDelegate {
         case .topicUse(let group): broker.idle.noteUse(of: group)
         case .catchUpOffer(let offer): repair.fetcher.receive(offer, from: node)
         case .interest(let changes): frontend.router.receiveInterest(changes, from: node)
+        case .connectionCounts(let counts): frontend.quotas.receive(counts, from: node)
         case .consumerCopies(let copies): consumers.receive(copies)
         case .originRequest(let request): copies.receive(request, from: node)
         case .originReply(let reply): copies.receive(reply)
@@ -101,6 +102,7 @@ extension ShardCore: TransportDelegate {
         copies.linkEnded(node)
         transport.tunnels.linkEnded(node)
         frontend.router.forgetInterest(of: node)
+        frontend.quotas.forgetCounts(of: node)
     }
 
     package func linksDropped(_ peerIndex: PeerIndex) {
@@ -109,6 +111,7 @@ extension ShardCore: TransportDelegate {
         copies.linkEnded(transport.peers[peerIndex].id)
         transport.tunnels.linkEnded(transport.peers[peerIndex].id)
         frontend.router.forgetPeer(peerIndex)
+        frontend.quotas.forgetCounts(of: transport.peers[peerIndex].id)
     }
 
     package func peerLeft(_ node: NodeID) {

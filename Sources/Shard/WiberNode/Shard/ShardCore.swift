@@ -249,7 +249,7 @@ public final class ShardCore {
         let network = min(transport.detector.nextHeartbeat, transport.links.nextDial)
         return min(
             min(network, shard.nextSweep, consumers.nextDeadline),
-            min(replicas.consensus.nextDeadline, storage.log.closingBatchAt)
+            min(replicas.consensus.nextDeadline, storage.log.closingBatchAt, frontend.nextDeadline)
         )
     }
 

@@ -202,7 +202,7 @@ final class NodeStatus {
             cluster.metrics,
             repair.metrics, replicas.metrics,
             transport.metrics, storage.metrics, turns.metrics,
-            shard.budgets.metrics(of: lower.budgetUses),
+            shard.budgets.metrics(of: lower.budgetUses), shard.tenancy.metrics,
         ]
         return layers.flatMap { $0 } + topicMetrics() + healthMetrics()
     }

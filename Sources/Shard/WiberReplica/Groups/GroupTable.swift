@@ -61,8 +61,8 @@ package final class GroupTable {
         peers = lower.transport.peers
         let memory = shard.configuration.memory
         dedupBudget = DedupBudget(limit: memory.ids, seed: seed)
-        subjectBudget = SubjectBudget(limit: memory.subjects, seed: seed)
-        deadlineBudget = DeadlineBudget(limit: memory.timesToLive)
+        subjectBudget = SubjectBudget(limit: memory.subjects, seed: seed, shard.tenancy)
+        deadlineBudget = DeadlineBudget(limit: memory.timesToLive, shard.tenancy)
     }
 
     // MARK: Groups

@@ -100,7 +100,7 @@ extension TopicState {
             deadlines?.timers.shed()
         }
         let bytes = deadlines?.byteCount ?? 0
-        deadlineBudget.change(from: deadlineBytes, to: bytes)
+        deadlineBudget.change(by: bytes - deadlineBytes, in: configuration.account)
         deadlineBytes = bytes
     }
 

@@ -28,6 +28,7 @@ struct TopicSubjects {
     private var isExpected = false
     private var isRestoring = false
     private let budget: SubjectBudget
+    private let account: AccountName
     /// The bytes charged to the budget.
     private var chargedBytes = 0
     /// The subject number below which the sweep continues.
@@ -39,6 +40,7 @@ struct TopicSubjects {
 
     init(_ configuration: TopicConfiguration, budget: SubjectBudget) {
         self.budget = budget
+        account = configuration.account
         name = Array((configuration.ownSubject ?? configuration.name).utf8)
         configure(configuration)
     }
@@ -80,7 +82,7 @@ struct TopicSubjects {
 
     /// Whether the message's subject is already indexed or fits the budget.
     func hasSpace(for body: MessageBody) -> Bool {
-        budget.used < budget.limit || number(of: body) != nil
+        budget.hasSpace(in: account) || number(of: body) != nil
     }
 
     /// Updates the budget, and drops the index if it is over budget and no limit depends on it.
@@ -103,7 +105,7 @@ struct TopicSubjects {
     }
 
     private mutating func charge(_ bytes: Int) {
-        budget.change(from: chargedBytes, to: bytes)
+        budget.change(from: chargedBytes, to: bytes, in: account)
         chargedBytes = bytes
     }
 

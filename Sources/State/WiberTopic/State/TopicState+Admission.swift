@@ -136,7 +136,7 @@ extension TopicState {
     func refusalForMemory(_ body: MessageBody) -> AdmissionRefusal? {
         guard hasSpace(for: body) else { return .subjectMemoryFull }
         let needsSpace = body.timeToLive != nil && !configuration.stream.isDelayQueue
-        return !needsSpace || deadlineBudget.hasSpace ? nil : .deadlineMemoryFull
+        return !needsSpace || deadlineBudget.fits(configuration) ? nil : .deadlineMemoryFull
     }
 
     /// The refusal for a body that the chunk format cannot hold.

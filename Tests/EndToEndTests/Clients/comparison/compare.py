@@ -4,6 +4,7 @@ A full run takes about 25 minutes, half of them in the rows long-*. To measure i
 with --rows, and then pass the saved files to --render.
 Set WIBER_BINARY to measure an existing binary. The exit status is 1 if a row failed to run.
 `./dev bench all` adds the other benchmarks of docs/benchmarks.md.
+`./dev bench neighbors` measures one account while another floods the cluster.
 """
 
 import argparse

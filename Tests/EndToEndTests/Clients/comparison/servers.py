@@ -68,12 +68,13 @@ def free_ports():
 class Connection(contextlib.AbstractContextManager):
     """A NATS connection with one subscription, for replies."""
 
-    def __init__(self, port, timeout=PATIENCE, is_secure=False):
+    def __init__(self, port, timeout=PATIENCE, is_secure=False, user=None):
         self.socket = socket.create_connection(("127.0.0.1", port), timeout)
         greeting = {"verbose": False, "headers": True, "no_responders": True}
         if is_secure:
             self.start_tls()
-            greeting |= {"user": "admin", "pass": PASSWORD}
+        if user or is_secure:
+            greeting |= {"user": user or "admin", "pass": PASSWORD}
         self.input = self.socket.makefile("rb")
         self.inbox = f"_INBOX.{random.getrandbits(64):x}"
         self.send(f"CONNECT {json.dumps(greeting)}", f"SUB {self.inbox} 1", "PING")
@@ -109,11 +110,13 @@ class Connection(contextlib.AbstractContextManager):
 class Cluster(contextlib.AbstractContextManager):
     """The nodes of `server`, which is "wiber", "nats" or "nats-sync".
 
-    A secure cluster has users, and TLS for its clients.
+    A secure cluster has users, and TLS for its clients. Each of the `accounts` gets a user of the same name, and
+    requests are sent as `user`.
     """
 
-    def __init__(self, server, nodes, directory, is_secure=False, max_payload=None):
+    def __init__(self, server, nodes, directory, is_secure=False, max_payload=None, accounts=None):
         self.nodes, self.is_secure = nodes, is_secure
+        self.user = next(iter(accounts)) if accounts else None
         self.folder = Path(tempfile.mkdtemp(prefix=f"{server}-", dir=directory))
         self.numbers = itertools.count()
         self.processes = []
@@ -124,6 +127,11 @@ class Cluster(contextlib.AbstractContextManager):
             shared = self.secure_settings() if is_secure else {}
             if max_payload:
                 shared["max_payload"] = max_payload
+            if accounts:
+                shared["accounts"] = {
+                    name: {"users": [{"user": name, "password": PASSWORD}], "jetstream": True} | settings
+                    for name, settings in accounts.items()
+                }
             if server == "wiber":
                 self.start_wiber(ports, shared)
             else:
@@ -187,7 +195,7 @@ class Cluster(contextlib.AbstractContextManager):
     def ask(self, requests, timeout=PATIENCE):
         """Sends pairs of a subject and a body, 50 at a time, and returns the replies in any order."""
         replies = []
-        with Connection(self.port, timeout, self.is_secure) as connection:
+        with Connection(self.port, timeout, self.is_secure, self.user) as connection:
             for index, (subject, body) in enumerate(requests):
                 if index >= 50:
                     replies.append(connection.reply())

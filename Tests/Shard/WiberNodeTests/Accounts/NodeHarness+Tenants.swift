@@ -1,6 +1,7 @@
 import Testing
 import WiberAuth
 import WiberBase
+import WiberNode
 import WiberShardContext
 
 /// Clusters with the accounts `A`, `B` and `C`, each of which has a user of the same name.
@@ -71,6 +72,14 @@ extension NodeHarness {
         let block = "NATS/1.0\r\n\(header)\r\n\r\n"
         let sizes = "\(block.utf8.count) \(block.utf8.count + body.utf8.count)"
         return say(client, "HPUB \(subject) _INBOX.x \(sizes)\r\n\(block)\(body)")
+    }
+
+    /// The number of requests that a node has refused because of a limit of an account.
+    func refusals(by limit: String, in account: String, at nodeIndex: Int = 0) -> Int {
+        let series = machines[nodeIndex].core?.metrics().first {
+            $0.name == "wiber_account_refusals_total" && $0.labels.map(\.1) == [account, limit]
+        }
+        return Int(series?.value ?? 0)
     }
 
     /// Creates a stream in the client's account, and waits for its leader.

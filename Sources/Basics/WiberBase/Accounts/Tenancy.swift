@@ -1,0 +1,56 @@
+/// The facts that all components need to share a node between accounts (decision 73).
+package final class Tenancy {
+    /// A limit that has refused a request, whose raw value is its label in the metrics.
+    package enum Limit: String {
+        case connections, subscriptions, payload, storage, topics, consumers
+        /// The account's share of a bounded queue.
+        case share
+    }
+
+    /// How long an account counts as active after its last operation.
+    private static let activeSpan = Instant.Span.seconds(1)
+    /// An account may use this many times as much of a budget as remains free.
+    private static let usePerFree = 3
+
+    /// Whether there are accounts besides the global one and the system account.
+    ///
+    /// It skips the dynamic exclusivity check, because it is never passed `inout`.
+    @exclusivity(unchecked) package private(set) var hasTenants = false
+    /// Whether there are tenants, or the global account has limits.
+    @exclusivity(unchecked) package private(set) var isEnabled = false
+    private var latest = (account: AccountName.global, until: Instant.zero)
+    private var contendedUntil = Instant.zero
+    /// The numbers of refused requests, for the metrics.
+    package private(set) var refusals: [AccountName: [Limit: UInt64]] = [:]
+
+    package init() {}
+
+    /// Follows a change of the accounts.
+    package func reload(hasTenants: Bool, hasGlobalLimits: Bool) {
+        self.hasTenants = hasTenants
+        isEnabled = hasTenants || hasGlobalLimits
+    }
+
+    /// Records that the node does work for an account.
+    package func noteWork(for account: AccountName, at now: Instant) {
+        guard hasTenants else { return }
+        if now < latest.until, account != latest.account { contendedUntil = now + Self.activeSpan }
+        latest = (account, now + Self.activeSpan)
+    }
+
+    /// Whether the node has recently worked for several accounts, so that turns must be short.
+    package func isContended(at now: Instant) -> Bool { hasTenants && now < contendedUntil }
+
+    /// Whether an account may have `own` of a budget, if `free` of it then remains.
+    ///
+    /// One account thus stops at three quarters, and any number of accounts leave something for
+    /// the next one.
+    package func isFair(own: Int, free: Int) -> Bool {
+        !hasTenants || own / Self.usePerFree <= free
+    }
+
+    /// Counts a refusal for the metrics.
+    package func noteRefusal(by limit: Limit, in account: AccountName) {
+        refusals[account, default: [:]][limit, default: 0] += 1
+    }
+}

@@ -1,0 +1,28 @@
+import WiberBase
+import WiberCluster
+import WiberReplica
+import WiberTopic
+
+/// Applies the limit on the storage of a topic's account (decision 73).
+extension PublishAdmission {
+    /// Whether the account has space for more messages, whose encoded bodies have `length` bytes.
+    func hasSpace(
+        forMessages count: Int = 1,
+        length: Int,
+        isPrivileged: Bool = false,
+        within allowance: StorageAllowance?,
+        _ slot: GroupSlot
+    ) -> Bool {
+        guard let allowance else { return true }
+        let size = topics.update(slot) {
+            $0.admittedUsage.bytes
+                &+ $0.configuration.stream.size(messages: UInt64(count), bodies: UInt64(length))
+        }
+        return allowance.admits(size: size, isPrivileged: isPrivileged)
+    }
+
+    /// Whether the account has space for a message that this node adds by itself.
+    func hasSpace(for body: MessageBody, _ slot: GroupSlot) -> Bool {
+        hasSpace(length: body.encodedLength, within: quotas.allowance(slot), slot)
+    }
+}

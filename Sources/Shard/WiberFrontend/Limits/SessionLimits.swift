@@ -1,0 +1,21 @@
+import WiberAuth
+import WiberShardContext
+
+/// The limits of one connection besides those of the node, in which `nil` means no limit.
+struct SessionLimits: Equatable {
+    /// The size of one message with its headers, in bytes.
+    var payloadBytes: Int?
+    var subscriptions: Int?
+
+    init() {}
+
+    /// Creates the limits of a user's connections.
+    init(_ account: AccountLimits) {
+        (payloadBytes, subscriptions) = (account.payloadBytes, account.subscriptions)
+    }
+
+    /// The `max_payload` of the connection, in bytes.
+    func payloadMax(within node: borrowing ClientLimits) -> Int {
+        min(payloadBytes ?? .max, node.payloadBytes)
+    }
+}

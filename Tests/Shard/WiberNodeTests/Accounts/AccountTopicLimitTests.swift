@@ -1,0 +1,241 @@
+import Foundation
+import Testing
+import WiberAuth
+import WiberBase
+import WiberCluster
+import WiberShardContext
+
+@testable import WiberNode
+
+@Suite("Limits on the topics of an account (decision 73)")
+struct AccountTopicLimitTests {
+    /// A cluster with a client of the account `A`.
+    private struct Tenant {
+        let harness: NodeHarness
+        let client: TestClient
+
+        init(nodes: Int = 1, _ change: (inout JetStreamLimits) -> Void) {
+            var limits = JetStreamLimits()
+            change(&limits)
+            harness = NodeHarness.tenants(nodes: nodes) { $0["A"]?.jetStream = limits }
+            client = harness.tenant("A")
+        }
+
+        var usage: TopicUsage? {
+            harness.machines[0].core?.cluster.quotas.usage(of: .tenant("A")).total
+        }
+
+        @discardableResult
+        func api(_ subject: String, _ json: String = "") -> String {
+            harness.tenantRequest(client, "$JS.API." + subject, json)
+        }
+
+        /// Creates or updates a stream that captures `name.>`, and returns the error code.
+        @discardableResult
+        func stream(
+            _ name: String,
+            _ more: String = #""discard":"old""#,
+            verb: String = "CREATE"
+        ) -> UInt64? {
+            let response = api(
+                "STREAM.\(verb).\(name)",
+                #"{"name":"\#(name)","subjects":["\#(name).>"],\#(more)}"#
+            )
+            #expect(!response.isEmpty)
+            return response.number(of: "err_code")
+        }
+
+        func consumer(_ name: String, _ more: String = #""max_deliver":-1"#) -> String {
+            api(
+                "CONSUMER.CREATE.s.\(name)",
+                #"{"stream_name":"s","config":{"durable_name":"\#(name)","ack_policy":"explicit",\#(more)}}"#
+            )
+        }
+
+        @discardableResult
+        func publish(_ subject: String, bytes: Int = 900, header: String? = nil) -> String {
+            harness.tenantRequest(
+                client,
+                subject,
+                String(repeating: "x", count: bytes),
+                header: header
+            )
+        }
+
+        func count(_ name: String) -> UInt64? { api("STREAM.INFO.\(name)").number(of: "messages") }
+    }
+
+    @Test func `settings are refused with the errors of nats-server`() {
+        let tenant = Tenant {
+            ($0.all.diskBytes, $0.all.memoryBytes, $0.all.diskTopicBytes) = (10_000, 500, 8_000)
+            ($0.all.topics, $0.all.requiresMaxBytes) = (2, true)
+        }
+        #expect(tenant.stream("s") == 10_113)
+        #expect(tenant.stream("s", #""max_bytes":9000"#) == 10_122)
+        #expect(tenant.stream("s", #""max_bytes":6000"#) == nil)
+        #expect(tenant.stream("t", #""max_bytes":6000,"discard":"new""#) == 10_047)
+        #expect(tenant.stream("t", #""max_bytes":600,"storage":"memory""#) == 10_028)
+        #expect(tenant.stream("t", #""max_bytes":4000"#) == nil)
+        #expect(tenant.stream("u", #""max_bytes":1,"storage":"memory""#) == 10_027)
+        #expect(tenant.stream("t", #""max_bytes":4000"#) == nil)
+        #expect(tenant.stream("s", #""max_bytes":6001"#, verb: "UPDATE") == 10_047)
+        #expect(tenant.stream("s", verb: "UPDATE") == 10_113)
+        #expect(tenant.stream("s", #""max_bytes":5000"#, verb: "UPDATE") == nil)
+        let info = tenant.api("INFO")
+        let fields = ["reserved_storage", "streams", "max_storage", "max_streams"]
+        #expect(fields.map(info.number) == [9_000, 2, 10_000, 2])
+        #expect(tenant.harness.refusals(by: "topics", in: "A") == 1)
+    }
+
+    @Test func `concurrent creations on all nodes and paths stay within the limit`() {
+        let tenant = Tenant(nodes: 3) { $0.all.topics = 4 }
+        let harness = tenant.harness
+        let clients = (0..<3).map { harness.tenant("A", at: $0) }
+        let writers = (0..<3).map { harness.connect(to: $0) }
+        for writer in writers { harness.say(writer, "AUTH A pw") }
+        for node in 0..<3 {
+            harness.ask(writers[node], (0..<5).map { "PUB auto\(node)\($0) x" })
+            let json = #"{"name":"s\#(node)"}"#
+            let line =
+                "PUB $JS.API.STREAM.CREATE.s\(node) _INBOX.x \(json.utf8.count)\r\n\(json)\r\n"
+            harness.send(clients[node], Array(line.utf8))
+        }
+        harness.run(for: .seconds(3))
+        #expect(tenant.usage?.topics == 4)
+        let limited = writers.flatMap(\.replies).count { $0.hasPrefix("ERR LIMIT") }
+        #expect(limited + tenant.client.replies.count { $0.contains("10027") } == 14)
+        harness.handle(
+            0,
+            .admin(1, .createTopic(TopicConfiguration(name: "more", replicas: 1)), in: .tenant("A"))
+        )
+        harness.run(for: .seconds(1))
+        #expect("\(harness.machines[0].outcomes)".contains("limit of 4 topics"))
+    }
+
+    @Test func `an account without JetStream gets no topic and stores nothing more`() {
+        let harness = NodeHarness.tenants(nodes: 1)
+        #expect(harness.ask(node: 0, "AUTH A pw", "PUB old x").last == "OK 1")
+        harness.reloadTenants { $0["A"]?.jetStream = nil }
+        let replies = harness.ask(node: 0, "AUTH A pw", "PUB new x", "PUB old x")
+        #expect(replies[1].contains("cannot have topics") && replies[2].hasPrefix("ERR QUOTA"))
+    }
+
+    @Test func `a full account refuses messages and batches, but recognizes duplicates`() {
+        let tenant = Tenant { $0.all.diskBytes = 3_000 }
+        tenant.stream("s", #""allow_atomic":true"#)
+        tenant.stream("t")
+        tenant.stream("m", #""storage":"memory""#)
+        #expect(tenant.publish("s.a", header: "Nats-Msg-Id: 1").number(of: "seq") == 1)
+        for _ in 0..<2 { tenant.publish("t.a") }
+        let error =
+            #""code":400,"err_code":10002,"description":"resource limits exceeded for account""#
+        #expect(tenant.publish("s.a").contains(error))
+        let batch = "Nats-Batch-Id: b\r\nNats-Batch-Sequence: 1\r\nNats-Batch-Commit: 1"
+        #expect(tenant.publish("s.a", header: batch).contains(error))
+        #expect(tenant.publish("s.a", header: "Nats-Msg-Id: 1").contains(#""duplicate":true"#))
+        #expect(tenant.publish("m.a").number(of: "seq") == 1)
+        tenant.api("STREAM.PURGE.t")
+        #expect(tenant.publish("s.a").number(of: "seq") == 2)
+    }
+
+    @Test func `one burst to several topics cannot exceed the limit`() {
+        let tenant = Tenant { $0.all.diskBytes = 5_000 }
+        for name in ["s", "t"] { tenant.stream(name) }
+        let line = { (subject: String) in "PUB \(subject) 1\r\nx\r\n" }
+        tenant.harness.say(
+            tenant.client,
+            String(repeating: line("s.a") + line("t.a"), count: 200) + "PING"
+        )
+        #expect((4_900...5_000).contains(tenant.usage?.used.disk ?? 0))
+    }
+
+    @Test func `a stream at its reservation keeps replacing messages`() {
+        let tenant = Tenant { $0.all.diskBytes = 3_000 }
+        tenant.stream("s", #""max_bytes":3000"#)
+        #expect((0..<8).map { _ in tenant.publish("s.a").number(of: "seq") }.last == 8)
+        #expect(tenant.count("s") == 3)
+    }
+
+    @Test func `replicas count, and leaders see each other's topics`() {
+        let tenant = Tenant(nodes: 3) { $0.all.diskBytes = 6_000 }
+        #expect(tenant.stream("r", #""max_bytes":2001,"num_replicas":3"#) == 10_047)
+        let names = ["a", "b", "c"]
+        for name in names { tenant.stream(name, #""num_replicas":1"#) }
+        #expect(Set(names.map { tenant.harness.leader("A/" + $0) }).count == 3)
+        let stored = (names + names + names).count { !tenant.publish($0 + ".x").contains("10002") }
+        #expect(stored == 6)
+        #expect(tenant.stream("a", #""num_replicas":3"#, verb: "UPDATE") == 10_047)
+    }
+
+    @Test func `each tier has its own limits, in which a message counts once`() {
+        var tier = TopicLimits()
+        (tier.diskBytes, tier.topics) = (2_000, 1)
+        let tenant = Tenant(nodes: 3) { $0.tiers = [1: tier, 3: tier] }
+        #expect(tenant.stream("s", #""num_replicas":2"#) == 10_120)
+        #expect(tenant.stream("s", #""num_replicas":3"#) == nil)
+        #expect(tenant.stream("t", #""num_replicas":1,"max_bytes":2000"#) == nil)
+        #expect(tenant.stream("t", #""num_replicas":3"#, verb: "UPDATE") == 10_027)
+        #expect(
+            (0..<3).map { _ in tenant.publish("s.a").contains("10002") } == [false, false, true]
+        )
+        let tiers = tenant.api("INFO").components(separatedBy: #""R3":"#)
+        #expect(tiers.first?.contains(#""tiers":{"R1":{"memory":0,"storage":0,"#) == true)
+        #expect((1_800...2_000).contains(tiers.last?.number(of: "storage") ?? 0))
+    }
+
+    @Test func `consumers are limited for each stream, and get a lower max_ack_pending`() {
+        let tenant = Tenant { ($0.all.consumers, $0.all.ackPending) = (1, 5) }
+        tenant.stream("s")
+        #expect(tenant.consumer("c", #""max_ack_pending":6"#).number(of: "err_code") == 10_121)
+        #expect(tenant.consumer("c").number(of: "max_ack_pending") == 5)
+        #expect(tenant.consumer("c", #""max_ack_pending":4"#).number(of: "max_ack_pending") == 4)
+        #expect(tenant.consumer("d").number(of: "err_code") == 10_026)
+        #expect(tenant.usage?.consumers == 1)
+    }
+
+    @Test func `a full account still gets its due messages and its dead letters`() {
+        let tenant = Tenant { ($0.all.diskBytes, $0.all.consumers) = (2_300, 1) }
+        for name in ["s", "dead"] { tenant.stream(name) }
+        _ = tenant.consumer("c", #""metadata":{"wiber.dlq":"dead"}"#)
+        tenant.publish("s.a")
+        #expect(tenant.publish("s.a", header: "Wiber-Delay: 2s").contains("DELAYED_s"))
+        #expect(tenant.publish("s.a", header: "Wiber-Delay: 2s").contains("10002"))
+        tenant.api("CONSUMER.MSG.NEXT.s.c", "1")
+        tenant.harness.say(tenant.client, "PUB \(tenant.client.lastReplySubject) 5\r\n+TERM")
+        tenant.harness.run(for: .seconds(3))
+        #expect(tenant.count("s") == 2 && tenant.count("dead") == 1)
+    }
+
+    @Test func `a mirror waits for space, and a schedule skips its runs`() {
+        let tenant = Tenant { $0.all.diskBytes = 3_000 }
+        tenant.stream("s", #""allow_msg_schedules":true"#)
+        for _ in 0..<2 { tenant.publish("s.a") }
+        tenant.api("STREAM.CREATE.m", #"{"name":"m","mirror":{"name":"s"}}"#)
+        tenant.harness.run(for: .seconds(2))
+        #expect(tenant.count("m") == 1)
+        let schedule = "Nats-Schedule: @every 1s\r\nNats-Schedule-Target: s.b"
+        #expect(tenant.publish("s.timer", bytes: 0, header: schedule).number(of: "seq") == 3)
+        tenant.harness.run(for: .seconds(5))
+        #expect(tenant.count("s") == 3)
+        tenant.harness.reloadTenants { _ in }
+        tenant.harness.run(for: .seconds(10))
+        #expect(tenant.count("m") ?? 0 > 5)
+    }
+
+    @Test func `a restore stops at the limit`() throws {
+        let harness = NodeHarness.stream()
+        harness.store(letters: String(repeating: "a", count: 50))
+        let blocks = harness.backUp("S", at: 0)
+        var (policy, account) = (AccessPolicy(), Account(.global, hasJetStream: true))
+        account.jetStream?.all.diskBytes =
+            (harness.streams("INFO.S").number(of: "bytes") ?? 0) + 100
+        policy.accounts = AccountTable([account])
+        harness.handle(0, .accessReloaded(policy))
+        #expect(try harness.beginRestore(blocks, as: "copy", at: 0) == .done)
+        #expect(
+            "\(harness.importBlock(blocks[1], to: "copy", at: 0) ?? .done)".contains(
+                "limit on storage"
+            )
+        )
+    }
+}

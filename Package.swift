@@ -376,7 +376,8 @@ targets += folder(
             "WiberServer",
             [
                 "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
-                "WiberConfig", "WiberCredentials", "WiberDedup", "WiberHTTP", "WiberJSON",
+                "WiberConfig", "WiberCredentials", "WiberDedup", "WiberFrontend", "WiberHTTP",
+                "WiberJSON",
                 "WiberLog", "WiberNIO", "WiberNode", "WiberRemote", "WiberShardContext",
                 "WiberSubject", "Hummingbird", "Logging", "UnixSignals",
             ]

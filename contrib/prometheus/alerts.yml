@@ -43,7 +43,7 @@ groups:
           description: "A replica is down or behind. Another failure may stop these topics."
 
       - alert: WiberReplicaLagging
-        expr: max by (job, topic, node) (wiber_replica_lag_entries) > 1000
+        expr: max by (job, account, topic, node) (wiber_replica_lag_entries) > 1000
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -79,13 +79,13 @@ groups:
     rules:
       - alert: WiberConsumerBacklogGrowing
         expr: >-
-          max by (job, topic, consumer) (wiber_consumer_pending) > 1000
-          and max by (job, topic, consumer) (deriv(wiber_consumer_pending[10m])) > 0
+          max by (job, account, topic, consumer) (wiber_consumer_pending) > 1000
+          and max by (job, account, topic, consumer) (deriv(wiber_consumer_pending[10m])) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: "Consumer {{ $labels.consumer }} of topic {{ $labels.topic }} is falling behind."
-          description: "Run `wiber consumer explain {{ $labels.topic }} {{ $labels.consumer }}`."
+          description: "Run `wiber consumer explain {{ $labels.topic }} {{ $labels.consumer }}{{ with $labels.account }} --account {{ . }}{{ end }}`."
 
       - alert: WiberDeliveriesExhausted
         expr: increase(wiber_consumer_exhausted_total[10m]) > 0

@@ -320,10 +320,10 @@ package final class ConsumerService: InterestOracle, TopicComponent {
                         consumer.progress.ackPendingCount
                     )
                 )
-                let labels = [
-                    ("topic", groups[topic.slot].qualifiedName.description),
-                    ("consumer", consumer.definition.configuration.name.text),
-                ]
+                let labels =
+                    groups[topic.slot].qualifiedName.metricLabels + [
+                        ("consumer", consumer.definition.configuration.name.text)
+                    ]
                 pending[pending.count - 1].labels = labels
                 ackPending[ackPending.count - 1].labels = labels
             }

@@ -32,6 +32,7 @@ package final class Frontend {
     package let monitor: NATSMonitor
     package let jetStreamMonitor: JetStreamMonitor
     package let quotas: ClientQuotas
+    package let system: SystemService
     private let nats: NATSFrontend
     private let outlet: NATSOutlet
     private let bridge: AccountBridge
@@ -88,6 +89,8 @@ package final class Frontend {
         lines = LineFrontend(lower, sessions, nats, meter, requests)
         jetStreamMonitor = JetStreamMonitor(lower)
         monitor = NATSMonitor(lower, sessions, router, announcer, jetStreamMonitor)
+        system = SystemService(lower, router, announcer, monitor)
+        router.system = system
         quotas = ClientQuotas(lower, router, announcer, subscriptions)
         gate = Gatekeeper(lower, sessions, quotas)
         review = AccessReview(lower, router, gate)
@@ -223,7 +226,8 @@ package final class Frontend {
 
     private func closeSession(_ connection: ConnectionID, _ reason: CloseReason? = nil) {
         guard let session = sessions[connection] else { return }
-        monitor.rememberClosed(session, reason)
+        let report = monitor.rememberClosed(session, reason)
+        let wasAnnounced = router.hub.clients[connection]?.hasConnected == true
         quotas.leave(session)
         sessions.clientMemory.close(session.ledger)
         gate.closed(connection)
@@ -232,6 +236,7 @@ package final class Frontend {
         subscriptions.removeAll(of: session)
         proxy.cancelReads(of: connection, topic: nil)
         history.cancelAll(of: connection)
+        system.events.closed(report, wasAnnounced: wasAnnounced)
     }
 
     // MARK: Turns
@@ -284,6 +289,7 @@ package final class Frontend {
 
     /// Sends the turn's output to NATS clients and other nodes, and enforces `client_memory`.
     package func endTurn() {
+        system.resume()
         nats.flush()
         shedClients()
         sessions.large.admitWaiting { session in
@@ -309,6 +315,7 @@ package final class Frontend {
         }
         nats.sweep()
         bridge.sweep()
+        system.events.sweep()
         proxy.sweep()
         lines.sweep()
     }
@@ -442,7 +449,7 @@ package final class Frontend {
     package var metrics: [Metric] {
         [
             sessions.metrics, router.metrics, subscriptions.metrics, proxy.metrics, history.metrics,
-            bridge.metrics, quotas.metrics,
+            bridge.metrics, quotas.metrics, monitor.accounts.metrics,
         ].flatMap { $0 }
     }
 }

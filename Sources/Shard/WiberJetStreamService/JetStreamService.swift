@@ -1,3 +1,4 @@
+package import WiberBase
 package import WiberBroker
 package import WiberCluster
 package import WiberDelivery
@@ -52,6 +53,11 @@ package final class JetStreamService {
     /// The numbers of API requests that this node has answered, and of those that failed.
     package var requestCounts: (total: UInt64, errors: UInt64) {
         (responder.requestCount, responder.errorCount)
+    }
+
+    /// The part of ``requestCounts`` that belongs to one account.
+    package func requestCounts(of account: AccountName) -> (total: UInt64, errors: UInt64) {
+        responder.counts[account] ?? (0, 0)
     }
 
     /// Continues with the requests and responses that the last turn left over.

@@ -19,9 +19,12 @@ final class NATSConnection {
     /// The unread messages of each subscription, indexed by subscription ID.
     private var unread: [[Message]] = []
 
-    init(port: Int) throws {
+    /// Connects, and logs in as `user`, whose password is its name.
+    init(port: Int, user: String? = nil) throws {
         socket = try Socket(port: port)
-        let options = #"{"verbose":false,"pedantic":false,"headers":true,"no_responders":true}"#
+        let login = user.map { #","user":"\#($0)","pass":"\#($0)""# } ?? ""
+        let options =
+            #"{"verbose":false,"pedantic":false,"headers":true,"no_responders":true\#(login)}"#
         try send("CONNECT \(options)\r\n")
     }
 

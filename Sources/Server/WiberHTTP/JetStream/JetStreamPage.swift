@@ -1,23 +1,51 @@
 import HTTPTypes
 import WiberAdminClient
+import WiberAuth
 import WiberBase
 import WiberFrontend
 import WiberJSON
+import WiberNIO
+import WiberShardContext
 
 /// A request for `/jsz`, nats-server's page about the streams and consumers of one server.
 struct JetStreamPage {
-    /// The name that nats-server gives its default account.
-    private static let account = "$G"
+    /// The time after which no further account's streams are listed.
+    private static let timeMax = Duration.seconds(5)
+    /// The size of the page after which no further account's streams are listed, in bytes.
+    private static let bytesMax = 32 << 20
 
-    private let showsAccount: Bool
+    /// The account whose streams this task lists.
+    @TaskLocal private static var account = AccountName.global
+
+    /// Whether only the leader of the meta group should answer.
+    let isOnlyForLeader: Bool
+    /// The only account to list; empty for all.
+    private let wanted: String
+    private let offset: Int
+    private let limit: Int
+    private let showsAccounts: Bool
     private let showsStreams: Bool
     private let showsConsumers: Bool
     private let showsSettings: Bool
+    private let showsGroups: Bool
+    private let showsOnlyLedStreams: Bool
+
+    /// Returns the way to the JetStream API that ``json(_:_:)`` needs.
+    static func calls(to host: ShardHost) -> JetStreamCalls {
+        JetStreamCalls { subject, payload in
+            var command = AdminCommand.jetStream(subject: subject, payload: payload)
+            if let permissions = Caller.current.user?.permissions, !permissions.isUnrestricted {
+                command = .restricted(permissions, command)
+            }
+            return try await host.administer(command, in: account)
+        }
+    }
 
     /// Reads the query parameters, and ignores unknown ones.
     init(_ parameters: [(name: String, value: String)]) throws(JetStreamFailure) {
+        func text(_ name: String) -> String { parameters.first { $0.name == name }?.value ?? "" }
         func flag(_ name: String) throws(JetStreamFailure) -> Bool {
-            switch parameters.first(where: { $0.name == name })?.value.lowercased() ?? "" {
+            switch text(name).lowercased() {
             case "1", "t", "true": return true
             case "0", "f", "false", "": return false
             default:
@@ -25,34 +53,73 @@ struct JetStreamPage {
                 throw JetStreamFailure(.badRequest, text)
             }
         }
-        let wanted = parameters.first { $0.name == "acc" }?.value ?? ""
+        func number(_ name: String) throws(JetStreamFailure) -> Int {
+            guard let number = text(name).isEmpty ? 0 : Int(text(name)), number >= 0 else {
+                throw JetStreamFailure(
+                    .badRequest,
+                    "Error decoding int for '\(name)': use a whole number."
+                )
+            }
+            return number
+        }
+        wanted = text("acc")
+        offset = try number("offset")
+        let rows = try number("limit")
+        limit = rows == 0 ? 1_024 : min(rows, MonitoringQuery.rowsMax)
         showsSettings = try flag("config")
+        showsGroups = try flag("raft")
+        showsOnlyLedStreams = try flag("stream-leader-only")
+        isOnlyForLeader = try flag("leader-only")
         showsConsumers = try flag("consumers")
         showsStreams = try flag("streams") || showsConsumers
-        let showsAll = try flag("accounts") || showsStreams
-        showsAccount = wanted.isEmpty ? showsAll : wanted == Self.account
+        showsAccounts = try flag("accounts") || showsStreams || !wanted.isEmpty
     }
 
+    /// Returns the page.
     func json(_ summary: JetStreamSummary, _ api: JetStreamCalls) async throws -> [UInt8] {
-        let showsAccount = showsAccount && summary.isEnabled
-        let streams = showsAccount && showsStreams ? try await streams(summary, api) : []
+        let details = try await details(summary, api)
         var json = JSONWriter()
         json.object { json in
             summary.write(into: &json)
-            guard showsAccount else { return }
-            json.array("account_details", [Self.account]) { json, name in
-                json.object { json in
-                    json.field("name", name)
-                    json.field("id", name)
-                    summary.writeUsage(into: &json)
-                    guard !streams.isEmpty else { return }
-                    json.array("stream_detail", streams) { json, stream in
-                        json.object { write(stream, into: &$0) }
-                    }
-                }
-            }
+            if !details.isEmpty { json.array("account_details", details) { $0.rawValue($1) } }
         }
         return json.bytes
+    }
+
+    /// Returns the encoded elements of `account_details`.
+    func details(_ summary: JetStreamSummary, _ api: JetStreamCalls) async throws -> [[UInt8]] {
+        guard showsAccounts, summary.isEnabled else { return [] }
+        let accounts =
+            wanted.isEmpty
+            ? Array(summary.accounts.dropFirst(offset).prefix(limit))
+            : summary.accounts.filter { $0.account.description == wanted }
+        let end = ContinuousClock.now + Self.timeMax
+        var (details, size) = ([[UInt8]](), 0)
+        for usage in accounts {
+            var streams: [Stream] = []
+            if showsStreams, !usage.topics.isEmpty {
+                guard ContinuousClock.now < end, size < Self.bytesMax else {
+                    throw JetStreamFailure(
+                        .gatewayTimeout,
+                        "The list is too long. Name one account, or lower `limit`."
+                    )
+                }
+                streams = try await Self.$account.withValue(usage.account) {
+                    try await self.streams(usage, api)
+                }
+            }
+            var json = JSONWriter()
+            json.object { json in
+                usage.write(into: &json)
+                guard !streams.isEmpty else { return }
+                json.array("stream_detail", streams) { json, stream in
+                    json.object { write(stream, into: &$0) }
+                }
+            }
+            details.append(json.bytes)
+            size += json.bytes.count
+        }
+        return details
     }
 
     private struct Stream {
@@ -63,13 +130,13 @@ struct JetStreamPage {
     }
 
     private func streams(
-        _ summary: JetStreamSummary,
+        _ usage: JetStreamSummary.Usage,
         _ api: JetStreamCalls
     ) async throws -> [Stream] {
-        let local = Dictionary(summary.topics.map { ($0.topic, $0) }) { $1 }
+        let local = Dictionary(usage.topics.map { ($0.topic, $0) }) { $1 }
         var streams = try await api.streams().compactMap { info -> Stream? in
             guard let name = info.object("config")?.text("name").map({ ByteString($0) }),
-                let topic = local[name]
+                let topic = local[name], !showsOnlyLedStreams || usage.ledTopics.contains(name)
             else { return nil }
             let needsConsumers = showsConsumers && topic.consumers > 0
             return Stream(name: name, info: info, consumers: needsConsumers ? nil : [])
@@ -86,6 +153,7 @@ struct JetStreamPage {
 
     private func write(_ stream: Stream, into json: inout JSONWriter) {
         json.field("name", stream.name)
+        if showsGroups { json.field("stream_raft_group", stream.name) }
         let names =
             ["created", "cluster", "state", "mirror", "sources"] + (showsSettings ? ["config"] : [])
         Self.copy(stream.info, into: &json, where: names.contains)

@@ -24,20 +24,9 @@ struct HealthRoutes: Sendable {
     private func respond(to request: Request, at path: String) async -> Response {
         requests.count(path)
         var check = path == "/livez" ? HealthCheck.live : .ready
-        // NATS's Helm chart uses js-enabled-only for liveness, and js-server-only for readiness.
-        for (name, value) in request.parameters where path == "/healthz" {
-            guard ["js-enabled-only", "js-enabled", "js-server-only"].contains(name) else {
-                continue
-            }
-            switch value.lowercased() {
-            case "1", "t", "true":
-                check = name == "js-server-only" || check == .accepting ? .accepting : .live
-            case "0", "f", "false", "": break
-            default:
-                return .error(
-                    .badRequest,
-                    "Error decoding boolean for '\(name)': use true or false."
-                )
+        if path == "/healthz" {
+            do { check = try HealthCheck(request.parameters) } catch {
+                return .error(error.status, error.text)
             }
         }
         guard let problem = await Health(of: host).problem(check) else {
@@ -51,5 +40,26 @@ struct HealthRoutes: Sendable {
             }
         }
         return .json(json.bytes, status: .serviceUnavailable)
+    }
+}
+
+extension HealthCheck {
+    /// Selects the check of `/healthz` by its parameters.
+    init(_ parameters: [(name: String, value: String)]) throws(JetStreamFailure) {
+        self = .ready
+        // NATS's Helm chart uses js-enabled-only for liveness, and js-server-only for readiness.
+        for (name, value) in parameters
+        where ["js-enabled-only", "js-enabled", "js-server-only"].contains(name) {
+            switch value.lowercased() {
+            case "1", "t", "true":
+                self = name == "js-server-only" || self == .accepting ? .accepting : .live
+            case "0", "f", "false", "": break
+            default:
+                throw JetStreamFailure(
+                    .badRequest,
+                    "Error decoding boolean for '\(name)': use true or false."
+                )
+            }
+        }
     }
 }

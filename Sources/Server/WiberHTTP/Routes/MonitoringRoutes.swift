@@ -1,25 +1,7 @@
-import Foundation
 import Hummingbird
-import Synchronization
-import WiberAuth
-import WiberCredentials
 import WiberFrontend
 import WiberNIO
 import WiberNode
-
-/// The number of requests for each monitoring page.
-final class RequestCounts: Sendable {
-    private let counts = Mutex<[String: UInt64]>([:])
-
-    /// Counts a request.
-    ///
-    /// Pass only existing pages, so that clients cannot grow the table.
-    func count(_ path: String) { counts.withLock { $0[path, default: 0] &+= 1 } }
-
-    var all: [(path: String, count: UInt64)] {
-        counts.withLock { $0.map { (path: $0.key, count: $0.value) } }.sorted { $0.path < $1.path }
-    }
-}
 
 /// The monitoring pages: those that nats-server's tools read, and `/timez`.
 struct MonitoringRoutes: Sendable {
@@ -30,13 +12,13 @@ struct MonitoringRoutes: Sendable {
     ]
 
     let host: ShardHost
-    let api: JetStreamCalls
+
     let requests: RequestCounts
 
     func add(to router: Router<BasicRequestContext>) {
         HealthRoutes(host: host, requests: requests).add(to: router)
         page("/varz", router) { _ in
-            let facts = facts
+            let facts = ProcessFacts(of: host, requests)
             return .json(try await host.inspect { $0.varzJSON(facts) })
         }
         page("/routez", router) { _ in .json(try await host.inspect { $0.routezJSON() }) }
@@ -46,6 +28,7 @@ struct MonitoringRoutes: Sendable {
             page(path, router) { query in .json(try await host.inspect { $0.subszJSON(query) }) }
         }
         addAccountPages(to: router)
+        let api = JetStreamPage.calls(to: host)
         router.get("/jsz") { request, _ in
             requests.count("/jsz")
             return try await JetStreamFailure.responding {
@@ -57,29 +40,14 @@ struct MonitoringRoutes: Sendable {
     }
 
     private func addAccountPages(to router: Router<BasicRequestContext>) {
-        @Sendable func summary(for path: String) async throws -> AccountSummary {
-            requests.count(path)
-            return try await host.inspect { $0.accountSummary() }
+        page("/gatewayz", router) { _ in .json(try await host.inspect { $0.gatewayzJSON() }) }
+        page("/leafz", router) { _ in .json(try await host.inspect { $0.leafzJSON() }) }
+        page("/accstatz", router) { query in
+            .json(try await host.inspect { $0.accstatzJSON(query) })
         }
-        router.get("/gatewayz") { _, _ in
-            Response.json(try await summary(for: "/gatewayz").gatewayzJSON)
-        }
-        router.get("/leafz") { _, _ in Response.json(try await summary(for: "/leafz").leafzJSON) }
-        router.get("/accstatz") { request, _ -> Response in
-            let unused = request.uri.queryParameters["unused"]?.lowercased() ?? ""
-            let includesUnused = ["1", "t", "true"].contains(unused)
-            return .json(
-                try await summary(for: "/accstatz").accstatzJSON(includesUnused: includesUnused)
-            )
-        }
-        router.get("/accountz") { request, _ -> Response in
-            let name = request.uri.queryParameters["acc"] ?? ""
-            guard name.isEmpty || name == AccountSummary.accountName else {
-                return .error(.badRequest, "The account does not exist. The only account is $G.")
-            }
-            return .json(
-                try await summary(for: "/accountz").accountzJSON(isDetailed: !name.isEmpty)
-            )
+        page("/accountz", router) { query in
+            try await host.inspect { $0.accountzJSON(query) }.map { Response.json($0) }
+                ?? .error(.badRequest, AccountMonitor.unknownText)
         }
     }
 
@@ -99,24 +67,5 @@ struct MonitoringRoutes: Sendable {
             }
             return try await answer(query)
         }
-    }
-
-    private var facts: ProcessFacts {
-        let use = ProcessMetrics.use
-        var facts = ProcessFacts(
-            memory: use.memory,
-            cpu: use.cpu,
-            cores: UInt64(ProcessInfo.processInfo.activeProcessorCount),
-            connectionsMax: UInt64(host.clientsMax),
-            requests: requests.all
-        )
-        facts.clientCertificateExpiry = expiry(of: .clients)
-        facts.peerCertificateExpiry = expiry(of: .peers)
-        return facts
-    }
-
-    private func expiry(of port: TLSSettings.PortName) -> String? {
-        host.tls.certificates.first { $0.expiry.kind == .own && $0.expiry.ports.contains(port) }?
-            .notAfterText
     }
 }

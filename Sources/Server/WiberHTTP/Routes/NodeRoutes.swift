@@ -31,6 +31,7 @@ package struct NodeRoutes: Sendable {
     let console: ConsoleInstaller?
     let log: RecentLines
     let audit: @Sendable (AuditRecord) -> Void
+    let requests: RequestCounts
     let extraMetrics: @Sendable () -> [Metric]
 
     package init(
@@ -40,6 +41,7 @@ package struct NodeRoutes: Sendable {
         console: ConsoleInstaller?,
         log: RecentLines,
         audit: @escaping @Sendable (AuditRecord) -> Void,
+        requests: RequestCounts,
         extraMetrics: @escaping @Sendable () -> [Metric]
     ) {
         self.host = host
@@ -48,6 +50,7 @@ package struct NodeRoutes: Sendable {
         self.console = console
         self.log = log
         self.audit = audit
+        self.requests = requests
         self.extraMetrics = extraMetrics
     }
 
@@ -76,7 +79,7 @@ package struct NodeRoutes: Sendable {
         let api = JetStreamCalls {
             try await host.administerForCaller(.jetStream(subject: $0, payload: $1))
         }
-        MonitoringRoutes(host: host, api: api, requests: RequestCounts()).add(to: router)
+        MonitoringRoutes(host: host, requests: requests).add(to: router)
         ConsumerRoutes(host: host, api: api).add(to: router)
         AdminRoutes(host: host).add(to: router)
         BackupRoutes(host: host).add(to: router)

@@ -1,5 +1,6 @@
 import NIOCore
 import WiberBase
+public import WiberFrontend
 public import WiberNode
 import WiberShardContext
 
@@ -23,6 +24,15 @@ extension ShardHost {
             }
             return promise.futureResult
         }.get()
+    }
+
+    /// Sends the reply to a request that ``Callbacks/query`` has received.
+    public func answer(_ query: HostQuery, with answer: SystemAnswer) {
+        loop.execute {
+            guard !self.isEnding, self.failure == nil else { return }
+            self.core.answer(query.token, with: answer, at: self.clock.time)
+            self.scheduleTurn()
+        }
     }
 
     private func scheduleInspection() {

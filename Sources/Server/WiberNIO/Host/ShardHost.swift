@@ -4,7 +4,7 @@ import Synchronization
 public import WiberAuth
 import WiberBase
 public import WiberCredentials
-import WiberFrontend
+public import WiberFrontend
 public import WiberLog
 public import WiberNode
 import WiberPeerProtocol
@@ -35,6 +35,9 @@ public final class ShardHost: @unchecked Sendable {
             @Sendable (RemoteRead, @escaping @Sendable (RemoteReply) -> Void) -> Void = {
                 $1(RemoteReply(to: $0, problem: .unknownRemote))
             }
+
+        /// Receives a `$SYS` request, which ``ShardHost/answer(_:with:)`` must end.
+        public var query: @Sendable (HostQuery) -> Void = { _ in }
 
         /// Creates the handlers, which must not block.
         public init(
@@ -328,6 +331,7 @@ public final class ShardHost: @unchecked Sendable {
         let ended = SystemClock.now
         for effect in effects where failure == nil { perform(effect) }
         effects.removeAll(keepingCapacity: true)
+        for query in core.takeHostQueries() { callbacks.query(query) }
         buffers.endTurn()
         for handler in unflushed { handler.flush() }
         unflushed.removeAll(keepingCapacity: true)

@@ -7,6 +7,7 @@ import WiberBase
 package import WiberConfig
 import WiberCredentials
 import WiberDedup
+import WiberFrontend
 package import WiberHTTP
 package import WiberLog
 import WiberNIO
@@ -178,7 +179,7 @@ package struct NodeRunner: Sendable {
             let ports = try await node.start()
             started.continuation.yield()
             do { try ready(ports) } catch { logger.error("\(error)") }
-            try await node.serve(until: stops)
+            try await node.serve(until: stops) { await reloader.reload() }
         } catch {
             isDiskHung = error is StopError
             // The command prints the error to standard error.
@@ -304,6 +305,8 @@ package struct NodeRunner: Sendable {
             stopped: { events.continuation.yield(.stopped) }
         )
         callbacks.readRemote = { remotes.read($0, completion: $1) }
+        let queries = AsyncStream<HostQuery>.makeStream()
+        callbacks.query = { queries.continuation.yield($0) }
         let host = ShardHost(
             core: try openShard(configuration, data.disk, logger, clientsMax),
             disk: data.disk,
@@ -325,7 +328,8 @@ package struct NodeRunner: Sendable {
             surroundings: surroundings,
             settings: http,
             version: configuration.version,
-            events: events
+            events: events,
+            queries: queries.stream
         )
     }
 

@@ -15,6 +15,8 @@ enum MaintenanceRequest: Sendable {
     case reload
     /// SIGUSR1: open the log file again, after another program has renamed it.
     case reopenLog
+    /// `$SYS.REQ.SERVER.<id>.RELOAD`: like ``reload``, but passes on the reason for a failure.
+    case reloadAndReport(AsyncStream<String?>.Continuation)
 }
 
 /// Handles a node's maintenance requests.
@@ -30,6 +32,16 @@ struct Reloader: Sendable {
     let sink: LogSink
     let audit: AuditLog
     let logger: Logger
+    /// The requests of signals and of the system account, in the order of their arrival.
+    let queue = AsyncStream<MaintenanceRequest>.makeStream()
+
+    /// Has ``serve(_:limits:mappings:)`` reload the files, and returns the reason for a failure.
+    func reload() async -> String? {
+        let outcome = AsyncStream<String?>.makeStream()
+        queue.continuation.yield(.reloadAndReport(outcome.continuation))
+        for await problem in outcome.stream { return problem }
+        return "The node is shutting down."
+    }
 
     /// Handles requests until the task is cancelled, starting from the settings that are in force.
     func serve(
@@ -38,39 +50,49 @@ struct Reloader: Sendable {
         mappings: [SubjectMapping]
     ) async {
         var (limits, mappings) = (limits, mappings)
-        for await request in requests {
+        let forwarding = Task {
+            for await request in requests { queue.continuation.yield(request) }
+        }
+        defer { forwarding.cancel() }
+        for await request in queue.stream {
             switch request {
-            case .reload:
-                if host.tls.isEnabled { reloadCertificates() }
-                limits = reload(replacing: limits, &mappings)
+            case .reload, .reloadAndReport:
+                var problem = host.tls.isEnabled ? reloadCertificates() : nil
+                limits = reload(replacing: limits, &mappings, &problem)
+                if case .reloadAndReport(let outcome) = request { outcome.yield(problem) }
             case .reopenLog: reopenLog()
             }
         }
     }
 
-    private func reloadCertificates() {
+    /// Returns the reason for a failure.
+    private func reloadCertificates() -> String? {
         do {
             try host.tls.reload()
             record("certificates", AuditRecord.ok)
             certificates.didLoad()
             logger.info("certificates reloaded")
+            return nil
         } catch {
             record("certificates", AuditRecord.failed)
             logger.error(
                 "certificates not reloaded: the old ones stay in force",
                 metadata: ["why": "\(error)"]
             )
+            return "The certificates were not reloaded. The node's log has the reason."
         }
     }
 
     /// Returns the limits that are in force afterwards.
     private func reload(
         replacing old: ClientLimits,
-        _ mappings: inout [SubjectMapping]
+        _ mappings: inout [SubjectMapping],
+        _ problem: inout String?
     ) -> ClientLimits {
         guard let path else {
             if host.tls.isEnabled { return old }
             logger.info("nothing to reload: the node was started without --config")
+            problem = "There is nothing to reload: the node was started without --config."
             return old
         }
         let file: ClusterConfiguration
@@ -78,6 +100,8 @@ struct Reloader: Sendable {
             file = try read(path)
         } catch {
             record(path, AuditRecord.failed)
+            // The details may quote the file, which can hold secrets.
+            problem = "The configuration file is invalid. The node's log has the details."
             let problems = "\(error)".split(separator: "\n").prefix(10)
             logger.error(
                 "configuration not reloaded: the file is invalid, and the old settings stay in force",

@@ -4,6 +4,7 @@ import WiberAuth
 import WiberBase
 import WiberConfig
 import WiberCredentials
+import WiberFrontend
 import WiberHTTP
 import WiberNIO
 import WiberRemote
@@ -60,7 +61,10 @@ struct RunningNode: Sendable {
     let settings: HTTPSettings
     let version: String
     let events: (stream: AsyncStream<NodeEvent>, continuation: AsyncStream<NodeEvent>.Continuation)
+    /// The `$SYS` requests that need the host.
+    let queries: AsyncStream<HostQuery>
     let http = HTTPServer()
+    let requests = RequestCounts()
 
     private var logger: Logger { surroundings.logger }
 
@@ -81,12 +85,23 @@ struct RunningNode: Sendable {
     /// In lame duck mode, the shutdown takes the configured duration.
     ///
     /// - Throws: `ShardFailure`, or ``StopError``, after which the node is not closed.
-    func serve(until stops: AsyncStream<StopRequest>) async throws {
+    func serve(
+        until stops: AsyncStream<StopRequest>,
+        reload: @escaping HostQueryService.Reload = {
+            "An embedded node has no configuration file to reload."
+        }
+    ) async throws {
+        let service = HostQueryService(host: host, requests: requests, reload: reload)
+        let answering = Task { await service.serve(queries) }
+        defer { answering.cancel() }
         let watching = Task { await certificates.run() }
         defer { watching.cancel() }
         try await waitForEnd(stops)
         // Closing would wait for the hung thread.
         guard Health(of: host).storageProblem == nil else { throw StopError() }
+        // An answer needs the event loop, which closing stops.
+        answering.cancel()
+        await answering.value
         await close()
         if let failure = host.failure { throw failure }
         logger.info("stopped")
@@ -171,6 +186,7 @@ struct RunningNode: Sendable {
             console: surroundings.console,
             log: surroundings.recentLines,
             audit: surroundings.audit,
+            requests: requests,
             extraMetrics: { [certificates, surroundings] in
                 certificates.metrics + surroundings.metrics()
             }

@@ -219,13 +219,18 @@ final class AccountBridge: MessageHandler {
         }
     }
 
-    /// Passes a client's request to another account's JetStream API, if it addresses an endpoint.
+    /// Passes a client's request to another account's JetStream or `$SYS` API, if one answers it.
     private func perform(
         _ message: NATSPublish,
         through link: NATSSubscription.Link,
         from client: NATSClient
     ) -> Bool {
         let space = link.destination
+        if router.system?.take(message, in: space, from: client, importer: link.value.importer)
+            == true
+        {
+            return true
+        }
         guard JetStreamSubject.isJetStream(message.subject), let jetStream,
             router.isOwnRequest(message.subject, in: space, jetStream)
         else { return false }

@@ -27,9 +27,11 @@ struct ConnectionReport {
     /// Whether the client is not reading its output, so that the socket's buffer is full.
     var isSlow = false
     var user: ByteString?
+    /// `nil` until the client has authenticated.
+    var account: AccountName?
     var tlsVersion: String?
     /// When and why the connection closed; `nil` while it is open.
-    var end: (at: Timestamp, reason: String)?
+    var end: (at: Timestamp, reason: CloseReason)?
 
     /// Writes the fields into an open JSON object, to which the caller may add the subscriptions.
     func write(into json: inout JSONWriter) {
@@ -43,7 +45,7 @@ struct ConnectionReport {
         json.field("last_activity", lastActivity)
         if let end {
             json.field("stop", end.at)
-            json.field("reason", end.reason)
+            json.field("reason", end.reason.rawValue)
         }
         if let roundTrip { json.field("rtt", ElapsedText.exact(roundTrip)) }
         json.field("uptime", ElapsedText.uptime(uptime))
@@ -60,6 +62,24 @@ struct ConnectionReport {
         if !version.isEmpty { json.field("version", version) }
         if let tlsVersion { json.field("tls_version", tlsVersion) }
         if let user { json.field("authorized_user", user) }
+        if let account, !account.isGlobal { json.field("account", account.description) }
+    }
+
+    /// Writes the fields of the `client` object of a `$SYS` event.
+    func writeForEvent(into json: inout JSONWriter) {
+        json.field("start", start)
+        json.field("host", Self.parts(of: address).host)
+        json.field("id", id.rawValue)
+        if let account { json.field("acc", account.description) }
+        if let user { json.field("user", user) }
+        for (key, value) in [("name", name), ("lang", language), ("ver", version)]
+        where !value.isEmpty {
+            json.field(key, value)
+        }
+        if let roundTrip { json.field("rtt", roundTrip.nanoseconds) }
+        if let end { json.field("stop", end.at) }
+        json.field("kind", "Client")
+        json.field("client_type", "\(kind)")
     }
 
     /// Splits an address such as `127.0.0.1:4222` or `[::1]:4222` into host and port.
@@ -97,7 +117,7 @@ struct ConnectionReport {
         case .bytesFrom: return descending(\.bytesIn)
         case .stop: return descending { $0.end?.at ?? $0.start }
         case .reason:
-            let (first, second) = (one.end?.reason ?? "", other.end?.reason ?? "")
+            let (first, second) = (one.end?.reason.rawValue ?? "", other.end?.reason.rawValue ?? "")
             return first == second ? one.id.rawValue < other.id.rawValue : first < second
         }
     }

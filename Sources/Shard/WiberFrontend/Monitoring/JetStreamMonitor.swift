@@ -1,3 +1,4 @@
+import WiberAuth
 package import WiberBase
 import WiberCluster
 import WiberJetStreamService
@@ -41,16 +42,35 @@ package final class JetStreamMonitor {
             storeDirectory: shard.configuration.storeDirectory,
             requests: jetStream.requestCounts
         )
+        summary.accounts = shard.accounts.all.filter { $0.jetStream != nil }.map {
+            JetStreamSummary.Usage(account: $0.name, requests: jetStream.requestCounts(of: $0.name))
+        }
+        let positions = Dictionary(zip(summary.accounts.map(\.account), 0...)) { first, _ in first }
         for (slot, group) in zip(groups.indices, groups) where !group.isVacant {
             if group.id == .meta, peers.present.count > 1 {
-                let leader = group.leader.map { peers.name(of: $0) }
-                summary.cluster = (shard.configuration.cluster, leader, peers.present.count)
+                summary.cluster = JetStreamSummary.MetaGroup(
+                    name: shard.configuration.cluster,
+                    ownName: peers.name(of: shard.selfID),
+                    leader: group.leader.map { peers.name(of: $0) },
+                    size: peers.present.count,
+                    followers: RaftMonitor.followers(of: group, peers, shard)
+                )
             }
             guard group.id != .meta, group.memberID != nil else { continue }
-            summary.topics.append(count(slot))
+            let count = count(slot)
+            summary.counts.topics += 1
+            summary.counts.consumers += UInt64(count.consumers)
+            if group.isLeader {
+                summary.ledCounts.topics += 1
+                summary.ledCounts.consumers += UInt64(count.consumers)
+            }
             summary.messages &+= group.topic.liveMessages
             summary.bytes &+= group.topic.countedBytes
             if group.configuration.replicas > 1 { summary.replicatedTopics += 1 }
+            guard let position = positions[group.account] else { continue }
+            summary.accounts[position].topics.append(count)
+            summary.accounts[position].bytes &+= group.topic.countedBytes
+            if group.isLeader { summary.accounts[position].ledTopics.insert(count.topic) }
         }
         return summary
     }

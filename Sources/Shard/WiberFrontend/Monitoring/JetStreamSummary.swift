@@ -1,4 +1,4 @@
-import WiberBase
+public import WiberBase
 public import WiberJSON
 import WiberJetStream
 import WiberShardContext
@@ -12,15 +12,50 @@ public struct JetStreamSummary: Sendable {
     let storeDirectory: String?
     let requests: (total: UInt64, errors: UInt64)
     /// The meta group; `nil` on a single node.
-    var cluster: (name: String, leader: String?, size: Int)?
+    var cluster: MetaGroup?
     var messages: UInt64 = 0
     var bytes: UInt64 = 0
     var replicatedTopics: UInt64 = 0
-    /// The topics of which the node has a replica, in no particular order.
-    public internal(set) var topics: [ConsumerCount] = []
+    /// The topics of which the node has a replica, and their consumers.
+    var counts = (topics: UInt64(0), consumers: UInt64(0))
+    /// The part of ``counts`` that the node leads.
+    var ledCounts = (topics: UInt64(0), consumers: UInt64(0))
+    /// The accounts that have JetStream, ordered by name.
+    public internal(set) var accounts: [Usage] = []
+
+    /// The part of the figures that belongs to one account.
+    public struct Usage: Sendable {
+        /// The account.
+        public let account: AccountName
+        let requests: (total: UInt64, errors: UInt64)
+        var bytes: UInt64 = 0
+        /// The topics of which the node has a replica, in no particular order.
+        public internal(set) var topics: [ConsumerCount] = []
+        /// The names of the topics that the node leads.
+        public internal(set) var ledTopics: Set<ByteString> = []
+
+        /// Writes the fields of an element of `account_details`, apart from its streams.
+        public func write(into json: inout JSONWriter) {
+            json.field("name", account.description)
+            json.field("id", account.description)
+            JetStreamSummary.writeUsage(bytes: bytes, requests: requests, into: &json)
+        }
+    }
+
+    struct MetaGroup {
+        let name: String
+        let ownName: String
+        let leader: String?
+        let size: Int
+        /// Empty unless this node leads.
+        let followers: [RaftMonitor.Follower]
+    }
 
     /// Whether the node answers the JetStream API.
     public var isEnabled: Bool { settings.isEnabled }
+
+    /// Whether the node leads the meta group, or is alone.
+    public var isMetaLeader: Bool { cluster.map { $0.leader == $0.ownName } ?? true }
 
     /// Writes the top-level fields of `/jsz`.
     public func write(into json: inout JSONWriter) {
@@ -29,15 +64,21 @@ public struct JetStreamSummary: Sendable {
         guard isEnabled else { return json.field("disabled", true) }
         writeStatistics(into: &json)
         writeSettings(into: &json)
-        json.field("streams", UInt64(topics.count))
-        json.field("consumers", topics.reduce(0) { $0 + UInt64($1.consumers) })
+        json.field("streams", counts.topics)
+        json.field("streams_leader", ledCounts.topics)
+        json.field("consumers", counts.consumers)
+        json.field("consumers_leader", ledCounts.consumers)
         json.field("messages", messages)
         json.field("bytes", bytes)
         writeCluster("meta_cluster", into: &json)
+        json.field("total", UInt64(accounts.count))
     }
 
-    /// Writes the fields that the node and its only account have in common.
-    public func writeUsage(into json: inout JSONWriter) {
+    private static func writeUsage(
+        bytes: UInt64,
+        requests: (total: UInt64, errors: UInt64),
+        into json: inout JSONWriter
+    ) {
         // Every stream is stored on disk, and none reserves space.
         json.field("memory", UInt64(0))
         json.field("storage", bytes)
@@ -59,8 +100,8 @@ public struct JetStreamSummary: Sendable {
     }
 
     private func writeStatistics(into json: inout JSONWriter) {
-        writeUsage(into: &json)
-        json.field("accounts", UInt64(1))
+        Self.writeUsage(bytes: bytes, requests: requests, into: &json)
+        json.field("accounts", UInt64(accounts.count))
         json.field("ha_assets", replicatedTopics)
     }
 
@@ -80,7 +121,19 @@ public struct JetStreamSummary: Sendable {
         json.object(name) { json in
             json.field("name", cluster.name)
             if let leader = cluster.leader { json.field("leader", leader) }
+            if let leader = cluster.leader { json.field("peer", leader) }
             json.field("cluster_size", UInt64(cluster.size))
+            guard !cluster.followers.isEmpty else { return }
+            json.array("replicas", cluster.followers) { json, follower in
+                json.object { json in
+                    json.field("name", follower.name)
+                    json.field("current", follower.isCurrent)
+                    if !follower.isOnline { json.field("offline", true) }
+                    json.field("active", follower.silence.nanoseconds)
+                    if follower.lag > 0 { json.field("lag", follower.lag) }
+                    json.field("peer", follower.name)
+                }
+            }
         }
     }
 }

@@ -1,4 +1,7 @@
-/// The query parameters of a request for `/connz` or `/subsz`.
+import WiberBase
+import WiberSubject
+
+/// The query parameters of a request for a monitoring page.
 public struct MonitoringQuery: Sendable {
     /// The maximum number of rows in a response, so that no request can stall the node.
     public static let rowsMax = 4_096
@@ -37,6 +40,16 @@ public struct MonitoringQuery: Sendable {
     var connection: UInt64?
     /// If set, only subscriptions that match this subject are listed.
     var test: [UInt8]?
+    /// If set, only this account is described.
+    var account: AccountName?
+    /// The accounts that `/accstatz` lists; empty for all.
+    var accounts: Set<AccountName> = []
+    /// Whether `/accstatz` also lists the accounts without clients.
+    var includesUnused = false
+    /// If set, only the connections of this user are listed.
+    var user: ByteString?
+    /// If set, only connections with a subscription that this pattern covers are listed.
+    var filterSubject: [UInt8]?
 
     /// Parses the query parameters of a URL, and ignores unknown ones.
     ///
@@ -52,6 +65,17 @@ public struct MonitoringQuery: Sendable {
             case "cid": connection = UInt64(try Self.number(name, value))
             case "subs": subscriptions = try Self.subscriptions(value)
             case "test": test = Array(value.utf8)
+            case "acc" where !value.isEmpty: account = try Self.accountName(value)
+            case "accounts" where !value.isEmpty: accounts.insert(try Self.accountName(value))
+            case "unused": includesUnused = ["1", "t", "true"].contains(value.lowercased())
+            case "user" where !value.isEmpty: user = ByteString(value)
+            case "filter_subject" where !value.isEmpty:
+                guard Array(value.utf8).withUnsafeBytes(Subject.isValid) else {
+                    throw Problem(
+                        description: "Invalid filter_subject: use a subject or a pattern."
+                    )
+                }
+                filterSubject = Array(value.utf8)
             case "state":
                 guard let found = State(rawValue: value.lowercased()) else {
                     throw Problem(description: "Invalid state: use open, closed or any.")
@@ -73,6 +97,13 @@ public struct MonitoringQuery: Sendable {
     /// Returns at most ``limit`` rows, starting at ``offset``.
     func page<Rows: RandomAccessCollection>(_ rows: Rows) -> Rows.SubSequence {
         rows.dropFirst(offset).prefix(limit)
+    }
+
+    private static func accountName(_ value: String) throws(Problem) -> AccountName {
+        guard let name = AccountName(value) else {
+            throw Problem(description: "Invalid account name: \(AccountName.rule).")
+        }
+        return name
     }
 
     private static func number(_ name: String, _ value: String) throws(Problem) -> Int {

@@ -14,6 +14,7 @@ package final class NATSMonitor {
     private let router: NATSRouter
     private let announcer: InfoAnnouncer
     private let jetStream: JetStreamMonitor
+    package let accounts: AccountMonitor
 
     private static let closedConnectionsMax = 1_024
 
@@ -33,7 +34,11 @@ package final class NATSMonitor {
         self.router = router
         self.announcer = announcer
         self.jetStream = jetStream
+        accounts = AccountMonitor(shard, router)
     }
+
+    /// About ten times the time that a report takes before it writes its rows, in nanoseconds.
+    var reportCost: Int { 5_000 * sessions.count + 500 * router.hub.subscriberCount }
 
     // MARK: Connections
 
@@ -52,12 +57,11 @@ package final class NATSMonitor {
                 }
             }
         }
+        reports.removeAll { !isSelected($0, by: query) }
         reports.sort { ConnectionReport.isBefore($0, $1, by: query.order) }
         let page = query.page(reports)
         var subscriptionsLeft = MonitoringQuery.rowsMax
-        var json = JSONWriter()
-        json.object { json in
-            writeCommonFields(into: &json)
+        return MonitoringPage.json(shard) { json in
             json.field("num_connections", UInt64(page.count))
             json.field("total", UInt64(reports.count))
             json.field("offset", UInt64(query.offset))
@@ -69,30 +73,47 @@ package final class NATSMonitor {
                 }
             }
         }
-        return json.bytes
     }
 
-    /// Records a closing connection for `/connz?state=closed`.
-    func rememberClosed(_ session: Session, _ explicitReason: CloseReason?) {
+    private func isSelected(_ report: ConnectionReport, by query: MonitoringQuery) -> Bool {
+        guard query.account ?? report.account == report.account,
+            query.user ?? report.user == report.user
+        else { return false }
+        guard let filter = query.filterSubject else { return true }
+        return filter.withUnsafeBytes { filter in
+            router.hub.clients[report.id]?.subscriptions.values.contains { id in
+                router.hub[id]?.interest.subject.withUnsafeBytes { Subject.covers(filter, $0) }
+                    == true
+            } == true
+        }
+    }
+
+    /// Records a closing connection for `/connz?state=closed`, and returns its last row.
+    func rememberClosed(_ session: Session, _ explicitReason: CloseReason?) -> ConnectionReport {
+        accounts.closed(session)
         var report = self.report(session)
         let reason =
             explicitReason ?? router.hub.clients[session.connection]?.closeReason ?? .clientClosed
-        report.end = (at: shard.time.wall, reason: reason.rawValue)
+        report.end = (at: shard.time.wall, reason: reason)
         report.isSlow = false
         if closedConnections.count >= Self.closedConnectionsMax { closedConnections.popFirst() }
         closedConnections.append(report)
+        return report
     }
 
     private func openReports(_ query: MonitoringQuery) -> [ConnectionReport] {
         if let number = query.connection {
             return sessions[ConnectionID(rawValue: number)].map { [report($0)] } ?? []
         }
-        return sessions.values.map(report)
+        return sessions.values.filter { query.account ?? $0.account == $0.account }.map(report)
     }
 
     private func report(_ session: Session) -> ConnectionReport {
-        router.hub.clients[session.connection].map { ConnectionReport($0, at: shard.time) }
+        var report =
+            router.hub.clients[session.connection].map { ConnectionReport($0, at: shard.time) }
             ?? ConnectionReport(session, at: shard.time)
+        report.account = accounts.account(of: session)
+        return report
     }
 
     private func write(
@@ -125,23 +146,20 @@ package final class NATSMonitor {
 
     /// The JSON of `/subsz`, which describes the subscriptions and the match cache.
     package func subszJSON(_ query: MonitoringQuery) -> [UInt8] {
-        let fanout = router.hub.spaces.global.table.fanout
-        let lookups =
-            router.hub.spaces.global.table.cacheHits &+ router.hub.spaces.global.table.cacheMisses
-        let hitRate = Double(router.hub.spaces.global.table.cacheHits) / Double(max(1, lookups))
-        var json = JSONWriter()
-        json.object { json in
-            writeCommonFields(into: &json)
-            json.field("num_subscriptions", UInt64(router.hub.subscriberCount))
-            json.field("num_cache", UInt64(router.hub.spaces.global.table.cacheCount))
-            json.field("num_inserts", router.hub.inserted)
-            json.field("num_removes", router.hub.removed)
-            json.field("num_matches", lookups)
-            json.field("cache_hit_rate", thousandths: UInt64(min(1, hitRate) * 1_000))
-            json.field("max_fanout", UInt64(fanout.most))
-            json.field("avg_fanout", thousandths: UInt64(fanout.mean * 1_000))
+        let spaces =
+            query.account.map { router.hub.spaces.existing($0).map { [$0] } ?? [] }
+            ?? router.hub.spaces.all
+        return MonitoringPage.json(shard) { json in
+            if let account = query.account {
+                json.field("num_subscriptions", accounts.use(of: account).subscriptions)
+            } else {
+                json.field("num_subscriptions", UInt64(router.hub.subscriberCount))
+                json.field("num_inserts", router.hub.inserted)
+                json.field("num_removes", router.hub.removed)
+            }
+            MonitoringPage.writeMatches(in: spaces, into: &json)
             guard query.subscriptions != .none else { return }
-            let found = subscriptions(query)
+            let found = subscriptions(query, in: spaces)
             json.field("total", UInt64(found.total))
             json.field("offset", UInt64(query.offset))
             json.field("limit", UInt64(query.limit))
@@ -149,25 +167,32 @@ package final class NATSMonitor {
                 json.object { json in write(subscription, into: &json) }
             }
         }
-        return json.bytes
     }
 
     /// One page of the client subscriptions that match the query, and the total on all pages.
     private func subscriptions(
-        _ query: MonitoringQuery
+        _ query: MonitoringQuery,
+        in spaces: [AccountSpace]
     ) -> (page: [NATSSubscription], total: Int) {
         guard let test = query.test else {
-            return router.hub.clientSubscriptions(offset: query.offset, limit: query.limit)
+            return router.hub.clientSubscriptions(
+                in: query.account,
+                offset: query.offset,
+                limit: query.limit
+            )
         }
-        var table = router.hub.spaces.global.table
-        let matches = test.withUnsafeBytes { table.match($0) }
-        let all = (matches.plain + matches.queues.flatMap(\.members)).compactMap { id in
-            router.hub[id].flatMap { $0.isOfClient ? $0 : nil }
+        let ids = spaces.flatMap { space in
+            var table = space.table
+            let matches = test.withUnsafeBytes { table.match($0) }
+            return matches.plain + matches.queues.flatMap(\.members)
         }
+        let all = ids.compactMap { id in router.hub[id].flatMap { $0.isOfClient ? $0 : nil } }
         return (Array(query.page(all)), all.count)
     }
 
     private func write(_ subscription: NATSSubscription, into json: inout JSONWriter) {
+        let account = subscription.interest.account
+        if !account.isGlobal { json.field("account", account.description) }
         json.field("subject", text(subscription.interest.subject))
         if let queue = subscription.interest.queue { json.field("qgroup", text(queue)) }
         guard case .client(let client, let sid) = subscription.target else { return }
@@ -200,11 +225,12 @@ package final class NATSMonitor {
             json.field("mem", process.memory)
             json.field("cores", process.cores)
             json.field("gomaxprocs", process.cores)
-            json.field("cpu", thousandths: UInt64(max(0, min(process.cpu, 1e6)) * 1_000))
+            json.field("cpu", thousandths: process.cpuThousandths)
             writeTraffic(into: &json)
             json.object("http_req_stats") { json in
                 for (path, count) in process.requests { json.field(path, count) }
             }
+            json.field("system_account", shard.accounts.system.description)
             json.field("config_load_time", wall(of: shard.limits.reloadedAt ?? shard.startedAt))
         }
         return json.bytes
@@ -294,18 +320,41 @@ package final class NATSMonitor {
         for name in ["gateway", "leaf", "mqtt"] { json.object(name) { _ in } }
     }
 
-    /// The figures of `/accountz`, `/accstatz`, `/gatewayz` and `/leafz`.
-    package func accountSummary() -> AccountSummary {
-        AccountSummary(
-            serverID: shard.serverID,
-            now: shard.time.wall,
-            hasJetStream: shard.configuration.jetStream.isEnabled,
-            connections: UInt64(sessions.count),
-            subscriptions: UInt64(router.hub.subscriberCount),
-            slowConsumers: sessions.counters.slowConsumers,
-            sent: (sessions.counters.natsMessagesOut, sessions.counters.natsBytesOut),
-            received: (sessions.counters.natsMessagesIn, sessions.counters.natsBytesIn)
-        )
+    /// The `statsz` object of `$SYS` replies and events.
+    package func statszJSON(_ process: ProcessFacts) -> [UInt8] {
+        let (counters, linked) = (sessions.counters, peers.filter { $0.openLink != nil })
+        let sent = Traffic(messages: counters.natsMessagesOut, bytes: counters.natsBytesOut)
+        let received = Traffic(messages: counters.natsMessagesIn, bytes: counters.natsBytesIn)
+        var json = JSONWriter()
+        json.object { json in
+            json.field("start", wall(of: shard.startedAt))
+            json.field("mem", process.memory)
+            json.field("cores", process.cores)
+            json.field("gomaxprocs", process.cores)
+            json.field("cpu", thousandths: process.cpuThousandths)
+            json.field("connections", UInt64(sessions.count))
+            json.field("total_connections", counters.connectionsOpened)
+            json.field(
+                "active_accounts",
+                UInt64(accounts.uses().values.count { $0.connections > 0 })
+            )
+            json.field("subscriptions", UInt64(router.hub.subscriberCount))
+            for name in ["sent", "sent_to_clients"] { sent.write(name, into: &json) }
+            for name in ["received", "received_from_clients"] { received.write(name, into: &json) }
+            json.field("slow_consumers", counters.slowConsumers)
+            json.field("stale_connections", counters.staleConnections)
+            json.array("routes", linked) { json, peer in
+                json.object { json in
+                    json.field("rid", peer.openLink?.rawValue ?? 0)
+                    json.field("name", peer.address.name)
+                    json.field("pending", UInt64(peer.out.count))
+                }
+            }
+            json.field("active_servers", UInt64(linked.count + 1))
+            guard shard.configuration.jetStream.isEnabled else { return }
+            json.object("jetstream") { jetStream.summary().writeForVarz(into: &$0) }
+        }
+        return json.bytes
     }
 
     private func writeTraffic(into json: inout JSONWriter) {
@@ -338,9 +387,7 @@ package final class NATSMonitor {
     /// The JSON of `/routez`, which lists the open peer links.
     package func routezJSON() -> [UInt8] {
         let open = peers.filter { $0.openLink != nil }
-        var json = JSONWriter()
-        json.object { json in
-            writeCommonFields(into: &json)
+        return MonitoringPage.json(shard) { json in
             json.field("server_name", shard.configuration.serverName)
             json.field("num_routes", UInt64(open.count))
             json.array("routes", open) { json, peer in
@@ -352,6 +399,7 @@ package final class NATSMonitor {
                     json.field("is_configured", true)
                     json.field("ip", peer.address.host)
                     json.field("port", UInt64(clamping: peer.address.rpcPort ?? 0))
+                    json.field("start", peer.healthSince)
                     if let heard = peer.lastHeard {
                         json.field("last_activity", wall(of: heard))
                         json.field("idle", ElapsedText.uptime(shard.now.since(heard)))
@@ -367,16 +415,25 @@ package final class NATSMonitor {
                 }
             }
         }
-        return json.bytes
+    }
+
+    /// The JSON of `/gatewayz`, which is empty because Wiber has no gateways.
+    package func gatewayzJSON() -> [UInt8] {
+        MonitoringPage.json(shard) { json in
+            json.object("outbound_gateways") { _ in }
+            json.object("inbound_gateways") { _ in }
+        }
+    }
+
+    /// The JSON of `/leafz`, which is empty because Wiber has no leaf nodes.
+    package func leafzJSON() -> [UInt8] {
+        MonitoringPage.json(shard) { json in
+            json.field("leafnodes", UInt64(0))
+            json.array("leafs", [String]()) { $0.string($1) }
+        }
     }
 
     // MARK: Helpers
-
-    /// Writes the fields with which `/connz`, `/subsz` and `/routez` begin.
-    private func writeCommonFields(into json: inout JSONWriter) {
-        json.field("server_id", shard.serverID)
-        json.field("now", shard.time.wall)
-    }
 
     /// The wall-clock time of a past instant, assuming that the clock has not been set since.
     private func wall(of instant: Instant) -> Timestamp { shard.time.wall(at: instant) }

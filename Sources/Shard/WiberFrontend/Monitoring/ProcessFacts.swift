@@ -15,6 +15,8 @@ public struct ProcessFacts: Sendable {
     /// The expiry of the peer port's certificate, in RFC 3339; `nil` without TLS.
     public var peerCertificateExpiry: String?
 
+    var cpuThousandths: UInt64 { UInt64(max(0, min(cpu, 1e6)) * 1_000) }
+
     /// Creates a set of figures from the host's measurements.
     public init(
         memory: UInt64,

@@ -83,6 +83,13 @@ extension NATSFrontend {
             trace?.noteRefusal(of: first, from: client)
             return 0
         }
+        if first.subject.first == UInt8(ascii: "$"), SystemSubject.isCandidate(first.subject),
+            !options.isTraceOnly,
+            router.system?.take(first, in: client.space, from: client) == true
+        {
+            router.route(first, in: client.space, from: client)
+            return 0
+        }
         let isJetStream = JetStreamSubject.isJetStream(first.subject)
         if isJetStream, !options.isTraceOnly, performJetStream(first, client) { return 0 }
         var run = InputRun()

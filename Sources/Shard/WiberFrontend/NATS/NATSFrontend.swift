@@ -249,7 +249,11 @@ final class NATSFrontend {
                 }
                 client.options = options
                 // A repeated CONNECT removes all subscriptions, as in nats-server 2.15.
-                if client.hasConnected { router.removeSubscriptions(client) }
+                if client.hasConnected {
+                    router.removeSubscriptions(client)
+                } else {
+                    router.system?.events.connected(client)
+                }
                 client.hasConnected = true
                 sendOK(to: client)
                 router.stallIfLinksAreFull(client)

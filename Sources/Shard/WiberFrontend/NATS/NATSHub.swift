@@ -111,10 +111,17 @@ struct NATSHub {
     var subscriberCount: Int { subscriptions.count - freeIndices.count - topicCount }
 
     /// One page of the subscriptions of this node's clients, and the total on all pages.
-    func clientSubscriptions(offset: Int, limit: Int) -> (page: [NATSSubscription], total: Int) {
+    func clientSubscriptions(
+        in account: AccountName?,
+        offset: Int,
+        limit: Int
+    ) -> (page: [NATSSubscription], total: Int) {
         var page: [NATSSubscription] = []
         var total = 0
         for case let subscription? in subscriptions where subscription.isOfClient {
+            guard account ?? subscription.interest.account == subscription.interest.account else {
+                continue
+            }
             if total >= offset, page.count < limit { page.append(subscription) }
             total += 1
         }

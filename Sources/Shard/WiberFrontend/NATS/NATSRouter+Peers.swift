@@ -157,6 +157,18 @@ extension NATSRouter {
         append(routed, to: peerIndex, from: sender, pausesSource: pausesSource)
     }
 
+    /// Sends a client's request to another node itself, and to none of its subscribers.
+    func send(
+        _ request: NATSPublish,
+        in account: AccountName,
+        toNode peerIndex: PeerIndex,
+        from sender: NATSClient
+    ) {
+        let routed = RoutedMessage(message: request, in: account, isPlain: false, queues: [])
+        append(routed, to: peerIndex, from: sender, pausesSource: true)
+        if reach(ofPeer: peerIndex) == .congested { stall(sender) }
+    }
+
     /// Sends this turn's interest changes and routed messages to the other nodes.
     func flushRoutes() {
         flushChanges()

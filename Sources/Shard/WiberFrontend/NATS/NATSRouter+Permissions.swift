@@ -34,6 +34,7 @@ extension NATSRouter {
         }
         guard permit.permissions.responses == nil else { return false }
         return !JetStreamSubject.isJetStream(publish.subject)
+            && !SystemSubject.isCandidate(publish.subject)
             && !isCaptured(publish.subject, in: client.space)
             || isPrivateInbox(reply, of: client)
     }

@@ -23,6 +23,8 @@ package final class NATSRouter {
     var congestionPeriod: UInt64 = 0
     /// Follows the imports; it is set before any event.
     unowned var bridge: AccountBridge?
+    /// Answers `$SYS` requests; it is set before any event.
+    unowned var system: SystemService?
     private let groups: GroupTable
     private let publisher: Publisher
 
@@ -211,6 +213,10 @@ package final class NATSRouter {
 
     /// Delivers a message from another node to the local subscribers that it is addressed to.
     func deliver(_ routed: RoutedMessage, from peerIndex: PeerIndex) {
+        guard routed.isPlain || !routed.queues.isEmpty else {
+            system?.receive(routed.message, in: routed.account)
+            return
+        }
         guard let space = hub.spaces.existing(routed.account) else { return }
         let trace = routed.hop.map { tracer.begin(routed.message, hop: $0, from: peerIndex) }
         defer { if let trace { publish(trace, in: space) } }
@@ -412,7 +418,7 @@ package final class NATSRouter {
 
     /// Discards a slow consumer's output, and closes its connection.
     func disconnectSlow(_ client: NATSClient, _ reason: CloseReason) {
-        sessions.counters.slowConsumers += 1
+        sessions.counters.countSlowConsumer(in: client.space.name)
         let metadata = [("client", client.label), ("pending_bytes", "\(client.output.count)")]
         shard.trace(.warning, "slow consumer disconnected", metadata)
         client.output.removeAll()

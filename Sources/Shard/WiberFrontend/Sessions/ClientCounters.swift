@@ -1,3 +1,5 @@
+import WiberBase
+
 /// Counts the traffic of clients, for `/metrics`, `/varz` and `/api/stats`.
 ///
 /// The `proxied` counters are the part that belongs to other nodes, which proxy for their clients.
@@ -20,7 +22,14 @@ final class ClientCounters {
     var proxiedBytesSent: UInt64 = 0
     var proxiedDeliveries: UInt64 = 0
     var requests: UInt64 = 0
-    var slowConsumers: UInt64 = 0
+    private(set) var slowConsumers: UInt64 = 0
+    private(set) var slowConsumersOfAccount: [AccountName: UInt64] = [:]
     var staleConnections: UInt64 = 0
     var textPublishes: UInt64 = 0
+
+    /// Counts a client that is disconnected for reading too slowly.
+    func countSlowConsumer(in account: AccountName) {
+        slowConsumers += 1
+        slowConsumersOfAccount[account, default: 0] += 1
+    }
 }

@@ -6,6 +6,7 @@ package enum CloseReason: String {
     case pendingBytes = "Slow Consumer (Pending Bytes)"
     case writeDeadline = "Slow Consumer (Write Deadline)"
     case clientMemory = "Client Memory Exceeded"
+    case kicked = "Kicked"
     case stale = "Stale Connection"
     case parseError = "Parse Error"
     case protocolViolation = "Protocol Violation"
@@ -23,7 +24,7 @@ package enum CloseReason: String {
     package var webSocketStatus: UInt16 {
         switch self {
         case .clientClosed: 1_000
-        case .stale, .lameDuck: 1_001
+        case .stale, .lameDuck, .kicked: 1_001
         case .parseError, .protocolViolation, .clientProtocol: 1_002
         case .pendingBytes, .writeDeadline, .clientMemory, .controlLine, .authentication,
             .authenticationTimeout, .connections, .accountConnections, .subscriptions:

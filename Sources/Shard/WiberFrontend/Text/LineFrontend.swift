@@ -222,7 +222,7 @@ final class LineFrontend {
             if let since = session.unwritableSince,
                 shard.now.since(since) > shard.limits.clients.slowReader
             {
-                sessions.counters.slowConsumers += 1
+                sessions.counters.countSlowConsumer(in: session.account)
                 shard.trace(.warning, "slow reader disconnected", [("client", session.address)])
                 shard.emit(.close(connection, reason: CloseReason.writeDeadline.rawValue))
                 sessions[connection]?.unwritableSince = shard.now

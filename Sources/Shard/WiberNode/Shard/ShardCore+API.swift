@@ -125,8 +125,36 @@ extension ShardCore {
     /// The JSON of `/subsz`.
     public func subszJSON(_ query: MonitoringQuery) -> [UInt8] { frontend.monitor.subszJSON(query) }
 
-    /// The figures of `/accountz`, `/accstatz`, `/gatewayz` and `/leafz`.
-    public func accountSummary() -> AccountSummary { frontend.monitor.accountSummary() }
+    /// The JSON of `/accountz`; `nil` if the query names an unknown account.
+    public func accountzJSON(_ query: MonitoringQuery) -> [UInt8]? {
+        frontend.monitor.accounts.accountzJSON(query)
+    }
+
+    /// The JSON of `/accstatz`.
+    public func accstatzJSON(_ query: MonitoringQuery) -> [UInt8] {
+        frontend.monitor.accounts.accstatzJSON(query)
+    }
+
+    /// The JSON of `/gatewayz`.
+    public func gatewayzJSON() -> [UInt8] { frontend.monitor.gatewayzJSON() }
+
+    /// The JSON of `/leafz`.
+    public func leafzJSON() -> [UInt8] { frontend.monitor.leafzJSON() }
+
+    /// The `statsz` object of `$SYS` replies and events.
+    public func statszJSON(_ process: ProcessFacts) -> [UInt8] {
+        frontend.monitor.statszJSON(process)
+    }
+
+    /// Returns the new `$SYS` requests that need the host, which asks after each turn.
+    public func takeHostQueries() -> [HostQuery] { frontend.system.host.take() }
+
+    /// Sends the answer to a query of ``takeHostQueries()``, after which the host must end the turn.
+    public func answer(_ token: UInt64, with answer: SystemAnswer, at time: ShardTime) {
+        shard.setTime(time)
+        shard.markPendingWork()
+        frontend.system.host.answer(token, with: answer)
+    }
 
     /// The JSON of `/routez`.
     public func routezJSON() -> [UInt8] { frontend.monitor.routezJSON() }

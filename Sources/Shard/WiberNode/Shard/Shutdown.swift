@@ -97,6 +97,7 @@ final class Shutdown {
             ]
         )
         shard.emit(.stopListening)
+        frontend.system.events.announceLameDuck()
         frontend.announcer.nodesChanged()
         // A single node has no list of nodes that changes, but its clients must learn of the mode.
         frontend.announcer.announceNow()
@@ -140,6 +141,7 @@ final class Shutdown {
     func begin() {
         guard progress == nil else { return }
         shard.trace(.info, "shutting down")
+        frontend.system.events.announceShutdown()
         for slot in replicas.groups.indices {
             broker.commits.finishChunk(slot)
             consumers.willHandOver(slot)

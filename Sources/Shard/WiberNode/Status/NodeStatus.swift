@@ -211,7 +211,7 @@ final class NodeStatus {
         var metrics: [Metric] = []
         for (slot, group) in zip(replicas.groups.indices, replicas.groups) where group.raft != nil {
             // No topic can have this name.
-            let labels = [("topic", group.id == .meta ? "$meta" : group.qualifiedName.description)]
+            let labels = group.id == .meta ? [("topic", "$meta")] : group.qualifiedName.metricLabels
             func add(_ name: String, _ help: String, _ value: UInt64) {
                 metrics.append(
                     Metric(
@@ -278,9 +278,8 @@ final class NodeStatus {
                 name: "wiber_replica_lag_entries",
                 help: "Committed log entries that a follower has not confirmed to the leader.",
                 kind: .gauge,
-                labels: [
-                    ("topic", group.qualifiedName.description),
-                    ("node", transport.peers.name(of: member)),
+                labels: group.qualifiedName.metricLabels + [
+                    ("node", transport.peers.name(of: member))
                 ],
                 value: Double(group.applied.rawValue - match.rawValue)
             )

@@ -1,0 +1,8 @@
+package import WiberBase
+
+extension TopicName {
+    /// The labels that identify the topic in a metric, with `account` only outside the global one.
+    package var metricLabels: [(String, String)] {
+        (account.isGlobal ? [] : [("account", account.description)]) + [("topic", name.text)]
+    }
+}

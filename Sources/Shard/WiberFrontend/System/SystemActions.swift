@@ -1,0 +1,116 @@
+import WiberBase
+import WiberClientProtocols
+import WiberCluster
+import WiberJSON
+import WiberJetStream
+import WiberMeta
+import WiberPeerProtocol
+import WiberReplica
+import WiberShardContext
+import WiberTransport
+
+/// Performs the requests of the system account that change something in the shard.
+final class SystemActions {
+    private let shard: ShardContext
+    private let peers: PeerTable
+    private let groups: GroupTable
+    private let meta: MetaStore
+    private let leadership: Leadership
+    private let router: NATSRouter
+    private let announcer: InfoAnnouncer
+    private let output: SystemOutput
+
+    init(
+        _ lower: FrontendDependencies,
+        _ router: NATSRouter,
+        _ announcer: InfoAnnouncer,
+        _ output: SystemOutput
+    ) {
+        shard = lower.shard
+        peers = lower.transport.peers
+        groups = lower.replicas.groups
+        meta = lower.cluster.meta
+        leadership = lower.cluster.leadership
+        self.router = router
+        self.announcer = announcer
+        self.output = output
+    }
+
+    /// Closes a client's connection.
+    func kick(_ number: UInt64?) -> SystemAnswer {
+        guard let session = number.flatMap({ router.sessions[ConnectionID(rawValue: $0)] }),
+            !session.isProxied
+        else {
+            return .failure(
+                code: 404,
+                "The node has no client with this `cid`. CONNZ lists its clients."
+            )
+        }
+        if let client = router.hub.clients[session.connection] {
+            router.close(client, .kicked)
+        } else {
+            shard.emit(.close(session.connection, reason: CloseReason.kicked.rawValue))
+        }
+        return .done
+    }
+
+    /// Tells one NATS client that the node is in lame duck mode, so that it moves to another.
+    func askToMove(_ number: UInt64?) -> SystemAnswer {
+        guard let client = number.flatMap({ router.hub.clients[ConnectionID(rawValue: $0)] }),
+            !client.isClosing
+        else {
+            return .failure(
+                code: 404,
+                "The node has no NATS client with this `cid`. CONNZ lists its clients."
+            )
+        }
+        guard client.options.protocolVersion >= 1, client.ping.hasSentPong else {
+            return .failure(code: 400, "The client does not accept INFO updates. Use KICK instead.")
+        }
+        var info = announcer.info(client.connection, client.address, on: client.session.port)
+        info.isLameDuck = true
+        info.payloadMax = client.session.limits.payloadMax(within: shard.limits.clients)
+        info.write(into: &client.output.tail)
+        router.hub.touch(client)
+        return .done
+    }
+
+    /// Starts to transfer the meta group, if this node leads it.
+    func stepDown(_ request: SystemRequest) {
+        guard groups.meta.isLeader else { return }
+        var failure: APIError?
+        do throws(APIError) {
+            let target = try successor(StepDownRequest.table.decodeOptional(request.body).placement)
+            leadership.receive(TransferLeadership(group: .meta, node: target))
+        } catch { failure = error }
+        guard let address = request.address else { return }
+        output.sendObject(to: address) { json in
+            json.field("type", "io.nats.jetstream.api.v1.meta_leader_stepdown_response")
+            guard let failure else { return json.field("success", true) }
+            json.object("error") { json in
+                json.field("code", failure.status)
+                json.field("err_code", failure.code)
+                json.field("description", failure.text)
+            }
+        }
+    }
+
+    /// Returns the current voter with the longest log among those that the request allows.
+    private func successor(_ wanted: StepDownRequest.Placement) throws(APIError) -> NodeID {
+        let candidates = RaftMonitor.followers(of: groups.meta, peers, shard).filter { follower in
+            guard follower.isCurrent, follower.isVoter, let node = meta.state.node(follower.node)
+            else { return false }
+            return !node.isDrained && !shard.clock.isUnfitToLead(node.id)
+                && (wanted.preferred.isEmpty || wanted.preferred == node.name)
+                && wanted.tags.allSatisfy(node.tags.contains)
+        }
+        guard let best = candidates.min(by: { $0.lag < $1.lag }) else {
+            throw APIError(
+                400,
+                10_005,
+                "no suitable peers for placement: no other node is current and matches the request"
+            )
+        }
+        return best.node
+    }
+}

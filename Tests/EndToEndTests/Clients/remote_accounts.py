@@ -64,6 +64,7 @@ async def main():
         await shop.request(subject, b"x", timeout=10)
     await await_copies(audit, ["orders.1", "orders.2"])
 
+    assert "belongs to the account shop" in migrate("plan", "old-shop", "audit").stderr
     assert "--keep-import 'shop.API'" in migrate("plan", "old-audit", "audit").stdout
     for name in ("shop", "audit"):
         result = migrate("finish", f"old-{name}", name, "--keep-import", "shop.API")

@@ -59,7 +59,7 @@ extension Hostile {
                 try write(jwt: "eyJnew")
                 await #expect(throws: WiberError.self) { try await client.request("close") }
                 #expect(try await client.request("who").payload.text.contains(#""jwt":"eyJnew""#))
-                await client.close()
+                try await client.close()
             }
         }
 

@@ -23,8 +23,12 @@ extension EndToEnd {
                 "topics/orders/history", "kv/vault/pin/history", "objects/files",
                 "topics/orders/removed",
             ].map { try tenants.send("GET /api/\($0)", as: "other").text }
-            let consumers = try tenants.send("GET /api/consumers", as: "other").text
-            #expect(consumers.contains(#""total":1"#) && !consumers.contains(#""paused":true"#))
+            // The reads of the buckets may have left temporary consumers, so count only those of the topic.
+            let consumers = try tenants.send("GET /api/topics/orders/consumers", as: "other").text
+            #expect(
+                consumers.contains(#""total":1"#) && !consumers.contains(#""paused":true"#),
+                "\(consumers)"
+            )
             return texts
         }
 

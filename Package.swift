@@ -108,7 +108,9 @@ var targets = folder(
             name: "CWiber",
             cSettings: [.unsafeFlags(["-std=c17", "-Wall", "-Werror"])],
             // Link statically, so that the binary needs only the C and C++ runtimes.
-            linkerSettings: [":libzstd.a", ":libz.a", ":libcrypt.a"].map { .linkedLibrary($0) }
+            linkerSettings: [":libzstd.a", ":libz.a", ":libcrypt.a", ":libsodium.a"].map {
+                .linkedLibrary($0)
+            }
         ),
         pure("WiberBase", ["CWiber"]),
         pure("WiberTime", ["WiberBase"]),
@@ -205,7 +207,7 @@ targets += folder(
             "WiberShardContext",
             [
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberDedup", "WiberJSON", "WiberLog",
-                "WiberPeerProtocol", "WiberSubject", "WiberTime", "WiberTopic",
+                "WiberMeta", "WiberPeerProtocol", "WiberSubject", "WiberTime", "WiberTopic",
             ]
         ),
         pure("WiberStorage", ["WiberBase", "WiberLog", "WiberPeerProtocol", "WiberShardContext"]),
@@ -327,7 +329,8 @@ targets += folder(
         library(
             "WiberCredentials",
             [
-                "CWiber", "WiberAuth", "WiberBase", "WiberClient", "WiberNATSProtocol", "Crypto",
+                "CWiber", "WiberAuth", "WiberBase", "WiberClient", "WiberJSON", "WiberMeta",
+                "WiberNATSProtocol", "WiberSubject", "Crypto",
                 "NIOCore", "NIOSSL", "SwiftASN1", "X509",
             ]
         ),
@@ -335,8 +338,9 @@ targets += folder(
             "WiberNIO",
             [
                 "CWiber", "WiberAuth", "WiberBase", "WiberCredentials", "WiberDedup",
-                "WiberFrontend", "WiberLog", "WiberNode", "WiberPeerProtocol", "WiberShardContext",
-                "WiberSubject", "WiberTopic", "Crypto", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
+                "WiberFrontend", "WiberJSON", "WiberLog", "WiberMeta", "WiberNode",
+                "WiberPeerProtocol", "WiberShardContext", "WiberSubject", "WiberTopic", "Crypto",
+                "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
                 "NIOTLS", "NIOWebSocket",
             ]
         ),
@@ -393,8 +397,9 @@ targets += folder(
         tests(
             "WiberCredentialsTests",
             [
-                "WiberAuth", "WiberBase", "WiberClient", "WiberCredentials", "WiberNATSProtocol",
-                "Crypto", "NIOCore", "NIOEmbedded", "NIOSSL", "SwiftASN1", "X509",
+                "WiberAuth", "WiberBase", "WiberClient", "WiberCredentials", "WiberMeta",
+                "WiberNATSProtocol", "Crypto", "NIOCore", "NIOEmbedded", "NIOSSL", "SwiftASN1",
+                "X509",
             ]
         ),
         tests(

@@ -2,14 +2,29 @@
 ///
 ///     public key  A0     key (32)   CRC-16/XMODEM (2, little-endian)   starts with "U"
 ///     seed        95 00  seed (32)  CRC-16/XMODEM (2, little-endian)   starts with "SU"
+///
+/// The public keys of accounts, operators, servers and encryption start with A, O, N and X.
 package enum NKeyText {
     case publicKey
     case seed
+    case accountKey
+    case operatorKey
+    case serverKey
+    case curveKey
 
     private static let alphabet = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZ234567".utf8)
     private static let keyLength = 32
 
-    private var prefix: [UInt8] { self == .publicKey ? [0xa0] : [0x95, 0] }
+    private var prefix: [UInt8] {
+        switch self {
+        case .publicKey: [0xa0]
+        case .seed: [0x95, 0]
+        case .accountKey: [0]
+        case .operatorKey: [0x70]
+        case .serverKey: [0x68]
+        case .curveKey: [0xb8]
+        }
+    }
 
     /// Encodes the 32 bytes of an Ed25519 key.
     package func encode(_ key: [UInt8]) -> String {

@@ -42,6 +42,8 @@ package final class Frontend {
     private let lines: LineFrontend
     private let gate: Gatekeeper
     private let review: AccessReview
+    private let callouts: CalloutRelay
+    private let resolver: ResolverRelay
 
     private var nextSweep = Instant.zero
 
@@ -92,7 +94,8 @@ package final class Frontend {
         system = SystemService(lower, router, announcer, monitor)
         router.system = system
         quotas = ClientQuotas(lower, router, announcer, subscriptions)
-        gate = Gatekeeper(lower, sessions, quotas)
+        (callouts, resolver) = (CalloutRelay(lower, router), ResolverRelay(lower, router))
+        gate = Gatekeeper(lower, sessions, quotas, callouts)
         review = AccessReview(lower, router, gate)
         gate.admit = { [unowned self] connection, input, hasEnded in
             if !input.isEmpty { _ = input.withUnsafeBytes { receive($0, on: connection) } }
@@ -101,6 +104,8 @@ package final class Frontend {
         gate.expel = { [unowned self] in closeSession($0, $1) }
         review.expel = gate.expel
         quotas.expel = gate.expel
+        callouts.reload(sessions.policy)
+        resolver.reload(sessions.policy)
         bridge.store = { [unowned nats] in nats.store($0, in: $1, from: $2) }
         bridge.reach = { [unowned outlet] in outlet.reach(of: $0, $1, in: $2, followsLinks: false) }
         bridge.reload()
@@ -290,6 +295,7 @@ package final class Frontend {
     /// Sends the turn's output to NATS clients and other nodes, and enforces `client_memory`.
     package func endTurn() {
         system.resume()
+        resolver.reportFreshness()
         nats.flush()
         shedClients()
         sessions.large.admitWaiting { session in
@@ -313,6 +319,7 @@ package final class Frontend {
             shard.trace(.warning, "client disconnected: its large message is overdue", [client])
             shed(session)
         }
+        review.sweep()
         nats.sweep()
         bridge.sweep()
         system.events.sweep()
@@ -332,10 +339,22 @@ package final class Frontend {
         gate.authenticated(connection, verdict)
     }
 
+    /// Acts on the host's work on JWTs.
+    package func handle(_ event: TokenEvent) {
+        switch event {
+        case .callOut(let connection, let callout): gate.callOut(connection, callout)
+        case .refused(let connection, let reason): gate.refuse(connection, reason)
+        case .store(let token, let record): resolver.store(record, token)
+        case .publish(let message): resolver.publish(message)
+        }
+    }
+
     /// Applies reloaded users and accounts, also to the clients that are already connected.
     package func reload(_ policy: AccessPolicy) {
         shard.reload(policy.accounts)
         bridge.reload()
+        callouts.reload(policy)
+        resolver.reload(policy)
         review.reload(policy)
         quotas.reload()
     }

@@ -111,7 +111,7 @@ final class FuzzedNode {
             }
             return .authenticated(connection, .accepted(user))
         case .abort, .dial, .setReading, .stopListening,
-            .runRecovery, .runArchive, .readRemote, .adminDone, .trace, .stopped:
+            .runRecovery, .runArchive, .readRemote, .resolve, .adminDone, .trace, .stopped:
             break
         }
         return nil

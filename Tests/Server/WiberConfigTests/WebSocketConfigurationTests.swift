@@ -94,7 +94,7 @@ struct WebSocketConfigurationTests {
 
     @Test(arguments: [
         ("websocket { port: 2 }", "requires TLS"),
-        ("websocket { jwt_cookie: j }", "JWTs are not available"),
+
         ("websocket { origins: \"*\" }", "without wildcards"),
         ("websocket { tls { timeout: 2 } }", "`websocket.tls.timeout` has no effect"),
         ("websocket { \(plain), no_auth_user: x }", "must name one of the `users`"),

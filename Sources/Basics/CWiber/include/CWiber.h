@@ -74,3 +74,16 @@ int wiber_bcrypt_salt(int cost, char *setting);
 /// Hashes `password` with the cost and salt of `setting`, which may be a whole hash.
 /// Writes the result to `hash`, which has 64 bytes. Returns 0 or -1.
 int wiber_bcrypt(const char *password, const char *setting, char *hash);
+
+/// Writes a new Curve25519 key pair, of 32 bytes each. Returns 0 or -1.
+int wiber_box_key_pair(unsigned char *public_key, unsigned char *secret_key);
+
+/// Encrypts `count` bytes as a NaCl box with a random nonce.
+/// Writes the nonce and the box to `sealed`, which has `count` + 40 bytes. Returns 0 or -1.
+int wiber_box_seal(unsigned char *sealed, const unsigned char *bytes, size_t count,
+                   const unsigned char *public_key, const unsigned char *secret_key);
+
+/// Decrypts the `count` bytes of `wiber_box_seal` into `bytes`, which has `count` - 40 bytes.
+/// Returns 0, or -1 if the box is damaged or was made with other keys.
+int wiber_box_open(unsigned char *bytes, const unsigned char *sealed, size_t count,
+                   const unsigned char *public_key, const unsigned char *secret_key);

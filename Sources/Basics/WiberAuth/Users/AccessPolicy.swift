@@ -12,7 +12,13 @@ public struct AccessPolicy: Equatable, Sendable {
     /// It equals ``isEnabled``, unless users exist only to confine some clients of an open server.
     public var protectsData: Bool
     /// The accounts, which are the same on all ports.
-    public var accounts = AccountTable()
+    public var accounts = AccountTable() {
+        didSet { for index in webSocket.indices { webSocket[index].accounts = accounts } }
+    }
+    /// The rules for users who have a JWT, which are the same on all ports.
+    public var tokens = TokenAuthority() {
+        didSet { for index in webSocket.indices { webSocket[index].tokens = tokens } }
+    }
     /// The users, in the order of the file.
     public let users: [User]
     /// The user of the client connections that present no credentials (`no_auth_user`).
@@ -46,7 +52,7 @@ public struct AccessPolicy: Equatable, Sendable {
     /// The same users and timeout with another `no_auth_user`; `nil` if no user has that name.
     public func replacingAnonymousUser(with name: String) -> AccessPolicy? {
         var policy = AccessPolicy(users: users, anonymousUser: name)
-        (policy.timeout, policy.accounts) = (timeout, accounts)
+        (policy.timeout, policy.accounts, policy.tokens) = (timeout, accounts, tokens)
         return policy.anonymousUser == nil ? nil : policy
     }
 
@@ -61,6 +67,7 @@ public struct AccessPolicy: Equatable, Sendable {
 
     /// The current form of a user that logged in earlier; `nil` if it is gone or its proof changed.
     public func current(_ user: User) -> User? {
-        self[user.name].flatMap { $0.proof == user.proof ? $0 : nil }
+        if let token = user.token { return try? self.user(for: token) }
+        return self[user.name].flatMap { $0.proof == user.proof ? $0 : nil }
     }
 }

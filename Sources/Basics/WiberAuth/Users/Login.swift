@@ -10,6 +10,8 @@ public struct Login: Equatable, Sendable {
     public var token: Secret?
     /// The public NKey, which goes with ``signature``.
     public var nkey: String?
+    /// The user's JWT, which goes with ``signature`` unless it is a bearer token.
+    public var jwt: Secret?
     /// The Ed25519 signature of ``nonce``, in either base64 alphabet.
     public var signature: String?
     /// The text that the node issued to be signed, which never comes from the client.
@@ -19,14 +21,20 @@ public struct Login: Equatable, Sendable {
     /// The port on which the client has connected, which selects the users.
     public var port = ClientPort.standard
 
+    /// The facts for an auth callout; `nil` on the HTTP port, which never asks one.
+    public var client: ClientFacts?
+    /// The reply of an auth callout to an earlier check of this login.
+    public var calloutReply: Callout?
+
     /// Creates a login without credentials.
     public init() {}
 
-    /// Whether the client sent no credentials, apart from a certificate.
+    /// Whether the client sent no credentials, apart from a certificate or a JWT.
     public var isAnonymous: Bool { user == nil && password == nil && token == nil && nkey == nil }
 
     /// Adds the credentials from a WebSocket's cookies, unless the client has sent others.
     public mutating func complete(with cookies: Login) {
+        jwt = jwt ?? cookies.jwt
         guard token == nil, nkey == nil else { return }
         if isAnonymous { token = cookies.token }
         (user, password) = (user ?? cookies.user, password ?? cookies.password)

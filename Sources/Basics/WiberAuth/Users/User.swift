@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// A user from the configuration file.
+/// A user from the configuration file, or from a JWT.
 public struct User: Equatable, Sendable {
     /// How a client proves that it is this user.
     public enum Proof: Equatable, Sendable {
@@ -26,6 +26,8 @@ public struct User: Equatable, Sendable {
     public var role: Role?
     /// The subjects that the user may use, on every port.
     public var permissions: Permissions
+    /// The JWT from which the user was made; `nil` for a user of the configuration file.
+    public var token: UserToken?
 
     /// Creates a user.
     ///

@@ -68,7 +68,8 @@ public struct NATSConnect: Equatable, Sendable {
                 case "auth_token": login.token = secret(try reader.byteString())
                 case "nkey": login.nkey = given(try reader.text())
                 case "sig": login.signature = given(try reader.text())
-                case "jwt", "proxy_sig", "remote_account": _ = try reader.text()
+                case "jwt": login.jwt = secret(try reader.byteString())
+                case "proxy_sig", "remote_account": _ = try reader.text()
                 case "tls_required": _ = try reader.flag()
                 case "account": if let text = try reader.text() { hasAccount = !text.isEmpty }
                 case "new_account": if let flag = try reader.flag() { isAccountNew = flag }

@@ -34,11 +34,12 @@ public enum NATSScanner {
     /// Scans the next operation of `bytes`, which must start at the first unconsumed byte.
     ///
     /// `HPUB` is accepted only with `takesHeaders`. A publish of more than `payloadMax` bytes fails
-    /// as soon as its control line is complete.
+    /// as soon as its control line is complete. The JSON of CONNECT may have `connectMax` bytes.
     public static func next(
         in bytes: UnsafeRawBufferPointer,
         takesHeaders: Bool,
-        payloadMax: Int = LineLimits.payloadLengthMax
+        payloadMax: Int = LineLimits.payloadLengthMax,
+        connectMax: Int = NATSLimits.controlLineMax
     ) -> NATSStep {
         guard !bytes.isEmpty else { return .needMore }
         if let step = quickPublish(in: bytes, takesHeaders: takesHeaders, payloadMax: payloadMax) {
@@ -57,21 +58,22 @@ public enum NATSScanner {
                 return .failed(.controlLine)
             }
         }
-        let longest = min(bytes.count, start + NATSLimits.controlLineMax + 2)
+        let lineMax = verb == .connect ? connectMax : NATSLimits.controlLineMax
+        let longest = min(bytes.count, start + lineMax + 2)
         let searched = UnsafeRawBufferPointer(rebasing: bytes[..<longest])
         guard
             let end = ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: searched, from: start)
         else {
-            if bytes.count <= start + NATSLimits.controlLineMax { return .needMore }
+            if bytes.count <= start + lineMax { return .needMore }
             // The last byte may be the terminator's carriage return, which does not count.
             let isEnding =
-                bytes.count == start + NATSLimits.controlLineMax + 1
+                bytes.count == start + lineMax + 1
                 && bytes[bytes.count - 1] == UInt8(ascii: "\r")
             return isEnding ? .needMore : .failed(.controlLine)
         }
         let hasReturn = end > start && bytes[end - 1] == UInt8(ascii: "\r")
         let line = UnsafeRawBufferPointer(rebasing: bytes[start..<(hasReturn ? end - 1 : end)])
-        guard line.count <= NATSLimits.controlLineMax else { return .failed(.controlLine) }
+        guard line.count <= lineMax else { return .failed(.controlLine) }
         guard takesHeaders || verb != .publishWithHeaders else { return .failed(.silent) }
         // A carriage return would be copied into MSG, where clients may take it for a line end.
         guard

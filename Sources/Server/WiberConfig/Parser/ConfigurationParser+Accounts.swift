@@ -6,6 +6,8 @@ import Yams
 extension ConfigurationParser {
     /// Reads the accounts, before any section that refers to one.
     mutating func parseAccounts(_ fields: [String: Node]) -> AccountTable {
+        // In operator mode, the accounts are not known before the node has their JWTs.
+        guard fields["operator"] == nil else { return AccountTable() }
         var system = accountName(fields["system_account"]) ?? .system
         let entries = reader.list(fields["accounts"], "accounts") ?? []
         // An export may name an account that comes later in the list.

@@ -5,17 +5,21 @@ import Yams
 /// The `authorization` section.
 extension ConfigurationParser {
     /// The top-level keys of the users and accounts, which SIGHUP reloads.
-    static let accessKeys = ["authorization", "auth_timeout", "accounts", "system_account"]
+    static let accessKeys =
+        ["authorization", "auth_timeout", "accounts", "system_account"] + operatorKeys
     private static let proofKeys = ["password", "token", "nkey", "certificate"]
 
     /// Reads the users; any `authorization` key requires authentication, even an empty one.
     mutating func parseAccess(_ fields: [String: Node], tls: TLSSettings) -> AccessPolicy {
         let guest = fields["websocket"]?["no_auth_user"]?.scalar?.string
         var policy =
-            fields["authorization"].map { parseUsers($0, tls: tls, webSocketGuest: guest) }
+            parseOperator(fields) ?? fields["authorization"].map {
+                parseUsers($0, tls: tls, webSocketGuest: guest)
+            }
             ?? AccessPolicy()
         policy.timeout = parseTimeout(fields["auth_timeout"], "auth_timeout") ?? policy.timeout
         policy.accounts = accounts
+        policy.tokens.callout = parseCallout(fields["authorization"]?["auth_callout"], for: policy)
         return policy
     }
 
@@ -34,7 +38,7 @@ extension ConfigurationParser {
         tls: TLSSettings,
         webSocketGuest: String?
     ) -> AccessPolicy {
-        let known = ["users", "no_auth_user"]
+        let known = ["users", "no_auth_user", "auth_callout"]
         let fields = reader.fields(node, "authorization", known: known, hasSecrets: true) ?? [:]
         let anonymous = reader.text(fields["no_auth_user"], "no_auth_user")
         let entries = reader.list(fields["users"], "authorization.users") ?? []

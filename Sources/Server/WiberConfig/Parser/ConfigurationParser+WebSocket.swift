@@ -7,7 +7,7 @@ import Yams
 extension ConfigurationParser {
     private static let webSocketKeys = [
         "allowed_origins", "same_origin", "compression", "handshake_timeout", "ping_interval",
-        "no_auth_user", "user_cookie", "pass_cookie", "token_cookie", "headers",
+        "no_auth_user", "user_cookie", "pass_cookie", "token_cookie", "jwt_cookie", "headers",
     ]
 
     /// Reads a node's port, and returns `nil` if it has none.
@@ -68,6 +68,7 @@ extension ConfigurationParser {
         settings.userCookie = reader.text(fields["user_cookie"], "user_cookie")
         settings.passwordCookie = reader.text(fields["pass_cookie"], "pass_cookie")
         settings.tokenCookie = reader.text(fields["token_cookie"], "token_cookie")
+        settings.jwtCookie = reader.text(fields["jwt_cookie"], "jwt_cookie")
         settings.headers = fields["headers"].map { parseHeaders($0) } ?? []
         return settings
     }

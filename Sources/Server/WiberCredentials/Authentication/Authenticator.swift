@@ -3,6 +3,7 @@ import Dispatch
 import Foundation
 import Synchronization
 public import WiberAuth
+import WiberBase
 
 /// Checks credentials for all ports of a node, away from the event loops.
 ///
@@ -54,9 +55,13 @@ public final class Authenticator: Sendable {
     private let key = SymmetricKey(size: .bits256)
     private let quickWorker = Worker()
     private let hashWorker = Worker()
+    private let signer: CalloutSigner
 
-    /// Creates an authenticator for the users of `policy`.
-    public init(_ policy: AccessPolicy) { state = Mutex(State(policy: policy)) }
+    /// Creates an authenticator for the users of `policy`; auth callouts are told about `server`.
+    public init(_ policy: AccessPolicy, server: ServerFacts = ServerFacts()) {
+        state = Mutex(State(policy: policy))
+        signer = CalloutSigner(server)
+    }
 
     /// Creates an authenticator for a node without authentication.
     public convenience init() { self.init(AccessPolicy()) }
@@ -74,9 +79,11 @@ public final class Authenticator: Sendable {
         }
     }
 
-    /// Returns 128 random bits in hexadecimal, for a client to sign; `nil` without NKey users.
+    /// Returns 128 random bits in hexadecimal, for a client to sign; `nil` if no user can sign.
     public func makeNonce(for port: ClientPort = .standard) -> String? {
-        policy.on(port).needsNonce ? String(UInt128.random(in: .min ... .max), radix: 16) : nil
+        let policy = policy.on(port)
+        guard policy.needsNonce || policy.tokens.isUsed else { return nil }
+        return String(UInt128.random(in: .min ... .max), radix: 16)
     }
 
     /// Checks a login from the IP address `source`, and calls `completion` on any thread.
@@ -87,6 +94,15 @@ public final class Authenticator: Sendable {
         from source: String,
         completion: @escaping @Sendable (Verdict) -> Void
     ) {
+        guard policy.tokens.operatorMode == nil else {
+            return checkToken(login, from: source) {
+                if case .verdict(let verdict) = $0 {
+                    completion(verdict)
+                } else {
+                    completion(.rejected)
+                }
+            }
+        }
         quickWorker.submit(Job(login: login, source: source, completion: completion)) { job in
             let check = LoginCheck(login: job.login, policy: self.policy)
             guard check.needsHash, self.remembered(check) == nil else { return self.finish(job) }
@@ -101,10 +117,65 @@ public final class Authenticator: Sendable {
         }
     }
 
+    /// Checks the login of a client that an auth callout may have to decide about.
+    public func decide(
+        _ login: Login,
+        from source: String,
+        completion: @escaping @Sendable (LoginDecision) -> Void
+    ) {
+        let policy = policy.on(login.port)
+        guard policy.tokens.isUsed else {
+            return verify(login, from: source) { completion(.verdict($0)) }
+        }
+        guard let callout = policy.tokens.callout, login.calloutReply == nil else {
+            return checkToken(login, from: source, completion: completion)
+        }
+        // The service's own users are never passed to it, and the others need no password hash.
+        let claimed = login.nkey ?? login.user?.text
+        let isExempt = claimed.map(callout.exemptUsers.contains) == true
+        if login.nkey == nil, login.token == nil, let name = login.user,
+            policy[name].map(callout.exempts) != true
+        {
+            return checkToken(login, from: source, completion: completion)
+        }
+        verify(login, from: source) { verdict in
+            let isSettled =
+                switch verdict {
+                case .accepted(let user): callout.exempts(user)
+                case .rejected: isExempt || login.isAnonymous && policy.guest != nil
+                case .busy: true
+                }
+            if isSettled {
+                completion(.verdict(verdict))
+            } else {
+                self.checkToken(login, from: source, completion: completion)
+            }
+        }
+    }
+
+    private func checkToken(
+        _ login: Login,
+        from source: String,
+        completion: @escaping @Sendable (LoginDecision) -> Void
+    ) {
+        quickWorker.submit(Job(login: login, source: source) { completion(.verdict($0)) }) { _ in
+            let check = TokenCheck(
+                login: login,
+                source: source,
+                policy: self.policy.on(login.port),
+                signer: self.signer,
+                time: Int64(Date.now.timeIntervalSince1970)
+            )
+            completion(check.decision)
+        }
+    }
+
     /// Ends the waiting logins as busy, and returns once no check is running.
     public func cancelAll() async {
         await quickWorker.cancelAll()
         await hashWorker.cancelAll()
+        // A finished hash may have passed its login on.
+        await quickWorker.cancelAll()
     }
 
     private func finish(_ job: Job) {

@@ -1,5 +1,3 @@
-import Crypto
-import Foundation
 import WiberAuth
 import WiberBase
 import WiberNATSProtocol
@@ -23,7 +21,7 @@ struct LoginCheck: Sendable {
     /// Credentials that the client sent take precedence over its certificate.
     var user: User? {
         if let nkey = login.nkey {
-            return hasValidSignature(nkey) ? policy.users.first { $0.proof == .nkey(nkey) } : nil
+            return login.isSigned(by: nkey) ? policy.users.first { $0.proof == .nkey(nkey) } : nil
         }
         if login.isAnonymous {
             return login.certificateNames.lazy.compactMap { name in
@@ -58,17 +56,12 @@ struct LoginCheck: Sendable {
         }
         return []
     }
+}
 
-    private func hasValidSignature(_ nkey: String) -> Bool {
-        guard let nonce = login.nonce, !nonce.isEmpty, let text = login.signature,
-            let bytes = NKeyText.publicKey.decode(nkey),
-            let key = try? Curve25519.Signing.PublicKey(rawRepresentation: bytes)
-        else { return false }
-        // A signature has 64 bytes, so its padding is always two characters.
-        let standard = text.replacing("-", with: "+").replacing("_", with: "/")
-            .replacing("=", with: "")
-        guard let signature = Data(base64Encoded: standard + "=="), signature.count == 64
-        else { return false }
-        return key.isValidSignature(signature, for: Array(nonce.utf8))
+extension Login {
+    /// Whether the user with this public key has signed the nonce.
+    func isSigned(by key: String) -> Bool {
+        guard let nonce, !nonce.isEmpty, let signature else { return false }
+        return NKeyText.publicKey.verifies(signature.utf8, of: Array(nonce.utf8), by: key)
     }
 }

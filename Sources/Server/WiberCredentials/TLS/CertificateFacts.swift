@@ -35,6 +35,9 @@ struct CertificateFacts {
         return start > .now ? "is not valid before \(start.ISO8601Format())" : nil
     }
 
+    /// The certificate in PEM.
+    var pem: String? { (try? certificate.serializeAsPEM().pemString).map { $0 + "\n" } }
+
     /// The subject, for people to read.
     var subjectText: String { "\(certificate.subject)" }
 

@@ -103,6 +103,11 @@ public final class TLSContexts: Sendable {
         return facts.names
     }
 
+    /// A certificate in PEM; `nil` unless it is in date.
+    public static func text(of certificate: NIOSSLCertificate) -> String? {
+        CertificateFacts(certificate).flatMap { $0.validityProblem == nil ? $0.pem : nil }
+    }
+
     /// Whether a certificate was issued for a host name or an IP address.
     public static func certificate(_ certificate: NIOSSLCertificate, covers host: String) -> Bool {
         CertificateFacts(certificate)?.covers(host) ?? false

@@ -38,7 +38,7 @@ struct Logins: Sendable {
     func verify(_ login: Login) async -> Verdict {
         let verdict = await authenticator.verify(login, from: HTTPConnection.current?.ip ?? "")
         // A certificate that names no user may only be there to satisfy `verify`.
-        if verdict == .rejected, !login.isAnonymous {
+        if verdict == .rejected, !login.isAnonymous || login.jwt != nil {
             record(
                 "login",
                 login.user.flatMap { authenticator.policy[$0] },

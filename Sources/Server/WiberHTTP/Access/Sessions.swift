@@ -1,5 +1,7 @@
+import Foundation
 import Synchronization
 import WiberAuth
+import WiberBase
 
 /// The login sessions of one node, which end when it restarts.
 final class Sessions: Sendable {
@@ -21,7 +23,11 @@ final class Sessions: Sendable {
         let id = Signer.random()
         sessions.withLock { sessions in
             for (key, session) in sessions where session.expiry <= now { sessions[key] = nil }
-            let own = sessions.lazy.filter { $0.value.user.name == user.name }
+            // An account can issue any number of JWTs, so their users share one limit.
+            let own = sessions.lazy.filter {
+                $0.value.user.account == user.account
+                    && (user.token != nil || $0.value.user.name == user.name)
+            }
             if own.count >= Self.perUserMax,
                 let idlest = own.min(by: { $0.value.lastUse < $1.value.lastUse })
             {
@@ -46,7 +52,8 @@ final class Sessions: Sendable {
         return sessions.withLock { sessions in
             guard let session = sessions[key], now < session.expiry,
                 // An open console must not continue with the topics of another account.
-                let user = policy.current(session.user), user.account == session.user.account
+                let user = policy.current(session.user), user.account == session.user.account,
+                user.token?.isExpired(at: Int64(Date.now.timeIntervalSince1970)) != true
             else {
                 sessions[key] = nil
                 return nil

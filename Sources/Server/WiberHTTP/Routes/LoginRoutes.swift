@@ -21,6 +21,7 @@ struct LoginRoutes: Sendable {
         let password: String?
         let token: String?
         let nkey: String?
+        let jwt: String?
         let nonce: String?
         let sig: String?
 
@@ -30,6 +31,7 @@ struct LoginRoutes: Sendable {
             (login.nkey, login.signature) = (nkey, sig)
             login.password = password.map { Secret($0) }
             login.token = token.map { Secret($0) }
+            login.jwt = jwt.map { Secret($0) }
             login.nonce = nonce.map { signaturePrefix + $0 }
             return login
         }
@@ -76,7 +78,7 @@ struct LoginRoutes: Sendable {
             return .error(
                 .badRequest,
                 "Send Content-Type: application/json and an object of at most 4 KiB with user and"
-                    + " password, with token, or with nkey, nonce and sig."
+                    + " password, with token, or with nkey or jwt, nonce and sig."
             )
         }
         switch await logins.verify(given.login) {
@@ -84,7 +86,7 @@ struct LoginRoutes: Sendable {
         case .rejected:
             return .unauthorized(request, "The credentials are wrong. Check them and try again.")
         case .accepted(let user):
-            guard given.nkey == nil || nonces.redeem(given.nonce ?? "") else {
+            guard given.nkey == nil && given.sig == nil || nonces.redeem(given.nonce ?? "") else {
                 logins.record("login", user, AuditRecord.unauthorized)
                 let text = "The nonce is used or expired. Get a new one with GET /api/login."
                 return .unauthorized(request, text)

@@ -1,5 +1,6 @@
 import NIOCore
 public import WiberBase
+import WiberMeta
 import WiberNode
 public import WiberShardContext
 
@@ -21,6 +22,18 @@ extension ShardHost {
             self.handle(.admin(token, command, in: account))
         }
         return try await promise.futureResult.get()
+    }
+
+    /// Proposes an account's JWT for the meta log, and calls `completion` on the event loop.
+    func store(_ record: AccountRecord, completion: @escaping @Sendable (AdminOutcome) -> Void) {
+        loop.execute {
+            guard !self.isEnding else { return }
+            let (token, promise) = (self.nextCommand, self.loop.makePromise(of: AdminOutcome.self))
+            promise.futureResult.whenSuccess(completion)
+            self.nextCommand += 1
+            self.commands[token] = promise
+            self.handle(.tokens(.store(token, record)))
+        }
     }
 
     func commandDone(_ token: UInt64, _ outcome: AdminOutcome) {

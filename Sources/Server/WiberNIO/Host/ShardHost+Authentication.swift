@@ -1,6 +1,6 @@
 import NIOCore
 public import WiberAuth
-import WiberCredentials
+package import WiberCredentials
 import WiberShardContext
 
 /// Connects the shard to the authenticator.
@@ -14,13 +14,43 @@ extension ShardHost {
         }
     }
 
+    /// Resolves the accounts of operator mode with `resolver`, which must precede the start.
+    package func use(_ resolver: AccountResolver, isMesh: Bool) {
+        self.resolver = ResolverService(resolver, isMesh: isMesh, host: self)
+    }
+
+    /// Applies a reloaded file in operator mode, and returns whether its settings have changed.
+    ///
+    /// - Throws: If the file's JWTs are invalid, or the change needs a restart.
+    package func reloadOperatorMode(_ policy: AccessPolicy) throws -> Bool {
+        guard let resolver else { throw TokenProblem("Entering operator mode needs a restart.") }
+        return try resolver.reload(policy)
+    }
+
+    /// Passes an event to the shard, from any thread.
+    func post(_ event: ShardEvent) { loop.execute { self.handle(event) } }
+
     func authenticate(_ connection: ConnectionID, _ login: Login) {
         let source = connections[connection]?.channel?.remoteAddress?.ipAddress ?? ""
-        authenticator.verify(login, from: source) { verdict in
-            self.loop.execute {
-                if case .accepted = verdict { self.connections[connection]?.gate?.release() }
-                self.handle(.authenticated(connection, verdict))
+        var login = login
+        if authenticator.policy.tokens.isUsed {
+            login.client?.certificate = connections[connection]?.gate?.certificateText
+        }
+        let check: @Sendable () -> Void = { [login] in
+            self.authenticator.decide(login, from: source) { decision in
+                self.loop.execute { self.finishLogin(connection, decision) }
             }
+        }
+        if let resolver { resolver.whenCurrent(check) } else { check() }
+    }
+
+    private func finishLogin(_ connection: ConnectionID, _ decision: LoginDecision) {
+        switch decision {
+        case .verdict(let verdict):
+            if case .accepted = verdict { connections[connection]?.gate?.release() }
+            handle(.authenticated(connection, verdict))
+        case .refused(let reason): handle(.tokens(.refused(connection, reason: reason)))
+        case .callOut(let callout): handle(.tokens(.callOut(connection, callout)))
         }
     }
 }

@@ -94,6 +94,8 @@ public final class ShardHost: @unchecked Sendable {
     public let authenticator: Authenticator
     /// The certificates of all ports.
     public let tls: TLSContexts
+    /// `nil` unless the node uses operator mode; it is set before the start.
+    var resolver: ResolverService?
     let threads = DiskThreads()
     let archive: ArchiveThreads?
     var connections: [ConnectionID: ConnectionHandler] = [:]
@@ -223,6 +225,7 @@ public final class ShardHost: @unchecked Sendable {
             self.startWatchdog()
             self.buffers.tidy(on: self)
             self.greeter?.start()
+            self.resolver?.start()
             self.scheduleTurn()
         }
     }
@@ -266,6 +269,7 @@ public final class ShardHost: @unchecked Sendable {
         }
         try? await all.get()
         timeout.cancel()
+        await resolver?.close()
         await authenticator.cancelAll()
         await greeter?.authenticator?.cancelAll()
         await threads.stop()
@@ -394,6 +398,7 @@ public final class ShardHost: @unchecked Sendable {
         case .setReading(let connection, let isReading):
             connections[connection]?.setReading(isReading)
         case .authenticate(let connection, let login): authenticate(connection, login)
+        case .resolve(let work): resolver?.submit(work)
         case .stopListening: acceptor.stopListening(.client)
         case .runLog(let job): run(job)
         case .runFlush(let job): run(job)

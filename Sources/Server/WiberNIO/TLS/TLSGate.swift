@@ -283,6 +283,9 @@ final class TLSGate: ChannelDuplexHandler {
     /// Stops counting the connection among the port's unauthenticated ones.
     func release() { port.handshakes.remove(self) }
 
+    /// The other side's verified certificate, in PEM; `nil` if it has none that is in date.
+    var certificateText: String? { ssl?.peerCertificate.flatMap(TLSContexts.text) }
+
     private func open(_ new: State) {
         state = new
         timer?.cancel()

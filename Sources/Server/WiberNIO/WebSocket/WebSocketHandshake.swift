@@ -59,6 +59,7 @@ struct WebSocketHandshake {
         cookies.user = cookie(settings.userCookie).map { ByteString($0) }
         cookies.password = cookie(settings.passwordCookie).map { Secret($0) }
         cookies.token = cookie(settings.tokenCookie).map { Secret($0) }
+        cookies.jwt = cookie(settings.jwtCookie).map { Secret($0) }
     }
 
     /// The reply that starts the WebSocket.

@@ -289,7 +289,10 @@ package struct NodeRunner: Sendable {
                 metadata: ["most": "\(clientsMax)"]
             )
         }
-        let (address, configuration) = resolveListenAddress(logger)
+        let (address, checked) = resolveListenAddress(logger)
+        var configuration = checked
+        let resolver = try AccountResolver(configuration.access, hasMetaLog: !configuration.isMesh)
+        if let resolver { configuration.access = resolver.policy(at: Int64(time(nil))).policy }
         let tls = try loadCertificates()
         let remotes = RemotePool(remotes, clientName: "wiber \(own.name)", logger: logger)
         var callbacks = ShardHost.Callbacks(
@@ -313,10 +316,11 @@ package struct NodeRunner: Sendable {
             archive: archive.map { DirectoryArchive($0) },
             clientsMax: clientsMax,
             clock: clock,
-            authenticator: Authenticator(configuration.access),
+            authenticator: Authenticator(configuration.access, server: serverFacts),
             tls: tls,
             callbacks: callbacks
         )
+        if let resolver { host.use(resolver, isMesh: configuration.isMesh) }
         return RunningNode(
             address: address,
             peerHost: configuration.routes?.listen ?? address.listen,
@@ -331,6 +335,15 @@ package struct NodeRunner: Sendable {
             events: events,
             queries: queries.stream
         )
+    }
+
+    private var serverFacts: ServerFacts {
+        var facts = ServerFacts()
+        (facts.name, facts.host, facts.tags) = (
+            configuration.serverName, own.host, configuration.tags
+        )
+        (facts.version, facts.cluster) = (configuration.version, configuration.cluster)
+        return facts
     }
 
     private func loadCertificates() throws -> TLSContexts {

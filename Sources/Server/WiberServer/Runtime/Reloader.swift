@@ -139,6 +139,17 @@ struct Reloader: Sendable {
     /// Replaces the users and the accounts together, and returns the names of those that differ.
     private func reloadAccess(_ policy: AccessPolicy) -> [String] {
         let old = host.authenticator.policy
+        guard old.tokens.operatorMode == nil, policy.tokens.operatorMode == nil else {
+            do {
+                return try host.reloadOperatorMode(policy) ? ["accounts"] : []
+            } catch {
+                logger.warning(
+                    "the old users and accounts stay in force",
+                    metadata: ["why": "\(error)"]
+                )
+                return []
+            }
+        }
         // A file that was cut short is often still valid, and must not open a running node.
         let opens = { (port: ClientPort) in
             old.on(port).protectsData && !policy.on(port).protectsData

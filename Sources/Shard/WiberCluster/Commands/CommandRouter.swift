@@ -373,6 +373,10 @@ package final class CommandRouter {
                 + " upgrade."
             return answer(origin, .refused, text: text)
         }
+        // Every node proposes a JWT that a client has pushed.
+        if case .storeAccount(let record) = command, meta.state.accounts[record.name] == record {
+            return answer(origin, .done, at: groups[slot].applied)
+        }
         meta.propose(command)
         guard let index = groups[slot].raft?.lastIndex else { return }
         if index <= groups[slot].applied { return answer(origin, .done, at: index) }
@@ -406,7 +410,7 @@ package final class CommandRouter {
             // With too few nodes, keep the zeros. Validation then refuses with an explanation.
             return target.count == nodes.count ? .resize(group, to: target) : command
         case .deleteTopic, .updateTopic, .move, .settled, .drain, .addNode, .removeNode,
-            .restored, .abandonRestore, .tagNode, .claimTopic, .expireTopic:
+            .restored, .abandonRestore, .tagNode, .claimTopic, .expireTopic, .storeAccount:
             return command
         }
     }

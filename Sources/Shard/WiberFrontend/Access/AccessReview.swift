@@ -33,9 +33,13 @@ final class AccessReview {
                 continue
             }
             let policy = new.on(session.port)
+            if let token = identity.user?.token {
+                if !policy.treats(token, as: old) { review(token, of: session, policy, old) }
+                continue
+            }
             let user: User? =
                 switch identity.origin {
-                case .anonymous: policy.anonymousUser
+                case .anonymous: policy.guest
                 case .login: identity.user.flatMap(policy.current)
                 case .inProcess:
                     identity.user.flatMap { old[$0.name] == policy[$0.name] ? $0 : nil }
@@ -53,13 +57,45 @@ final class AccessReview {
                 revoke(session)
                 continue
             }
-            guard user != identity.user else { continue }
-            session.assign(user)
-            if let client = router.hub.clients[connection] {
-                router.removeForbiddenSubscriptions(of: client)
-            } else {
-                review(session.subscribedTopics, of: session)
-            }
+            restrict(session, to: user)
+        }
+    }
+
+    /// Disconnects the clients whose JWT has expired.
+    func sweep() {
+        guard sessions.policy.tokens.isUsed else { return }
+        let time = Int64(shard.time.wall.rawValue / 1_000_000_000)
+        let expired = sessions.values.filter {
+            $0.identity?.user?.token?.isExpired(at: time) == true
+        }
+        for session in expired.sorted(by: { $0.connection.rawValue < $1.connection.rawValue }) {
+            revoke(session, .expired)
+        }
+    }
+
+    private func review(
+        _ token: UserToken,
+        of session: Session,
+        _ policy: AccessPolicy,
+        _ old: AccessPolicy
+    ) {
+        do {
+            let user = try policy.user(for: token)
+            // The HTTP API may have widened the permissions, so it must start again.
+            guard session.identity?.origin == .inProcess else { return restrict(session, to: user) }
+            if user != (try? old.user(for: token)) { revoke(session) }
+        } catch {
+            revoke(session, error)
+        }
+    }
+
+    private func restrict(_ session: Session, to user: User?) {
+        guard user != session.identity?.user else { return }
+        session.assign(user)
+        if let client = router.hub.clients[session.connection] {
+            router.removeForbiddenSubscriptions(of: client)
+        } else {
+            review(session.subscribedTopics, of: session)
         }
     }
 
@@ -97,8 +133,17 @@ final class AccessReview {
         return true
     }
 
-    private func revoke(_ session: Session) {
-        let reason = "the credentials are no longer valid"
+    private func revoke(_ session: Session, _ refusal: TokenRefusal? = nil) {
+        guard router.hub.clients[session.connection]?.isClosing != true else { return }
+        let reason = refusal?.rawValue ?? "the credentials are no longer valid"
+        let (title, cause): (String, CloseReason) =
+            switch refusal {
+            case .expired: ("User Authentication Expired", .expired)
+            case .account: ("Account Authentication Expired", .expired)
+            case .revoked: ("User Authentication Revoked", .revoked)
+            case .issuer, .scope, .rule, .bearer, .conditions, .callout, nil:
+                ("Authorization Violation", .authentication)
+            }
         sessions.accessLog.authenticationFailed(
             session,
             user: session.identity?.user?.name,
@@ -108,11 +153,11 @@ final class AccessReview {
             return close(
                 session,
                 .unauthorized,
-                "Authorization Violation: \(reason). Log in again."
+                "\(title): \(reason). Log in again."
             )
         }
-        NATSWriter.error("Authorization Violation", into: &client.output.tail)
-        router.close(client, .authentication)
+        NATSWriter.error(title, into: &client.output.tail)
+        router.close(client, cause)
     }
 
     private func close(_ session: Session, _ code: ErrorCode, _ text: String) {

@@ -16,6 +16,7 @@ final class Gatekeeper {
     private let shard: ShardContext
     private let sessions: SessionTable
     private let quotas: ClientQuotas
+    private let callouts: CalloutRelay
 
     /// The total input that all connections may have pipelined behind their credentials, in bytes.
     private static let pipelinedBytesMax = 8 << 20
@@ -30,6 +31,10 @@ final class Gatekeeper {
         /// Set while the host checks the credentials.
         var greeting: Greeting?
         var hasInputEnded = false
+        /// How current the accounts were when the host was asked.
+        var freshness = TokenAuthority.Freshness.current
+        /// Whether the host has to be asked again once the accounts are more current.
+        var awaitsAccounts = false
 
         /// The credentials of the greeting, completed from the cookies.
         var login: Login? {
@@ -54,16 +59,26 @@ final class Gatekeeper {
         case tooLong = "too much input before authentication. Wait for the reply to the credentials"
         case late = "no credentials arrived within auth_timeout. Send them sooner, or raise it"
         case busy = "too many logins are waiting. Try again in a moment"
+        case syncing =
+            "the node has not confirmed its account JWTs yet. Try again, or use another node"
+        case unanswered = "the auth callout did not reply. Check that its service is running"
     }
 
     private var candidates: [ConnectionID: Candidate] = [:]
     private var pipelinedBytes = 0
     private var nextSweep = Instant.zero
 
-    init(_ lower: FrontendDependencies, _ sessions: SessionTable, _ quotas: ClientQuotas) {
+    init(
+        _ lower: FrontendDependencies,
+        _ sessions: SessionTable,
+        _ quotas: ClientQuotas,
+        _ callouts: CalloutRelay
+    ) {
         shard = lower.shard
         self.sessions = sessions
         self.quotas = quotas
+        self.callouts = callouts
+        callouts.finish = { [unowned self] in calloutFinished($0, $1) }
     }
 
     /// Whether a connection has yet to authenticate.
@@ -119,7 +134,13 @@ final class Gatekeeper {
         pipelinedBytes += candidate.pipelinedBytes
         guard pipelinedBytes <= Self.pipelinedBytesMax else { return reject(candidate, .tooLong) }
         guard candidate.greeting == nil else { return }
-        let limit = AccessPolicy.unauthenticatedBytesMax
+        let policy = sessions.policy(of: candidate.session)
+        let limit = policy.greetingBytesMax
+        // A long line is searched only once it is complete.
+        guard
+            candidate.pipelinedBytes == 0 || candidate.input.count >= limit
+                || bytes.contains(UInt8(ascii: "\n"))
+        else { return }
         guard let greeting = candidate.input.prefix(limit).withUnsafeBytes({ Greeting($0) }) else {
             if candidate.input.count >= limit { reject(candidate, .tooLong) }
             return
@@ -127,13 +148,49 @@ final class Gatekeeper {
         candidate.greeting = greeting
         // Reads that are under way still arrive, and count as pipelined.
         shard.emit(.setReading(connection, false))
-        guard var login = candidate.login else { return reject(candidate, .wrong) }
-        guard !login.isAnonymous || !candidate.certificateNames.isEmpty else {
+        guard let login = candidate.login else { return reject(candidate, .wrong) }
+        let mayHaveToken = policy.tokens.isUsed && policy.guest == nil
+        guard !login.isAnonymous || !candidate.certificateNames.isEmpty || mayHaveToken else {
             return authenticated(connection, .rejected)
         }
+        check(candidate)
+    }
+
+    /// Asks the host about a connection's credentials.
+    private func check(_ candidate: Candidate, calloutReply: Callout? = nil) {
+        guard var login = candidate.login else { return }
+        let connection = candidate.session.connection
+        candidate.freshness = sessions.policy.tokens.freshness
+        candidate.awaitsAccounts = false
+        (login.client, login.calloutReply) = (candidate.greeting?.facts, calloutReply)
+        login.client?.id = connection.rawValue
+        login.client?.tlsVersion = candidate.session.identity?.tlsVersion
         (login.nonce, login.certificateNames) = (candidate.nonce, candidate.certificateNames)
         login.port = candidate.session.port
         shard.emit(.authenticate(connection, login))
+    }
+
+    /// Passes a login on to an auth callout, which has `auth_timeout` to reply.
+    func callOut(_ connection: ConnectionID, _ callout: Callout) {
+        guard let candidate = candidates[connection] else { return }
+        let deadline = shard.now + sessions.policy(of: candidate.session).timeout
+        callouts.send(callout, for: connection, until: deadline)
+    }
+
+    func refuse(_ connection: ConnectionID, _ reason: String) {
+        if let candidate = candidates[connection] { reject(candidate, .wrong, detail: reason) }
+    }
+
+    private func calloutFinished(
+        _ connection: ConnectionID,
+        _ result: Result<Callout, CalloutRelay.Failure>
+    ) {
+        guard let candidate = candidates[connection] else { return }
+        switch result {
+        case .success(let reply): check(candidate, calloutReply: reply)
+        case .failure(.unanswered): reject(candidate, .unanswered)
+        case .failure(.busy): reject(candidate, .busy)
+        }
     }
 
     func authenticated(_ connection: ConnectionID, _ verdict: Verdict) {
@@ -143,9 +200,13 @@ final class Gatekeeper {
         let policy = sessions.policy(of: candidate.session)
         if case .accepted(let checked) = verdict, let user = policy.current(checked) {
             accept(candidate, as: user, .login(sent))
+        } else if verdict == .busy, candidate.freshness != .current {
+            candidate.awaitsAccounts = true
         } else if verdict == .busy {
             reject(candidate, .busy)
-        } else if login.isAnonymous, let user = policy.anonymousUser {
+        } else if case .accepted = verdict, policy.tokens.isUsed {
+            reject(candidate, .wrong)
+        } else if login.isAnonymous, let user = policy.guest {
             accept(candidate, as: user, .anonymous)
         } else if login.isAnonymous, !candidate.certificateNames.isEmpty {
             reject(candidate, .unknownCertificate)
@@ -162,6 +223,7 @@ final class Gatekeeper {
     }
 
     func closed(_ connection: ConnectionID) {
+        callouts.cancel(connection)
         pipelinedBytes -= candidates.removeValue(forKey: connection)?.pipelinedBytes ?? 0
     }
 
@@ -169,6 +231,8 @@ final class Gatekeeper {
     func sweep() {
         guard !candidates.isEmpty, nextSweep <= shard.now else { return }
         nextSweep = shard.now + .milliseconds(50)
+        callouts.sweep()
+        retryAwaitingAccounts()
         let now = shard.now
         let open = ClientPort.allCases.filter { !sessions.policy.on($0).isEnabled }
         let due = candidates.filter {
@@ -177,10 +241,22 @@ final class Gatekeeper {
         // Close in batches, so that the end of a flood does not stall other clients.
         for (_, candidate) in due.sorted(by: { $0.key.rawValue < $1.key.rawValue }).prefix(512) {
             let policy = sessions.policy(of: candidate.session)
-            if policy.isEnabled, policy.anonymousUser == nil {
+            if policy.isEnabled, policy.guest == nil {
                 reject(candidate, .late)
             } else {
-                accept(candidate, as: policy.anonymousUser, .anonymous)
+                accept(candidate, as: policy.guest, .anonymous)
+            }
+        }
+    }
+
+    /// Repeats the logins that came before the node knew the accounts, or ends their wait.
+    private func retryAwaitingAccounts() {
+        let waiting = candidates.filter(\.value.awaitsAccounts)
+        for (_, candidate) in waiting.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
+            if candidate.freshness != sessions.policy.tokens.freshness {
+                check(candidate)
+            } else if candidate.deadline <= shard.now {
+                reject(candidate, .syncing)
             }
         }
     }
@@ -204,16 +280,16 @@ final class Gatekeeper {
         admit(connection, candidate.input, candidate.hasInputEnded)
     }
 
-    private func reject(_ candidate: Candidate, _ failure: Failure) {
+    private func reject(_ candidate: Candidate, _ failure: Failure, detail: String? = nil) {
         let session = candidate.session
         let user = candidate.login?.user.flatMap { sessions.policy(of: session)[$0]?.name }
-        let reason = String(failure.rawValue.prefix { $0 != "." })
+        let reason = detail ?? String(failure.rawValue.prefix { $0 != "." })
         sessions.accessLog.authenticationFailed(session, user: user, reason: reason)
         // NATS clients retry after a timeout, and give up after a violation.
-        let isTimeout = failure == .late || failure == .busy
+        let isTimeout = [.late, .busy, .syncing, .unanswered].contains(failure)
         let title = isTimeout ? "Authentication Timeout" : "Authorization Violation"
         if candidate.input.withUnsafeBytes(NATSScanner.isNATS) == false {
-            let code: ErrorCode = failure == .busy ? .overloaded : .unauthorized
+            let code: ErrorCode = isTimeout && failure != .late ? .overloaded : .unauthorized
             LineWriter.error(code, "\(title): \(failure.rawValue).", into: &session.out)
         } else {
             NATSWriter.error(title, into: &session.out)

@@ -5,6 +5,8 @@ import WiberClientProtocols
 struct Greeting {
     /// The credentials; `nil` if the operation is malformed.
     private(set) var login: Login?
+    /// The name and the library of a NATS client.
+    private(set) var facts = ClientFacts()
     /// Whether the client uses the NATS protocol.
     let isNATS: Bool
     /// The length of the `AUTH` or `AUTHKEY` line, or 0 if the client began with something else.
@@ -24,13 +26,23 @@ struct Greeting {
             guard
                 case .operation(.connect(let json), _) = NATSScanner.next(
                     in: bytes,
-                    takesHeaders: false
+                    takesHeaders: false,
+                    connectMax: max(bytes.count, NATSLimits.controlLineMax)
                 )
             else { return }
             var options = NATSConnect()
             login = try? options.update(json)
+            (facts.name, facts.language, facts.version) = (
+                options.name, options.language, options.version
+            )
+            facts.protocolVersion = options.protocolVersion
         } else if case .request(.authenticate(let given), let consumed) = scanner.next(in: bytes) {
             (login, commandLength) = (given, consumed)
+            // `AUTHKEY` takes a JWT in place of the key.
+            if let text = given.nkey, text.utf8.contains(UInt8(ascii: ".")) {
+                login?.nkey = nil
+                login?.jwt = Secret(text)
+            }
         }
     }
 }

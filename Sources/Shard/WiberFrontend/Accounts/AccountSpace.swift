@@ -15,6 +15,8 @@ final class AccountSpace {
     private(set) var importsServices = false
     /// Whether the account imports a stream, so that its subscribers count in other accounts.
     private(set) var importsStreams = false
+    /// Whether the account has an auth callout, whose subject only the node itself may use.
+    @exclusivity(unchecked) var guardsCallout = false
     /// It skips the dynamic exclusivity check, because the table calls nothing outside itself.
     @exclusivity(unchecked) var table: SubjectTable
 

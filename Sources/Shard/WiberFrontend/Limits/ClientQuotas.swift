@@ -84,7 +84,7 @@ package final class ClientQuotas {
     private func join(_ session: Session, _ share: AccountShare) {
         count(session, 1, in: share)
         sessions.clientMemory.assign(session.ledger, to: share)
-        session.limits = SessionLimits(share.limits)
+        session.limits = SessionLimits(share.limits, session.identity?.user?.token?.rights)
     }
 
     private func count(_ session: Session, _ change: Int, in share: AccountShare) {

@@ -10,8 +10,9 @@ struct SessionLimits: Equatable {
     init() {}
 
     /// Creates the limits of a user's connections.
-    init(_ account: AccountLimits) {
-        (payloadBytes, subscriptions) = (account.payloadBytes, account.subscriptions)
+    init(_ account: AccountLimits, _ user: UserRights? = nil) {
+        payloadBytes = [account.payloadBytes, user?.payloadBytes].compactMap { $0 }.min()
+        subscriptions = [account.subscriptions, user?.subscriptions].compactMap { $0 }.min()
     }
 
     /// The `max_payload` of the connection, in bytes.

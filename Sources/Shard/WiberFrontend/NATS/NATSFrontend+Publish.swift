@@ -116,7 +116,7 @@ extension NATSFrontend {
             // This is only a warning: the message is still published and acknowledged.
             NATSWriter.error("Invalid Publish Subject", into: &client.output.tail)
         }
-        if NATSReserved.isSubject(publish.subject) {
+        if NATSReserved.isSubject(publish.subject) || client.space.reserves(publish.subject) {
             NATSWriter.violation(publishTo: publish.subject, into: &client.output.tail)
             return false
         }

@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 import WiberBroker
 import WiberClientProtocols
@@ -184,10 +185,17 @@ final class NATSFrontend {
         let (session, start) = (client.session, shard.work.used)
         defer { sessions.input.finish(session, since: start) }
         let payloadMax = session.limits.payloadMax(within: shard.limits.clients)
+        let connectMax =
+            client.hasConnected ? NATSLimits.controlLineMax : sessions.policy.greetingBytesMax
         while offset < bytes.count, !client.isClosing, !client.isHeld {
             let rest = UnsafeRawBufferPointer(rebasing: bytes[offset...])
             let hasHeaders = client.options.hasHeaders
-            switch NATSScanner.next(in: rest, takesHeaders: hasHeaders, payloadMax: payloadMax) {
+            switch NATSScanner.next(
+                in: rest,
+                takesHeaders: hasHeaders,
+                payloadMax: payloadMax,
+                connectMax: connectMax
+            ) {
             case .needMore: return offset
             case .operation(let operation, let consumed):
                 let isPublish = if case .publish = operation { true } else { false }

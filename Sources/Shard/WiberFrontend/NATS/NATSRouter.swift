@@ -124,6 +124,8 @@ package final class NATSRouter {
         trace: MessageTrace? = nil
     ) -> Routing {
         let subject = target ?? run[0].subject
+        // Imports, mappings, replies and consumers also let a client choose a subject.
+        if space.reserves(subject) || space.reserves(run[0].subject) { return Routing() }
         let matches = space.match(subject)
         var (routing, isRemote, hasOthers) = (Routing(), false, false)
         var fanOut = fanOut(run[0], by: subject, matches)

@@ -15,6 +15,8 @@ package enum CloseReason: String {
     case clientProtocol = "Bad Client Protocol Version"
     case authentication = "Authentication Failure"
     case authenticationTimeout = "Authentication Timeout"
+    case expired = "Authentication Expired"
+    case revoked = "Credentials Revoked"
     case lameDuck = "Server Shutdown"
     case connections = "Maximum Connections Exceeded"
     case accountConnections = "Maximum Account Connections Exceeded"
@@ -27,7 +29,8 @@ package enum CloseReason: String {
         case .stale, .lameDuck, .kicked: 1_001
         case .parseError, .protocolViolation, .clientProtocol: 1_002
         case .pendingBytes, .writeDeadline, .clientMemory, .controlLine, .authentication,
-            .authenticationTimeout, .connections, .accountConnections, .subscriptions:
+            .authenticationTimeout, .expired, .revoked, .connections, .accountConnections,
+            .subscriptions:
             1_008
         case .payload: 1_009
         }

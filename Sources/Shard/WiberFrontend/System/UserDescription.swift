@@ -9,6 +9,9 @@ enum UserDescription {
         var json = JSONWriter()
         json.object { json in
             json.field("user", session.identity?.user?.name.text ?? "")
+            if let name = session.identity?.user?.token?.name, !name.isEmpty {
+                json.field("user_name", name)
+            }
             json.field("account", session.account.description)
             json.field("account_name", session.account.description)
             guard let permissions = session.permit?.permissions else { return }

@@ -29,7 +29,7 @@ package struct PlacementAudit {
                 if case .expireTopic = command { expired = record }
             case .storeBound, .topicUpdated, .topicClaimed, .drained, .nodeAdded,
                 .nodeLeaving, .nodeForgotten, .nodeMoved, .nodeTagged, .nodeAnnounced, .levelRaised,
-                .checkpointLoaded:
+                .checkpointLoaded, .accountStored:
                 continue
             }
         }
@@ -48,7 +48,8 @@ package struct PlacementAudit {
         case .createTopic, .move, .resize: true
         case .form, .bindStore, .deleteTopic, .updateTopic, .settled, .drain, .addNode,
             .removeNode, .forgetNode, .moveNode, .restored, .tagNode, .claimTopic, .expireTopic,
-            .announce, .raise, .markTestLevel, .recovered, .lostTopic, .abandonRestore:
+            .announce, .raise, .markTestLevel, .recovered, .lostTopic, .abandonRestore,
+            .storeAccount:
             false
         }
     }

@@ -48,6 +48,7 @@ public struct ClusterRebuild {
             topic.replicaGoal = .current
             try appendMeta(.lostTopic(topic))
         }
+        for account in salvage.catalog.accounts { try appendMeta(.storeAccount(account)) }
         for topic in salvage.topics { try copy(topic) }
         try drain()
         store.segments.flushAll()

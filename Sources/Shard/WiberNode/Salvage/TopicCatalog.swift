@@ -13,6 +13,7 @@ struct TopicCatalog {
     /// Whether entries after the last readable one are lost, or may be.
     private(set) var isEndLost = false
     private var configurations: [GroupID: TopicConfiguration] = [:]
+    private var accountRecords: [AccountName: AccountRecord] = [:]
     private var deletedGroups: Set<GroupID> = []
     private var deletedNames: Set<TopicName> = []
     /// The names of the topics that have a replica in the data directory.
@@ -31,6 +32,7 @@ struct TopicCatalog {
             } else if let piece = CheckpointPiece(chunk) {
                 for topic in piece.topics { configurations[topic.group] = topic.configuration }
                 deletedNames.formUnion(piece.deletedNames)
+                for account in piece.accounts { keep(account) }
             }
         }
         isEndLost = end.isLost
@@ -55,11 +57,20 @@ struct TopicCatalog {
         deletedNames.subtracting(topics.map { $0.configuration.qualifiedName }).sorted()
     }
 
+    /// The newest JWT of each account, ordered by name.
+    var accounts: [AccountRecord] { accountRecords.values.sorted { $0.name < $1.name } }
+
+    private mutating func keep(_ record: AccountRecord) {
+        guard record.issuedAt >= accountRecords[record.name]?.issuedAt ?? 0 else { return }
+        accountRecords[record.name] = record
+    }
+
     private mutating func apply(_ change: MetaChange) {
         switch change {
         case .topicCreated(let group), .topicUpdated(let group, _), .topicMoved(let group):
             configurations[group] = state.topic(group)?.configuration
         case .topicDeleted(let record): delete(record.group)
+        case .accountStored(let record): keep(record)
         case .checkpointLoaded(let names):
             deletedNames.formUnion(names)
             for group in Set(configurations.keys).union(localNames.keys).sorted()
@@ -88,6 +99,7 @@ struct TopicCatalog {
         case .updateTopic(let updated, _, let topic): configurations[updated] = topic
         case .restored(let restored): configurations[restored]?.endRestore()
         case .deleteTopic(let deleted): delete(deleted)
+        case .storeAccount(let record): keep(record)
         case .expireTopic(let expired, _), .abandonRestore(let expired):
             if localNames[expired] == nil { delete(expired) }
         case _: break

@@ -75,6 +75,7 @@ final class MetaApplier {
         case .nodeForgotten(let record): cluster.membership.nodeForgotten(record)
         case .nodeTagged(let node): cluster.membership.logTags(of: node)
         case .nodeAnnounced: break
+        case .accountStored(let record): shard.emit(.resolve(.stored(record)))
         case .checkpointLoaded(let deletedNames):
             for name in deletedNames { cluster.topicSync.noteDeleted(name) }
             removeUnlistedReplicas(at: index)

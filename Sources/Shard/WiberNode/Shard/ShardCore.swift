@@ -140,6 +140,7 @@ public final class ShardCore {
         case .authenticated(let connection, let verdict):
             frontend.authenticated(connection, verdict)
         case .accessReloaded(let policy): frontend.reload(policy)
+        case .tokens(let event): frontend.handle(event)
         case .peerAccepted(let connection, let address):
             transport.links.accept(connection, from: address)
         case .dialed(let connection): transport.links.connected(connection)

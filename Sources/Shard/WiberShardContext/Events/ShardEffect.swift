@@ -23,8 +23,10 @@ public enum ShardEffect: Sendable {
     case setReading(ConnectionID, Bool)
     /// Checks a client's credentials on another thread.
     ///
-    /// The host answers with `.authenticated`.
+    /// The host answers with `.authenticated`, or with ``TokenEvent/callOut(_:_:)``.
     indirect case authenticate(ConnectionID, Login)
+    /// Passes work to the account resolver, on another thread.
+    indirect case resolve(ResolverWork)
     /// Stops accepting clients.
     case stopListening
     /// Runs a job on the log thread.

@@ -10,7 +10,7 @@ public import WiberSubject
 public enum ShardEvent: Sendable {
     /// A client connected.
     ///
-    /// `nonce` is an unpredictable text for an NKey to sign, or `nil` if no user has an NKey.
+    /// `nonce` is an unpredictable text for an NKey to sign, or `nil` if no user can have one.
     indirect case clientOpened(
         ConnectionID,
         address: String,
@@ -23,6 +23,8 @@ public enum ShardEvent: Sendable {
     indirect case authenticated(ConnectionID, Verdict)
     /// The users were reloaded.
     indirect case accessReloaded(AccessPolicy)
+    /// The host has finished some work on JWTs.
+    indirect case tokens(TokenEvent)
     /// Another node connected to the RPC port.
     case peerAccepted(ConnectionID, address: String)
     /// A `.dial` succeeded.

@@ -70,6 +70,8 @@ public struct WebSocketSettings: Equatable, Sendable {
     public var passwordCookie: String?
     /// The cookie with a token (`token_cookie`).
     public var tokenCookie: String?
+    /// The cookie with a user's JWT (`jwt_cookie`).
+    public var jwtCookie: String?
     /// The headers to add to the reply to a handshake.
     public var headers: [Header] = []
 

@@ -98,6 +98,7 @@ extension World {
             pendingRequests.removeValue(forKey: token)?(self, outcome)
         case .authenticate(let connection, let login):
             sharing?.authenticate(login, on: connection, of: machineIndex, self)
+        case .resolve: break  // Simulated nodes have no operator.
         case .stopListening: break  // No simulated fault asks for lame duck mode.
         case .runLog(let job):
             machines[machineIndex].logJob = job

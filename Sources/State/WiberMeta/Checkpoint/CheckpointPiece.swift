@@ -9,6 +9,7 @@ public import WiberBase
 ///     cluster       only in piece 0: everything but the topics
 ///     topics        a 32-bit count, and the records
 ///     deletedNames  a 32-bit count, and the strings
+///     accounts      a 32-bit count, and the records; absent if there are none
 public struct CheckpointPiece: Sendable {
     /// A piece's place in its checkpoint.
     struct Position: Sendable {
@@ -23,6 +24,8 @@ public struct CheckpointPiece: Sendable {
     public internal(set) var topics: [TopicRecord] = []
     /// Some names of deleted topics, which the configuration file must not create again.
     public internal(set) var deletedNames: [TopicName] = []
+    /// Some of the account JWTs.
+    public internal(set) var accounts: [AccountRecord] = []
 }
 
 extension CheckpointPiece {
@@ -62,6 +65,9 @@ extension CheckpointPiece {
                 TopicName(qualified: try reader.byteString(limit: TopicName.lengthMax))
             )
         }
+        for _ in 0..<(reader.remaining == 0 ? 0 : try reader.integer(UInt32.self)) {
+            piece.accounts.append(try AccountRecord.decode(&reader))
+        }
         return piece
     }
 }
@@ -71,6 +77,7 @@ public struct CheckpointEncoder: Sendable {
     private var cluster: [UInt8] = []
     private var topics: ArraySlice<TopicRecord>
     private var deletedNames: ArraySlice<TopicName>
+    private var accounts: ArraySlice<AccountRecord>
     private var number: UInt32 = 0
 
     /// Starts a checkpoint, which later changes of `state` do not affect.
@@ -78,16 +85,20 @@ public struct CheckpointEncoder: Sendable {
         state.encodeCluster(into: &cluster)
         topics = state.allTopics[...]
         self.deletedNames = deletedNames[...]
+        accounts = state.accounts.all[...]
     }
 
     /// Whether the last piece has been taken.
-    public var isFinished: Bool { number > 0 && topics.isEmpty && deletedNames.isEmpty }
+    public var isFinished: Bool {
+        number > 0 && topics.isEmpty && deletedNames.isEmpty && accounts.isEmpty
+    }
 
-    /// Takes the next piece, which exceeds `size` bytes by at most one topic.
+    /// Takes the next piece, which exceeds `size` bytes by at most one topic and one account.
     public mutating func nextPiece(size: Int) -> [UInt8] {
         var body = number == 0 ? cluster : []
         Self.take(&topics, into: &body, size) { $0.encode(into: &$1) }
         Self.take(&deletedNames, into: &body, size) { $1.appendString($0) }
+        if !accounts.isEmpty { Self.take(&accounts, into: &body, size) { $0.encode(into: &$1) } }
         var bytes = [MetaCommand.version]
         bytes.appendInteger(number)
         number += 1

@@ -55,9 +55,10 @@ public struct MetaCursor: Sendable {
     /// halve it.
     public func isCheckpointDue(for state: MetaState, minimum: Int) -> Bool {
         guard growth >= minimum || deletions >= Self.deletionsMin else { return false }
-        guard let checkpoint, !checkpoint.groups.isEmpty else { return true }
-        let count = checkpoint.groups.count
-        let estimate = checkpoint.bytes / count * min(count, state.topicCount)
+        guard let checkpoint else { return true }
+        let (count, accountBytes) = (checkpoint.groups.count, state.accounts.byteCount)
+        let topicBytes = max(0, checkpoint.bytes - accountBytes) / max(1, count)
+        let estimate = topicBytes * min(count, state.topicCount) + accountBytes
         return checkpoint.bytes + growth >= 2 * estimate
     }
 
@@ -99,6 +100,7 @@ public struct MetaCursor: Sendable {
             if let cluster = piece.cluster { load = Load(state: cluster) }
             for topic in piece.topics { _ = load?.state.insert(topic) }
             load?.deletedNames += piece.deletedNames
+            for account in piece.accounts { _ = load?.state.accounts.store(account) }
         }
         guard position.isLast else { return [] }
         unfinished?.followsManyDeletions = deletions >= Self.deletionsMin

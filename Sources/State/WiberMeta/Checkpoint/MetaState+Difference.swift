@@ -13,6 +13,7 @@ extension MetaState {
         if old.isFormed { changes += nodes.flatMap { $0.changes(since: old.node($0.id)) } }
         changes += old.allTopics.filter { topic($0.group) == nil }.map { .topicDeleted($0) }
         changes += allTopics.flatMap { $0.changes(since: old.topic($0.group)) }
+        changes += accounts.all.filter { old.accounts[$0.name] != $0 }.map { .accountStored($0) }
         changes.append(.checkpointLoaded(deletedNames: deletedNames))
         for node in nodes where old.isFormed && node.storeID != old.node(node.id)?.storeID ?? .zero
         {

@@ -10,7 +10,7 @@ extension MetaCommand {
         switch self {
         case .form, .bindStore, .createTopic, .deleteTopic, .updateTopic, .move, .resize, .settled,
             .drain, .addNode, .removeNode, .forgetNode, .moveNode, .restored, .tagNode, .claimTopic,
-            .expireTopic, .announce, .raise, .recovered, .lostTopic, .abandonRestore:
+            .expireTopic, .announce, .raise, .recovered, .lostTopic, .abandonRestore, .storeAccount:
             .base
         case .markTestLevel: .test
         }

@@ -52,6 +52,8 @@ public enum MetaCommand: Equatable, Sendable {
     case recovered(from: UniqueID)
     /// Records a topic of the former cluster that had no replica on the recovered node.
     case lostTopic(TopicConfiguration)
+    /// Stores an account's JWT or its deletion, unless a newer JWT is stored.
+    case storeAccount(AccountRecord)
     /// The only command of ``FeatureLevel/test``, which the meta leader writes once at that level.
     case markTestLevel
 
@@ -82,6 +84,7 @@ public enum MetaCommand: Equatable, Sendable {
         case abandonRestore = 23
         case recovered = 40
         case lostTopic = 41
+        case storeAccount = 50
         case markTestLevel = 255
     }
 
@@ -148,6 +151,8 @@ public enum MetaCommand: Equatable, Sendable {
             bytes.append(Tag.recovered.rawValue)
             former.encode(into: &bytes)
         case .lostTopic(let topic): bytes += [Tag.lostTopic.rawValue] + Self.encode(topic)
+        case .storeAccount(let record):
+            record.encode(after: Tag.storeAccount.rawValue, into: &bytes)
         case .markTestLevel: bytes.append(Tag.markTestLevel.rawValue)
         }
     }
@@ -206,6 +211,7 @@ public enum MetaCommand: Equatable, Sendable {
         case .raise: return .raise(FeatureLevel(rawValue: try reader.integer()))
         case .recovered: return .recovered(from: try UniqueID.decode(&reader))
         case .lostTopic: return .lostTopic(try decodeTopic(&reader))
+        case .storeAccount: return .storeAccount(try AccountRecord.decode(&reader))
         case .markTestLevel: return .markTestLevel
         case .restored: return .restored(try reader.identifier())
         case .abandonRestore: return .abandonRestore(try reader.identifier())

@@ -8,6 +8,7 @@ extension MetaState {
         case .form, .bindStore, .settled, .forgetNode, .moveNode, .announce, .raise, .markTestLevel:
             nil
         case .recovered, .lostTopic: nil
+        case .storeAccount(let record): accounts.refusal(of: record)
         case .createTopic(let topic, _): refusal(ofNew: topic)
         case .deleteTopic(let group), .claimTopic(let group, _), .expireTopic(let group, _):
             refusal(ofUnknown: group)

@@ -32,6 +32,8 @@ public enum MetaChange: Equatable, Sendable {
     case nodeAnnounced(NodeID)
     /// The cluster's feature level rose.
     case levelRaised(FeatureLevel)
+    /// An account's JWT was stored or deleted.
+    case accountStored(AccountRecord)
     /// The state was replaced by a checkpoint; the value is its list of deleted topics' names.
     case checkpointLoaded(deletedNames: [TopicName])
 }
@@ -60,6 +62,8 @@ public struct MetaState: Equatable, Sendable {
     public internal(set) var level = FeatureLevel.base
     /// Whether ``MetaCommand/markTestLevel`` has been applied.
     public internal(set) var isTestLevelMarked = false
+    /// The account JWTs that were pushed to the cluster.
+    public internal(set) var accounts = AccountRecords()
     private var topics: [GroupID: TopicRecord] = [:]
     private var groupOfName: [TopicName: GroupID] = [:]
     private var subjects: [AccountName: SubjectIndex] = [:]
@@ -152,6 +156,7 @@ public struct MetaState: Equatable, Sendable {
         case .markTestLevel: markTestLevel()
         case .recovered(let former): recovered(from: former)
         case .lostTopic(let topic): insert(topic, [], at: index)
+        case .storeAccount(let record): accounts.store(record) ? [.accountStored(record)] : []
         }
     }
 

@@ -69,6 +69,8 @@ struct CheckpointTests {
             .lostTopic(topic("lost")), .tagNode(NodeID(2), tags: ["ssd"]), .drain(NodeID(2), true),
             .removeNode(NodeID(4)), .forgetNode(NodeID(4)), .move(moving, to: [NodeID(3)]),
             .addNode(sampleNode(7), replacing: NodeID(1)),
+            .storeAccount(AccountRecord(name: .system, issuedAt: 5, token: "jwt")),
+            .storeAccount(AccountRecord(name: .global, issuedAt: 5, token: "")),
             .claimTopic(claimed, TopicClaim(term: Term(3), round: 2)),
         ]
         for command in commands {
@@ -82,6 +84,19 @@ struct CheckpointTests {
         #expect(node.state == log.state && !node.cursor.awaitsCheckpoint)
         #expect(changes.prefix(2) == [.levelRaised(.test), .formed(sampleCluster)])
         #expect(changes.last == .checkpointLoaded(deletedNames: ["x", "y"]))
+    }
+
+    @Test func `an older account JWT never replaces a newer one, also across a checkpoint`() {
+        let records = [5, 7, 6].map {
+            AccountRecord(name: .system, issuedAt: $0, token: ByteString("jwt\($0)"))
+        }
+        var log = formed()
+        log.append(.storeAccount(records[0]))
+        var node = log
+        for record in records[1...] { log.append(.storeAccount(record)) }
+        #expect(log.state.refusal(of: .storeAccount(records[2]))?.contains("newer") == true)
+        let start = log.checkpoint()
+        #expect(node.follow(log, from: start).first == .accountStored(records[1]))
     }
 
     @Test func `a node that skipped entries learns the difference, deletions first`() throws {

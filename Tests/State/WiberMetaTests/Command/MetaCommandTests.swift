@@ -24,6 +24,7 @@ struct MetaCommandTests {
         .announce(NodeID(2), LevelRange(.base, .test), software: nil),
         .announce(NodeID(2), LevelRange(.base, .base), software: "0.2.0-rc.1"),
         .raise(.test), .recovered(from: sampleCluster), .lostTopic(full), .markTestLevel,
+        .storeAccount(AccountRecord(name: .system, issuedAt: 5, token: "jwt")),
         .claimTopic(GroupID(9), TopicClaim(term: Term(3), round: 2)),
         .expireTopic(GroupID(9), TopicClaim(term: Term(.max), round: .max)),
     ]

@@ -90,6 +90,7 @@ package struct NATSServerOptions: Equatable, Sendable {
         case "lame_duck_grace_period": lameDuck.grace = try value.duration(or: lameDuck.grace)
         case _:
             if try process.set(key, to: value) { return true }
+            if try authorization.operatorMode.set(key, to: value) { return true }
             return try setLimit(key, to: value)
         }
         return true

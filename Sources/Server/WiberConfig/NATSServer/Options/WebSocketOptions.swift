@@ -51,6 +51,7 @@ struct WebSocketOptions: Equatable, Sendable {
         case "user_cookie": settings.userCookie = try value.optionalString()
         case "pass_cookie": settings.passwordCookie = try value.optionalString()
         case "token_cookie": settings.tokenCookie = try value.optionalString()
+        case "jwt_cookie": settings.jwtCookie = try value.optionalString()
         case "headers": settings.headers = try Self.headers(value)
         case _: return false
         }
@@ -81,6 +82,11 @@ struct WebSocketOptions: Equatable, Sendable {
                         + " `users`. Add the user to that list."
                 )
             }
+            guard cluster.access.tokens.operatorMode == nil else {
+                throw OptionError(
+                    "`operator` does not allow a user or token in `websocket`. Remove it."
+                )
+            }
             var login = login
             login.accounts = authorization.accounts
             policy = try login.policy(mapsCertificates: false)
@@ -96,6 +102,7 @@ struct WebSocketOptions: Equatable, Sendable {
             policy = open
         }
         policy.timeout = timeout
+        policy.tokens = cluster.access.tokens
         cluster.access.setWebSocketPolicy(policy)
     }
 

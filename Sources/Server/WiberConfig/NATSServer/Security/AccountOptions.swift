@@ -15,8 +15,13 @@ struct AccountOptions: Equatable, Sendable {
     var system = AccountName.system
     /// The users of all accounts, to which their account's `default_permissions` are applied.
     private(set) var users: [UserOptions] = []
+    /// The `default_permissions` of the accounts that have them.
+    private(set) var defaultPermissions: [AccountName: Permissions] = [:]
     private var entries: [Entry] = []
     private var names: Set<AccountName> = []
+
+    /// Whether no account is listed.
+    var isEmpty: Bool { names.isEmpty }
 
     /// Whether an account besides the system account is listed.
     var hasTenants: Bool { names.contains { $0 != system } }
@@ -101,6 +106,7 @@ struct AccountOptions: Equatable, Sendable {
             }
             return true
         }
+        defaultPermissions[entry.account.name] = permissions
         for var user in members {
             user.account = entry.account.name
             user.permissions = user.permissions ?? permissions

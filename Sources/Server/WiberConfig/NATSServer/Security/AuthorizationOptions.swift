@@ -7,6 +7,8 @@ struct AuthorizationOptions: Equatable, Sendable {
     var hasBlock = false
     var anonymousUser: String?
     var accounts = AccountOptions()
+    var operatorMode = OperatorOptions()
+    private var callout: CalloutSettings?
     private var single = UserOptions()
     private var token: Secret?
     private var entries: [UserOptions]?
@@ -20,6 +22,7 @@ struct AuthorizationOptions: Equatable, Sendable {
         case "token": token = Secret(try value.nonEmptyString())
         case "timeout": timeout = try value.duration(or: timeout)
         case "default_permissions": defaultPermissions = try value.permissions()
+        case "auth_callout": callout = try value.callout()
         case "users": entries = try UserOptions.list(value)
         case _: return false
         }
@@ -35,6 +38,36 @@ struct AuthorizationOptions: Equatable, Sendable {
     func policy(
         mapsCertificates: Bool,
         on port: ClientPort = .standard
+    ) throws(OptionError) -> AccessPolicy {
+        guard let settings = try operatorMode.settings(system: accounts.system) else {
+            var policy = try userPolicy(mapsCertificates: mapsCertificates, on: port)
+            guard var callout else { return policy }
+            callout.defaultPermissions = accounts.defaultPermissions
+            // The service may log in on either port.
+            var both = try userPolicy(mapsCertificates: mapsCertificates, on: .standard)
+            both.setWebSocketPolicy(
+                try userPolicy(mapsCertificates: mapsCertificates, on: .webSocket)
+            )
+            if let problem = both.problem(with: callout) { throw OptionError(problem) }
+            policy.tokens.callout = callout
+            return policy
+        }
+        guard !hasUsers, accounts.isEmpty, single == UserOptions(), token == nil,
+            anonymousUser == nil, callout == nil, !mapsCertificates
+        else {
+            throw OptionError(
+                "With `operator`, all accounts, users and auth callouts come from JWTs. Remove them"
+                    + " from the file."
+            )
+        }
+        var policy = AccessPolicy(settings)
+        policy.timeout = timeout
+        return policy
+    }
+
+    private func userPolicy(
+        mapsCertificates: Bool,
+        on port: ClientPort
     ) throws(OptionError) -> AccessPolicy {
         let table = try accounts.table()
         let hasNoLogin =

@@ -40,7 +40,11 @@ extension OptionBlock {
             .permissions
         ),
         .honored("timeout", "The time that a client has to send its credentials."),
-        .refused("auth_callout auth_hook", "Wiber cannot ask a service to authenticate clients."),
+        .honored(
+            "auth_callout auth_hook",
+            "The [service](../how-to/use-an-auth-callout.md) that decides about logins.",
+            .callout
+        ),
         proxyRequired,
     ])
 

@@ -37,7 +37,10 @@ extension OptionBlock {
         .honored("ping_max", "The unanswered `PING`s after which a client is disconnected."),
         .honored("write_deadline", "How long a client may leave its output unread."),
         .ignored("write_timeout", "A client that misses `write_deadline` is always disconnected."),
-        .ignored("max_control_line", "The limit is always 4,096 bytes."),
+        .ignored(
+            "max_control_line",
+            "The limit is 4,096 bytes, or 32 KiB for a CONNECT with a JWT."
+        ),
         .ignored("max_subscription_tokens max_sub_tokens", "Only a subject's length is limited."),
         .ignored("max_closed_clients", "`/connz` always keeps 1,024 closed connections."),
         .ignored("no_header_support", "Headers are always available."),
@@ -61,13 +64,20 @@ extension OptionBlock {
         ),
         .honored("system_account system", "The name of the system account, by default `$SYS`."),
         .ignored("no_system_account no_system no_sys_acc", "The system account always exists."),
-        .refused("operator operators root roots root_operator root_operators", noOperators),
-        .refused("trusted trusted_keys", noOperators),
-        .refused("resolver account_resolver accounts_resolver", noOperators),
-        .refused("resolver_preload", noOperators),
-        .refused("resolver_tls", noOperators),
-        .refused("resolver_pinned_accounts", noOperators),
-        .refused("default_sentinel", noOperators),
+        .honored(
+            "operator operators root roots root_operator root_operators",
+            "The JWT of an [operator](../how-to/use-operator-mode.md), or its file."
+        ),
+        .refused("trusted trusted_keys", "Give the operator's JWT in `operator` instead."),
+        .honored(
+            "resolver account_resolver accounts_resolver",
+            "`MEMORY` or a block. Wiber has no `URL` resolver.",
+            .resolver
+        ),
+        .honored("resolver_preload", "The JWTs of accounts, by their public keys."),
+        .refused("resolver_tls", "Wiber has no `URL` resolver. Use the full resolver."),
+        .honored("resolver_pinned_accounts", "The only accounts whose users may log in."),
+        .honored("default_sentinel", "The bearer JWT for clients that present none."),
         .refused("leafnodes leaf", "Leaf nodes are not available."),
         .refused("gateway", "Gateways are not available."),
         .refused("mqtt", "MQTT is not available."),
@@ -100,8 +110,6 @@ extension OptionBlock {
     ]
 
     /// A block that opens another port, whose reader checks the remaining keys.
-    private static let noOperators =
-        "Operators and JWTs are not available. List the users under `authorization`."
     private static let noSyslog = "The log goes to standard error, or to `log_file`."
     private static let ownReports = "Wiber decides itself when to log a failed connection."
     private static let noProfiler = "Wiber has no Go profiler."

@@ -24,7 +24,7 @@ extension OptionBlock {
         .honored("user_cookie", "The cookie with the user's name."),
         .honored("pass_cookie", "The cookie with the password."),
         .honored("token_cookie", "The cookie with the token."),
-        .refused("jwt_cookie", "Operators and JWTs are not available. Use `token_cookie`."),
+        .honored("jwt_cookie", "The cookie with a user's JWT."),
         .honored("headers", "More headers for the reply to a handshake."),
     ])
 

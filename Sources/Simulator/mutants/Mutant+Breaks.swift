@@ -100,6 +100,8 @@ extension Mutant {
         case .batchInTwoChunks: "invariant: Atomic batches"
         case .counterFromCommitted: "invariant: Counters"
         case .ingestAckedEarly: "invariant: Fast ingest"
+        case .routedAccountLost, .lookupIgnoresAccount, .relayAccountLost, .withdrawnImportKept:
+            "invariant: Isolated accounts"
         }
     }
 }

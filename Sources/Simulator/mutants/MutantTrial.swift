@@ -139,6 +139,8 @@ extension Mutant {
         case .timerFiresEarly, .firedMessageKept, .batchInTwoChunks, .counterFromCommitted,
             .ingestAckedEarly:
             .nodes(.features)
+        case .routedAccountLost, .lookupIgnoresAccount, .relayAccountLost, .withdrawnImportKept:
+            .nodes(.accounts)
         default: .nodes(.swarm)
         }
     }

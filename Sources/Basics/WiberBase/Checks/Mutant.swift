@@ -327,6 +327,17 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// Fast ingest acknowledges messages for which the leader has not replied yet.
     case ingestAckedEarly
 
+    // MARK: Accounts (decisions 71 and 72)
+
+    /// A message from another node is delivered in the account that sorts last.
+    case routedAccountLost
+    /// A JetStream request gets the topic that the last request found under the same name.
+    case lookupIgnoresAccount
+    /// A read through another node does not name its account, and so uses the global one.
+    case relayAccountLost
+    /// An import stays in effect after a reload has withdrawn it.
+    case withdrawnImportKept
+
     #if Mutants
     /// The active mutant, which is set once at startup.
     ///

@@ -59,6 +59,7 @@ final class AccountBridge: MessageHandler {
         for importer in Set(installed.keys).union(links.map(\.importer)).sorted() {
             let wanted = shard.accounts.links(of: importer)
             guard wanted != installed[importer]?.map(\.link) else { continue }
+            if Mutant.withdrawnImportKept.isOn { installed[importer] = nil }
             for case (_, let id?) in installed[importer] ?? [] { router.hub.remove(id) }
             installed[importer] = wanted.isEmpty ? nil : wanted.map { ($0, install($0)) }
             router.hub.watch.recordAll()

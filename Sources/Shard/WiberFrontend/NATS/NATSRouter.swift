@@ -219,7 +219,9 @@ package final class NATSRouter {
             system?.receive(routed.message, in: routed.account)
             return
         }
-        guard let space = hub.spaces.existing(routed.account) else { return }
+        var found = hub.spaces.existing(routed.account)
+        if Mutant.routedAccountLost.isOn { found = hub.spaces.all.last }
+        guard let space = found else { return }
         let trace = routed.hop.map { tracer.begin(routed.message, hop: $0, from: peerIndex) }
         defer { if let trace { publish(trace, in: space) } }
         let subject = routed.target ?? routed.message.subject

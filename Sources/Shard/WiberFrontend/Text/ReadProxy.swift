@@ -255,7 +255,9 @@ package final class ReadProxy {
         (read.lastHeard, read.isPinged) = (shard.now, false)
         let connection = tunnels.open(to: read.node)
         reads[connection] = read
-        if case let account = groups[slot].account, !account.isGlobal {
+        var account = groups[slot].account
+        if Mutant.relayAccountLost.isOn { account = .global }
+        if !account.isGlobal {
             shard.emit(.write(connection, Array("AUTH \(account) relay\r\n".utf8)))
         }
         sendRequest(read, connection)

@@ -304,6 +304,9 @@ package final class RequestRouter {
     }
 
     private func slot(named name: UnsafeRawBufferPointer, in account: AccountName) -> GroupSlot? {
+        if Mutant.lookupIgnoresAccount.isOn {
+            lastFound.name = TopicName(lastFound.name.name, in: account)
+        }
         if lastFound.version == groups.topicsVersion, lastFound.name.account == account,
             lastFound.name.name.utf8.isEqual(to: name)
         {

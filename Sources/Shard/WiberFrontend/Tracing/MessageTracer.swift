@@ -18,7 +18,8 @@ final class MessageTracer {
     private static let headerBytesMax = 16 << 10
     private static let hopHeader = "Nats-Trace-Hop"
 
-    private var eventCount: UInt64 = 0
+    /// Each account has its own count, which would otherwise show the traces of the others.
+    private var eventCounts: [AccountName: UInt64] = [:]
 
     init(_ lower: FrontendDependencies) {
         shard = lower.shard
@@ -61,11 +62,11 @@ final class MessageTracer {
 
     /// Returns this node's event for a trace that has ended.
     func event(of trace: MessageTrace, in account: AccountName) -> [UInt8] {
-        eventCount &+= 1
+        eventCounts[account, default: 0] &+= 1
         let message = trace.message
         var json = JSONWriter()
         json.object { json in
-            json.object("server", writeServer)
+            json.object("server") { writeServer(sequence: eventCounts[account] ?? 0, into: &$0) }
             json.object("request") { json in
                 json.object("header") { Self.writeHeaders(of: trace, into: &$0) }
                 json.field("msgsize", UInt64(message.payload.count + (message.headers?.count ?? 0)))
@@ -77,7 +78,7 @@ final class MessageTracer {
         return json.bytes
     }
 
-    private func writeServer(into json: inout JSONWriter) {
+    private func writeServer(sequence: UInt64, into json: inout JSONWriter) {
         let jetStream = shard.configuration.jetStream
         json.field("name", shard.configuration.serverName)
         json.field("host", peers.first { $0.id == shard.selfID }?.address.forClients.host ?? "")
@@ -87,7 +88,7 @@ final class MessageTracer {
         json.field("ver", ServerInfo.protocolVersion)
         json.field("jetstream", jetStream.isEnabled)
         json.field("flags", UInt64(jetStream.isEnabled ? 1 : 0))
-        json.field("seq", eventCount)
+        json.field("seq", sequence)
         json.field("time", shard.clock.estimate.apiText)
     }
 

@@ -94,13 +94,12 @@ struct ImportBoundaryTests {
         #expect(!core.cluster.commands.metaTimeoutText.contains("secret"))
     }
 
-    @Test func `a trace names the publisher's account`() {
+    @Test func `a trace names the publisher's account, and counts only its events`() {
         let harness = NodeHarness.tenants(nodes: 1)
-        let client = harness.tenant("A", subscribing: "trace")
-        #expect(
-            harness.tenantRequest(client, "x", header: "Nats-Trace-Dest: trace").contains(
-                #""acc":"A""#
-            )
-        )
+        for name in ["A", "B"] {
+            let client = harness.tenant(name, subscribing: "trace")
+            let event = harness.tenantRequest(client, "x", header: "Nats-Trace-Dest: trace")
+            #expect(event.contains(#""acc":"\#(name)""#) && event.contains(#""seq":1,"#))
+        }
     }
 }

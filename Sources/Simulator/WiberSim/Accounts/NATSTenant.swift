@@ -6,6 +6,7 @@ final class NATSTenant {
     private enum Action: CaseIterable {
         case chat, event, request, remoteRequest, store, storeOrigin, addConsumers, pull
         case streamInfo, listStreams, accountInfo, listConsumers, directGet, messageGet, addPrivate
+        case listConnections
     }
 
     private let team: Team
@@ -48,6 +49,7 @@ final class NATSTenant {
         case .directGet: getDirectly(world)
         case .messageGet: getMessage(world)
         case .addPrivate: addPrivate(world)
+        case .listConnections: listConnections(world)
         }
     }
 
@@ -60,6 +62,7 @@ final class NATSTenant {
     // MARK: Core messages
 
     private func connect(_ world: World) {
+        usage.connections += 1
         session.connect(world)
         for (subject, route) in [
             ("chat.*", IsolationChecker.Route.subscription), ("chat.* workers", .queueGroup),
@@ -75,7 +78,7 @@ final class NATSTenant {
         session.subscribe(">", world) { [unowned self] message, world in
             // The nodes' own messages have no mark.
             guard message.status == nil,
-                !["$JS.", "_INBOX."].contains(where: message.subject.hasPrefix)
+                !["$JS.", "$SYS.", "_INBOX."].contains(where: message.subject.hasPrefix)
             else { return }
             checker.requireMark(in: message.payload, "a message for \(session.name)", world)
         }
@@ -258,6 +261,21 @@ final class NATSTenant {
                 reply.number("total"),
                 of: "consumers",
                 atMost: usage.consumers.count,
+                by: team,
+                world
+            )
+        }
+    }
+
+    /// Each node replies with the users and subscriptions of its clients, which the scan checks.
+    private func listConnections(_ world: World) {
+        let json = Array(#"{"auth":true,"subscriptions":true}"#.utf8)
+        session.request("$SYS.REQ.ACCOUNT.PING.CONNZ", json, world) { [unowned self] reply, world in
+            guard reply.status == nil, reply.number("code") == nil else { return }
+            checker.count(
+                reply.number("total"),
+                of: "connections",
+                atMost: usage.connections,
                 by: team,
                 world
             )

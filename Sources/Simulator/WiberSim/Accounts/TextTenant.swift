@@ -64,6 +64,7 @@ final class TextTenant {
 
     private func connect(_ world: World) {
         (input, pending) = ([], RingBuffer())
+        checker.usage(of: team).connections += 1
         client.reconnect(world)
         for line in [
             "AUTH \(team.user) \(Team.password)", "SUB \(Team.main)", "SUB \(Team.mirror)",

@@ -19,6 +19,7 @@ final class IsolationChecker {
     final class Usage {
         var topics: Set<String> = []
         var consumers: Set<String> = []
+        var connections = 0
         var requests = 0
         var publishes = 0
     }

@@ -23,7 +23,7 @@ public struct AccountTable: Equatable, Sendable {
     /// The work of a comparison, besides its subjects.
     private static let stepWork = 32
 
-    /// What is known about one exporter while the imports of one account are added.
+    /// The state for one exporter while the imports of one account are added.
     private struct Source {
         var work = 0
         /// The kind, the subject and the local pattern of each link.

@@ -15,7 +15,7 @@ final class IsolationChecker {
         var needsTopics: Bool { ![.subscription, .queueGroup, .reply].contains(self) }
     }
 
-    /// What one account has asked for, which bounds the counts that it may see.
+    /// The requests of one account, which bound the counts that it may see.
     final class Usage {
         var topics: Set<String> = []
         var consumers: Set<String> = []

@@ -7,15 +7,46 @@ extension EndToEnd {
     struct SecurityGuideTests {
         private static let password = "correct horse battery"
 
-        /// Runs the `sh` blocks in order, with free ports and with timeouts for a busy machine.
-        ///
-        /// A block must succeed, unless a `text` block follows it with the error to expect.
-        @Test func `the guide secures three nodes as printed`() throws {
+        @Test func `two teams share a service as printed`() throws {
             let cluster = try Cluster(nodes: 3)
-            let log = cluster.folder.appending(path: "up.log")
             var launcher: ChildProcess?
             defer { _ = try? launcher?.end(SIGTERM) }
-            let blocks = try page(for: cluster).matches(of: /(?s)```(\w+)\n(.*?)```/)
+            try follow("how-to/share-a-cluster", on: cluster, &launcher)
+            #expect(
+                !(try run("wiber topic ls --account billing --nkey ada.nk", on: cluster)).isSuccess
+            )
+        }
+
+        @Test func `the guide secures three nodes as printed`() throws {
+            let cluster = try Cluster(nodes: 3)
+            var launcher: ChildProcess?
+            defer { _ = try? launcher?.end(SIGTERM) }
+            try follow("security", on: cluster, &launcher)
+            #expect(try run("wiber history orders", on: cluster).output.contains("order 1"))
+            try cluster.succeed("grep -q alice wiber-data/n*/logs/audit.log")
+            let login = "--nkey shop.nk --inbox-prefix _INBOX_shop"
+            #expect(try run("wiber req orders x \(login)", on: cluster).output.contains("seq"))
+            _ = try run("wiber pub fresh x; wiber topic ls --password wrong", on: cluster)
+            for record in ["create topic fresh", "alice.*login.*unauthorized"] {
+                try eventually(record) {
+                    try cluster.shell("grep -q '\(record)' wiber-data/n*/logs/audit.log").isSuccess
+                }
+            }
+            let secrets = #"-e "$WIBER_PASSWORD" -e "$METRICS_TOKEN" -e '$2a$' -f shop.nk"#
+            let leaks = try run("grep -rF \(secrets) up.log wiber-data/n*/logs", on: cluster)
+            #expect(leaks.exit == .code(1), "\(leaks.output)")
+        }
+
+        /// Runs the `sh` blocks in order, with free ports and with timeouts for a busy machine.
+        ///
+        /// A block must succeed, unless a `text` block follows it with the output to expect.
+        private func follow(
+            _ name: String,
+            on cluster: Cluster,
+            _ launcher: inout ChildProcess?
+        ) throws {
+            let log = cluster.folder.appending(path: "up.log")
+            let blocks = try page(name, for: cluster).matches(of: /(?s)```(\w+)\n(.*?)```/)
                 .map { (String($0.1), String($0.2)) }
             for ((language, script), next) in zip(blocks, blocks.dropFirst() + [("", "")])
             where language == "sh" {
@@ -41,30 +72,20 @@ extension EndToEnd {
                     )
                 }
             }
-            #expect(try run("wiber history orders", on: cluster).output.contains("order 1"))
-            try cluster.succeed("grep -q alice wiber-data/n*/logs/audit.log")
-            let login = "--nkey shop.nk --inbox-prefix _INBOX_shop"
-            #expect(try run("wiber req orders x \(login)", on: cluster).output.contains("seq"))
-            _ = try run("wiber pub fresh x; wiber topic ls --password wrong", on: cluster)
-            for record in ["create topic fresh", "alice.*login.*unauthorized"] {
-                try eventually(record) {
-                    try cluster.shell("grep -q '\(record)' wiber-data/n*/logs/audit.log").isSuccess
-                }
-            }
-            let secrets = #"-e "$WIBER_PASSWORD" -e "$METRICS_TOKEN" -e '$2a$' -f shop.nk"#
-            let leaks = try run("grep -rF \(secrets) up.log wiber-data/n*/logs", on: cluster)
-            #expect(leaks.exit == .code(1), "\(leaks.output)")
         }
 
-        private func page(for cluster: Cluster) throws -> String {
-            let file = Settings.projectRoot.appending(path: "docs/security.md")
+        private func page(_ name: String, for cluster: Cluster) throws -> String {
+            let file = Settings.projectRoot.appending(path: "docs/\(name).md")
             var text = try String(contentsOf: file, encoding: .utf8)
             for (port, node) in zip(9_101..., cluster.nodes) {
                 let ports = "\(node.port), rpc_port: \(node.rpcPort), http_port: \(node.httpPort)"
                 text.replace(" \(port) }", with: " \(ports) }")
                 text.replace(":\(port)", with: ":\(node.port)")
             }
-            return text.replacing("\ntls:\n", with: "\nauth_timeout: 1m\ntls:\n  timeout: 1m\n")
+            // A reader waits a second for a service, and the test waits until the service is there.
+            text.replace("sleep 1", with: "until grep -q . service.log; do sleep 0.05; done")
+            text.replace("\nauthorization:\n", with: "\nauth_timeout: 1m\nauthorization:\n")
+            return text.replacing("\ntls:\n", with: "\ntls:\n  timeout: 1m\n")
         }
 
         /// Keeps exported variables between scripts, and answers a prompt with the password.
@@ -82,10 +103,12 @@ extension EndToEnd {
 
         private func waitUntilHealthy(_ cluster: Cluster) throws {
             let probe = """
-                import http.client, ssl
-                trust = ssl.create_default_context(cafile="certs/ca.pem")
+                import http.client, os, ssl
+                trust = os.path.exists("certs") and ssl.create_default_context(cafile="certs/ca.pem")
                 for port in \(cluster.nodes.map(\.httpPort)):
-                    node = http.client.HTTPSConnection("127.0.0.1", port, context=trust)
+                    node = http.client.HTTPConnection("127.0.0.1", port)
+                    if trust:
+                        node = http.client.HTTPSConnection("127.0.0.1", port, context=trust)
                     node.request("GET", "/healthz")
                     assert node.getresponse().status == 200
                 """

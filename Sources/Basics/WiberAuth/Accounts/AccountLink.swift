@@ -66,10 +66,12 @@ public struct AccountLink: Equatable, Sendable {
 
     /// The number in `$n` or `{{wildcard(n)}}`; `nil` for any other token.
     private static func reference(_ token: ByteString) -> Int? {
-        let text = token.text.lowercased().filter { $0 != " " }
-        let isCall = text.hasPrefix("{{wildcard(") && text.hasSuffix(")}}")
-        guard isCall || text.hasPrefix("$") else { return nil }
-        return UInt16(isCall ? text.dropFirst(11).dropLast(3) : text.dropFirst()).map(Int.init)
+        let text = token.text.lowercased().utf8.filter { $0 != UInt8(ascii: " ") }
+        let isCall =
+            text.starts(with: "{{wildcard(".utf8) && text.suffix(3).elementsEqual(")}}".utf8)
+        guard isCall || text.first == UInt8(ascii: "$") else { return nil }
+        let digits = isCall ? text.dropFirst(11).dropLast(3) : text.dropFirst()
+        return UInt16(String(decoding: digits, as: UTF8.self)).map(Int.init)
     }
 
     private static func tokens(_ subject: ByteString) -> [ByteString] {

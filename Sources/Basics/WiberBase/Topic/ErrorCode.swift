@@ -73,3 +73,8 @@ public enum ErrorCode: String, Sendable, CaseIterable {
     /// The user's permissions do not allow the request.
     case forbidden = "FORBIDDEN"
 }
+
+extension ErrorCode {
+    /// The start of the text for a ``quota`` error that an account's limit causes.
+    public static let accountFullText = "resource limits exceeded for account"
+}

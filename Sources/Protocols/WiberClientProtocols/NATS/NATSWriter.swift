@@ -207,9 +207,6 @@ public enum NATSWriter {
 
     /// The reason why a publish was not stored, in JetStream's terms.
     public struct Refusal: Sendable {
-        /// The start of the text for a `quota` error that an account's limit causes.
-        public static let accountFullText = "resource limits exceeded for account"
-
         private let status: UInt64
         private let number: UInt64
         private let text: String
@@ -217,7 +214,8 @@ public enum NATSWriter {
         /// Translates an error, and returns `nil` if the message may have been stored.
         public init?(_ code: ErrorCode, _ text: String) {
             guard let known = jetStreamCode(code) else { return nil }
-            let isOfAccount = code == .quota && text.hasPrefix(Self.accountFullText)
+            let isOfAccount =
+                code == .quota && text.utf8.starts(with: ErrorCode.accountFullText.utf8)
             (status, number) = isOfAccount ? (400, 10_002) : known
             self.text = jetStreamText(code, text)
         }

@@ -1,5 +1,4 @@
 import WiberBase
-import WiberClientProtocols
 import WiberPeerProtocol
 import WiberReplica
 import WiberTopic
@@ -11,7 +10,7 @@ extension CommitQueue {
         "The message ID could not be checked in time, because the node is reading or writing"
         + " its older IDs. The message was not stored. Try again, or raise dedup_memory."
     private static let accountFullText =
-        NATSWriter.Refusal.accountFullText
+        ErrorCode.accountFullText
         + ": its topics have reached its limit on storage. The message was not stored. Purge messages, or raise max_disk or max_memory."
 
     private static let badSubjectText =

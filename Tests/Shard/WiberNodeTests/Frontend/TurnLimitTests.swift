@@ -213,7 +213,11 @@ struct TurnLimitTests {
         for size in [3_300_000, 5_000_000] {
             [UInt8](repeating: 120, count: size).withUnsafeBytes { payload in
                 Array("big".utf8).withUnsafeBytes {
-                    _ = router.route(NATSPublish(subject: $0, payload: payload), from: nil)
+                    _ = router.route(
+                        NATSPublish(subject: $0, payload: payload),
+                        in: router.hub.spaces.global,
+                        from: nil
+                    )
                 }
             }
             harness.run(for: .milliseconds(200))

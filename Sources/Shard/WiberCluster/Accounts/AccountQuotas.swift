@@ -163,10 +163,12 @@ package final class AccountQuotas {
         }
         guard let limit = limits.bytes(isMemory: pool.isMemory) else { return nil }
         let size = slot.map(committedSize) ?? 0
-        let (before, after) = (
-            isJoining ? TopicUsage() : Self.usage(of: old ?? topic, size, pool),
-            Self.usage(of: topic, size, pool)
-        )
+        let before = isJoining ? TopicUsage() : Self.usage(of: old ?? topic, size, pool)
+        var after = Self.usage(of: topic, size, pool)
+        // As in nats-server, a new topic without max_bytes needs one byte that is not reserved.
+        if isJoining, topic.reservedBytes == nil, !topic.stream.isDelayQueue {
+            after.reserved.add(1, copies: 1, isMemory: pool.isMemory)
+        }
         return exceeds(limit, from: before, to: after, others, new, pool)
             ? .storage(limit: limit, isMemory: pool.isMemory) : nil
     }

@@ -26,7 +26,7 @@ package struct TopicUsage: Equatable {
     /// The size of the stored messages.
     package private(set) var used = Storage()
     /// The sum of the topics' `max_bytes`.
-    package private(set) var reserved = Storage()
+    package internal(set) var reserved = Storage()
 
     package init() {}
 

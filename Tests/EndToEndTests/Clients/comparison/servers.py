@@ -128,10 +128,7 @@ class Cluster(contextlib.AbstractContextManager):
             if max_payload:
                 shared["max_payload"] = max_payload
             if accounts:
-                shared["accounts"] = {
-                    name: {"users": [{"user": name, "password": PASSWORD}], "jetstream": True} | settings
-                    for name, settings in accounts.items()
-                }
+                shared |= self.account_settings(server, accounts)
             if server == "wiber":
                 self.start_wiber(ports, shared)
             else:
@@ -160,6 +157,16 @@ class Cluster(contextlib.AbstractContextManager):
         request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost".split()
         run("openssl", *request, "-out", files["cert_file"], "-keyout", files["key_file"])
         return {"tls": files, "authorization": {"users": USERS}}
+
+    @staticmethod
+    def account_settings(server, accounts):
+        users = {name: {"user": name, "password": PASSWORD} for name in accounts}
+        if server != "wiber":
+            return {"accounts": {name: {"users": [users[name]], "jetstream": True} for name in accounts}}
+        return {
+            "accounts": [{"name": name} | settings for name, settings in accounts.items()],
+            "authorization": {"users": [user | {"account": name} for name, user in users.items()]},
+        }
 
     def start_wiber(self, ports, settings):
         if self.is_secure:

@@ -152,6 +152,7 @@ struct AccountTopicLimitTests {
     @Test func `a stream at its reservation keeps replacing messages`() {
         let tenant = Tenant { $0.all.diskBytes = 3_000 }
         tenant.stream("s", #""max_bytes":3000"#)
+        #expect(tenant.stream("t") == 10_047)
         #expect((0..<8).map { _ in tenant.publish("s.a").number(of: "seq") }.last == 8)
         #expect(tenant.count("s") == 3)
     }

@@ -50,9 +50,8 @@ package final class ClientQuotas {
     ///
     /// - Returns: `false` if the account has too many connections. The caller closes this one.
     func admit(_ session: Session) -> Bool {
-        guard shard.tenancy.isEnabled, session.identity?.user != nil else { return true }
-        let share = share(of: session.account)
-        if Self.isCounted(session), let limit = share.limits.connections,
+        let share = share(of: session)
+        if let share, Self.isCounted(session), let limit = share.limits.connections,
             share.connections.count + remoteCount(of: share, where: { _ in true }) >= limit
         {
             shard.tenancy.noteRefusal(by: .connections, in: share.name)
@@ -81,10 +80,15 @@ package final class ClientQuotas {
         sessions.clientMemory.assign(session.ledger, to: nil)
     }
 
-    private func join(_ session: Session, _ share: AccountShare) {
+    private func join(_ session: Session, _ share: AccountShare?) {
+        // An auth callout can give a user limits, even in a cluster without accounts.
+        session.limits = SessionLimits(
+            share?.limits ?? AccountLimits(),
+            session.identity?.user?.token?.rights
+        )
+        guard let share else { return }
         count(session, 1, in: share)
         sessions.clientMemory.assign(session.ledger, to: share)
-        session.limits = SessionLimits(share.limits, session.identity?.user?.token?.rights)
     }
 
     private func count(_ session: Session, _ change: Int, in share: AccountShare) {
@@ -98,7 +102,10 @@ package final class ClientQuotas {
         session.identity?.origin != .inProcess
     }
 
-    private func share(of account: AccountName) -> AccountShare {
+    /// `nil` before authentication, and in a cluster without tenants or limits.
+    private func share(of session: Session) -> AccountShare? {
+        guard shard.tenancy.isEnabled, session.identity?.user != nil else { return nil }
+        let account = session.account
         if let share = shares[account] { return share }
         let share = AccountShare(account)
         share.reload(shard.accounts[account]?.limits ?? AccountLimits())
@@ -125,10 +132,7 @@ package final class ClientQuotas {
     private func review(_ session: Session) {
         let before = session.limits
         leave(session)
-        session.limits = SessionLimits()
-        if shard.tenancy.isEnabled, session.identity?.user != nil {
-            join(session, share(of: session.account))
-        }
+        join(session, share(of: session))
         let client = router.hub.clients[session.connection]
         if session.limits.payloadBytes != before.payloadBytes {
             session.infoVersion = .max

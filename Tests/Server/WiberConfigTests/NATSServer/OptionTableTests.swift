@@ -12,6 +12,8 @@ struct OptionTableTests {
         ("`jetstream.limits`", .jetStreamLimits, "jetstream { limits { % } }"),
         ("`tls`", .tls, "tls { % }"),
         ("`authorization`", .authorization, "authorization { % }"),
+        ("`authorization.auth_callout`", .callout, "authorization { auth_callout { % } }"),
+        ("`resolver`", .resolver, "resolver { % }"),
         ("A user", .user, "authorization { users: [{ % }] }"),
         ("`permissions`", .permissions, "authorization { permissions { % } }"),
         (

@@ -10,12 +10,12 @@ public struct CalloutSettings: Equatable, Sendable {
     /// The account in which the service subscribes.
     public var account: AccountName
     /// The names or public keys of the users that log in without the service.
-    public var exemptUsers: Set<String> = []
+    public var exemptUsers: Set<ByteString> = []
     /// The value of `allowed_accounts`.
     ///
     /// In operator mode, these are the other accounts in which the service may place users, or `*`.
     /// Otherwise they are the accounts whose configured users need the service; empty for all.
-    public var allowedAccounts: Set<String> = []
+    public var allowedAccounts: Set<ByteString> = []
     /// The public curve key to which requests are encrypted; `nil` for none.
     public var encryptionKey: String?
     /// The permissions of the users that have none, for the accounts of the configuration file.
@@ -29,10 +29,10 @@ public struct CalloutSettings: Equatable, Sendable {
 
     /// Whether a user of the configuration file logs in without the service.
     public func exempts(_ user: User) -> Bool {
-        if exemptUsers.contains(user.name.text) { return true }
-        if case .nkey(let key) = user.proof, exemptUsers.contains(key) { return true }
+        if exemptUsers.contains(user.name) { return true }
+        if case .nkey(let key) = user.proof, exemptUsers.contains(ByteString(key)) { return true }
         return !user.account.isGlobal && !allowedAccounts.isEmpty
-            && !allowedAccounts.contains(user.account.description)
+            && !allowedAccounts.contains(ByteString(user.account))
     }
 }
 

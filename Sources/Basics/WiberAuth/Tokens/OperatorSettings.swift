@@ -25,7 +25,7 @@ public struct OperatorSettings: Equatable, Sendable {
     /// `nil` for the memory resolver, which has only the ``preloaded`` accounts.
     public var fullResolver: FullResolver?
     /// The JWTs of accounts, by their public keys.
-    public var preloaded: [String: String] = [:]
+    public var preloaded: [ByteString: String] = [:]
     /// The only accounts besides the system account whose users may log in; empty for all.
     public var pinnedAccounts: Set<AccountName> = []
     /// The bearer JWT for clients that present none.

@@ -48,9 +48,11 @@ struct PermissionTemplate {
         case _: break
         }
         for (start, tags) in [("tag(", token.tags), ("account-tag(", issuer.tags)]
-        where call.hasPrefix(start) && call.hasSuffix(")") {
-            let key = String(call.dropFirst(start.count).dropLast()) + ":"
-            return tags.filter { $0.hasPrefix(key) }.map { String($0.dropFirst(key.count)) }
+        where call.utf8.starts(with: start.utf8) && call.utf8.last == UInt8(ascii: ")") {
+            let key = Array(call.utf8.dropFirst(start.utf8.count).dropLast()) + ":".utf8
+            return tags.filter { $0.utf8.starts(with: key) }.map {
+                String(decoding: $0.utf8.dropFirst(key.count), as: UTF8.self)
+            }
         }
         return []
     }

@@ -96,7 +96,7 @@ extension AccessPolicy {
     private func mayPlace(_ token: UserToken, by callout: CalloutSettings) -> Bool {
         guard tokens.operatorMode != nil else { return token.issuer == callout.issuer }
         return token.account == callout.account || callout.allowedAccounts == ["*"]
-            || callout.allowedAccounts.contains(token.account.description)
+            || callout.allowedAccounts.contains(ByteString(token.account))
     }
 
     private func configuredPermissions(_ token: UserToken) throws(TokenRefusal) -> Permissions {
@@ -111,14 +111,14 @@ extension AccessPolicy {
         guard !issuer.revocations.covers(token.key, issuedAt: token.issuedAt) else {
             throw .revoked
         }
-        let scope = issuer.scopes[token.issuer]
+        let scope = issuer.scopes[ByteString(token.issuer)]
         if let scope {
             guard token.isBare else { throw .scope }
             token.rights = scope
         } else {
             guard
                 token.issuer == token.account.description
-                    || issuer.signingKeys.contains(token.issuer)
+                    || issuer.signingKeys.contains(ByteString(token.issuer))
             else { throw .issuer }
             // A key that loses its scope must not leave its live users without restrictions.
             guard !token.isScoped else { throw .conditions }

@@ -45,7 +45,7 @@ extension ConfigurationParser {
         }
         for (key, value) in fields["resolver_preload"]?.mapping ?? [:] {
             guard let name = accountKey(key, "account") else { continue }
-            settings.preloaded[name.description] = token(value, "account JWT")
+            settings.preloaded[ByteString(name)] = token(value, "account JWT")
         }
         return AccessPolicy(settings)
     }
@@ -86,8 +86,8 @@ extension ConfigurationParser {
         if let node, node.scalar != nil { [node] } else { reader.list(node, what) ?? [] }
     }
 
-    private mutating func texts(_ node: Node?, _ what: String) -> [String] {
-        items(node, what).compactMap { reader.text($0, what) }
+    private mutating func texts(_ node: Node?, _ what: String) -> [ByteString] {
+        items(node, what).compactMap { reader.text($0, what) }.map { ByteString($0) }
     }
 
     private mutating func token(_ node: Node?, _ what: String) -> String? {

@@ -18,7 +18,7 @@ extension AccessPolicy {
         guard callout.encryptionKey.map({ NKeyText.curveKey.decode($0) != nil }) != false else {
             return "`auth_callout.xkey` must be a public curve key, which starts with X."
         }
-        let names = callout.allowedAccounts.sorted().map { AccountName($0) } + [callout.account]
+        let names = callout.allowedAccounts.map { AccountName($0) } + [callout.account]
         guard names.allSatisfy({ $0.flatMap { accounts[$0] } != nil }) else {
             return "`auth_callout` names an account that does not exist. Add it to `accounts`."
         }

@@ -131,7 +131,7 @@ public final class Authenticator: Sendable {
             return checkToken(login, from: source, completion: completion)
         }
         // The service's own users are never passed to it, and the others need no password hash.
-        let claimed = login.nkey ?? login.user?.text
+        let claimed = login.nkey.map { ByteString($0) } ?? login.user
         let isExempt = claimed.map(callout.exemptUsers.contains) == true
         if login.nkey == nil, login.token == nil, let name = login.user,
             policy[name].map(callout.exempts) != true

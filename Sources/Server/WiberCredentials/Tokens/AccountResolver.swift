@@ -35,7 +35,9 @@ package struct AccountResolver: Sendable {
         (configured, self.settings) = (policy, settings)
         trust = try OperatorTrust(settings)
         freshness = hasMetaLog && settings.fullResolver != nil ? .syncing : .current
-        for (key, text) in settings.preloaded.sorted(by: { $0.key < $1.key }) {
+        for (key, text) in settings.preloaded.map({ ($0.key.text, $0.value) }).sorted(by: {
+            $0.0 < $1.0
+        }) {
             do throws(TokenProblem) {
                 let token = try AccountToken(ByteString(text))
                 guard token.name.description == key else {

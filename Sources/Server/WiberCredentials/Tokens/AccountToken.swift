@@ -38,7 +38,7 @@ struct AccountToken: Sendable {
         account.mappings = try claims.subjectMappings()
         for export in claims.exports ?? [] {
             account.exports.append(try export.export())
-            exportRevocations.append(Revocations(export.revocations ?? [:]))
+            exportRevocations.append(Revocations(claims: export.revocations))
         }
         for claim in claims.imports ?? [] {
             let rule = try claim.rule()
@@ -75,7 +75,7 @@ struct AccountToken: Sendable {
     /// A signing key with a scope may issue only users.
     private func honors(_ activation: SignedToken, for rule: Import) -> Bool {
         let signer = activation.claims.iss
-        return (signer == name.description || issuer.signingKeys.contains(signer))
+        return (signer == name.description || issuer.signingKeys.contains(ByteString(signer)))
             && !zip(account.exports, exportRevocations).contains { export, revocations in
                 export.kind == rule.kind && Self.covers(export.subject, rule.subject)
                     && revocations.covers(activation.claims.sub, issuedAt: activation.issuedAt)
@@ -125,13 +125,13 @@ struct AccountToken: Sendable {
 
     private mutating func readUsers(_ claims: AccountClaims) throws(TokenProblem) {
         (issuer.name, issuer.tags) = (jwt.claims.name ?? "", jwt.tags)
-        issuer.revocations = Revocations(claims.revocations ?? [:])
+        issuer.revocations = Revocations(claims: claims.revocations)
         issuer.allowsBearer = claims.limits?.disallowBearer != true
         for key in claims.signingKeys ?? [] {
             if let template = key.template {
-                issuer.scopes[key.key] = try template.rights()
+                issuer.scopes[ByteString(key.key)] = try template.rights()
             } else {
-                issuer.signingKeys.insert(key.key)
+                issuer.signingKeys.insert(ByteString(key.key))
             }
         }
         guard
@@ -143,9 +143,8 @@ struct AccountToken: Sendable {
         guard let service = claims.authorization, let users = service.authUsers, !users.isEmpty
         else { return }
         var callout = CalloutSettings(issuer: name.description, account: name)
-        (callout.exemptUsers, callout.allowedAccounts) = (
-            Set(users), Set(service.allowedAccounts ?? [])
-        )
+        callout.exemptUsers = Set(users.map { ByteString($0) })
+        callout.allowedAccounts = Set((service.allowedAccounts ?? []).map { ByteString($0) })
         if let key = service.xkey, !key.isEmpty {
             guard NKeyText.curveKey.decode(key) != nil else {
                 throw TokenProblem("the account's xkey is not a public curve key")
@@ -153,5 +152,13 @@ struct AccountToken: Sendable {
             callout.encryptionKey = key
         }
         issuer.callout = callout
+    }
+}
+
+extension Revocations {
+    fileprivate init(claims: [String: Int64]?) {
+        self.init(
+            Dictionary((claims ?? [:]).map { (ByteString($0.key), $0.value) }) { max($0, $1) }
+        )
     }
 }

@@ -98,7 +98,8 @@ final class CalloutSigner: Sendable {
         else {
             throw TokenProblem("the auth callout's reply is for another request, or has expired")
         }
-        if let issuer, key == nil, case let signer = jwt.claims.iss, signer != service.issuer,
+        if let issuer, key == nil, jwt.claims.iss != service.issuer,
+            case let signer = ByteString(jwt.claims.iss),
             !issuer.signingKeys.contains(signer), issuer.scopes[signer] == nil
         {
             throw TokenProblem("the auth callout's account has not signed the reply")

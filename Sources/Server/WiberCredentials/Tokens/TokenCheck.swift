@@ -51,7 +51,7 @@ struct TokenCheck: Sendable {
             throw TokenProblem("the signature of the nonce is missing or wrong")
         }
         guard let service = policy.tokens.callout(in: token.account),
-            !service.exemptUsers.contains(token.key)
+            !service.exemptUsers.contains(ByteString(token.key))
         else { return .verdict(.accepted(user)) }
         return try callOut(service, login, token)
     }

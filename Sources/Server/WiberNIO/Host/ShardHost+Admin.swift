@@ -4,6 +4,19 @@ import WiberMeta
 import WiberNode
 public import WiberShardContext
 
+/// The commands that wait for the shard's answer.
+struct PendingCommands {
+    fileprivate var promises: [UInt64: EventLoopPromise<AdminOutcome>] = [:]
+    private var lastToken: UInt64 = 0
+
+    /// Adds a command, and returns its token.
+    fileprivate mutating func add(_ promise: EventLoopPromise<AdminOutcome>) -> UInt64 {
+        lastToken += 1
+        promises[lastToken] = promise
+        return lastToken
+    }
+}
+
 /// Passes operator commands to the shard.
 extension ShardHost {
     /// Submits a command to the shard and waits for its outcome, which is a refusal at shutdown.
@@ -16,10 +29,7 @@ extension ShardHost {
             guard !self.isEnding else {
                 return promise.succeed(.refused("The node is shutting down. Try another node."))
             }
-            let token = self.nextCommand
-            self.nextCommand += 1
-            self.commands[token] = promise
-            self.handle(.admin(token, command, in: account))
+            self.handle(.admin(self.commands.add(promise), command, in: account))
         }
         return try await promise.futureResult.get()
     }
@@ -28,27 +38,25 @@ extension ShardHost {
     func store(_ record: AccountRecord, completion: @escaping @Sendable (AdminOutcome) -> Void) {
         loop.execute {
             guard !self.isEnding else { return }
-            let (token, promise) = (self.nextCommand, self.loop.makePromise(of: AdminOutcome.self))
+            let promise = self.loop.makePromise(of: AdminOutcome.self)
             promise.futureResult.whenSuccess(completion)
-            self.nextCommand += 1
-            self.commands[token] = promise
-            self.handle(.tokens(.store(token, record)))
+            self.handle(.tokens(.store(self.commands.add(promise), record)))
         }
     }
 
     func commandDone(_ token: UInt64, _ outcome: AdminOutcome) {
-        commands.removeValue(forKey: token)?.succeed(outcome)
+        commands.promises.removeValue(forKey: token)?.succeed(outcome)
     }
 
     /// Fails the commands in progress, which the stopped shard will never answer.
     func abandonCommands() {
-        for (_, promise) in commands {
+        for (_, promise) in commands.promises {
             promise.succeed(
                 .late(
                     "The node shut down before the command finished. Check the result on another node."
                 )
             )
         }
-        commands = [:]
+        commands.promises = [:]
     }
 }

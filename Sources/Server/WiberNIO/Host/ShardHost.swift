@@ -110,8 +110,7 @@ public final class ShardHost: @unchecked Sendable {
     private var scratch = ByteBuffer()
     let buffers = SocketBuffers()
     /// Admin commands that the shard has not answered yet.
-    var commands: [UInt64: EventLoopPromise<AdminOutcome>] = [:]
-    var nextCommand: UInt64 = 1
+    var commands = PendingCommands()
     /// The time that the current turn has taken so far.
     var timing = TurnTiming()
     private var nextTurn = NextTurn.unscheduled

@@ -13,7 +13,7 @@ struct OptionTableTests {
         ("`tls`", .tls, "tls { % }"),
         ("`authorization`", .authorization, "authorization { % }"),
         ("`authorization.auth_callout`", .callout, "authorization { auth_callout { % } }"),
-        ("`resolver`", .resolver, "resolver { % }"),
+        ("`resolver`", .resolver, "resolver { type: full, dir: d, % }"),
         ("A user", .user, "authorization { users: [{ % }] }"),
         ("`permissions`", .permissions, "authorization { permissions { % } }"),
         (

@@ -91,7 +91,7 @@ struct SecurityOptionsTests {
             "tls {\n pinned_certs: [ab] }",
             "n.conf:2: Wiber does not support the key `tls.pinned_certs`"
         ),
-        ("authorization { auth_callout { issuer: a } }", "`auth_callout.issuer`"),
+        ("authorization { token: t, auth_callout { issuer: a } }", "`auth_callout.issuer`"),
         (
             "authorization { users: [{ user: a, pass: hunter2, x: 1 }] }",
             "\"x\" in `authorization.users`"

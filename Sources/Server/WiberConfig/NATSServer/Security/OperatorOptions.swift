@@ -16,7 +16,7 @@ struct OperatorOptions: Equatable, Sendable {
                 throw OptionError("expected a block in { }")
             }
             for entry in entries where !entry.isVariable {
-                settings.preloaded[entry.key] = try entry.value.token()
+                settings.preloaded[ByteString(entry.key)] = try entry.value.token()
             }
         case "resolver_pinned_accounts":
             for item in value.items {
@@ -94,9 +94,13 @@ extension SettingValue {
             case "account":
                 callout.account = value == .text("$G") ? .global : try value.accountName()
             case "auth_users":
-                for item in value.items { callout.exemptUsers.insert(try item.string()) }
+                for item in value.items {
+                    callout.exemptUsers.insert(ByteString(try item.string()))
+                }
             case "allowed_accounts":
-                for item in value.items { callout.allowedAccounts.insert(try item.string()) }
+                for item in value.items {
+                    callout.allowedAccounts.insert(ByteString(try item.string()))
+                }
             case "xkey": callout.encryptionKey = try value.optionalString()
             case _: return false
             }

@@ -59,7 +59,12 @@ package final class SystemService {
         else { return false }
         if subject.kind == .user {
             if let address = address(for: message, in: space.name) {
-                output.send(.data(UserDescription.json(of: client.session)), to: address)
+                let user = UserDescription.json(
+                    of: client.session,
+                    router.sessions.policy,
+                    at: shard.time.wall
+                )
+                output.send(.data(user), to: address)
             }
             return true
         }

@@ -4,8 +4,8 @@ import WiberJSON
 
 /// The report of `$SYS.REQ.USER.INFO`.
 enum UserDescription {
-    /// Describes the user of a connection.
-    static func json(of session: Session) -> [UInt8] {
+    /// Describes the user of a connection; `time` is the wall clock, and `policy` names the account.
+    static func json(of session: Session, _ policy: AccessPolicy, at time: Timestamp) -> [UInt8] {
         var json = JSONWriter()
         json.object { json in
             json.field("user", session.identity?.user?.name.text ?? "")
@@ -13,7 +13,14 @@ enum UserDescription {
                 json.field("user_name", name)
             }
             json.field("account", session.account.description)
-            json.field("account_name", session.account.description)
+            let name = policy.tokens.issuers[session.account]?.name ?? ""
+            json.field("account_name", name.isEmpty ? session.account.description : name)
+            if let end = session.identity?.user?.token?.expiresAt {
+                let seconds =
+                    max(0, min(end, Int64.max / 1_000_000_000))
+                    - Int64(time.rawValue / 1_000_000_000)
+                json.field("expires", signed: seconds * 1_000_000_000)
+            }
             guard let permissions = session.permit?.permissions else { return }
             json.object("permissions") { json in
                 json.object("publish") { write(permissions.publish, into: &$0) }

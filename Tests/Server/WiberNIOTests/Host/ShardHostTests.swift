@@ -1,9 +1,9 @@
 import Glibc
 import Testing
+import WiberBase
 import WiberNIO
-import WiberShardContext
-
 @testable import WiberNode
+import WiberShardContext
 
 @Suite("A shard on real sockets and a real disk", .serialized, .timeLimit(.minutes(5)))
 struct ShardHostTests {

@@ -33,7 +33,7 @@ struct MetadataLatencyTests {
 
     private func configurations(_ name: String, _ harness: NodeHarness) -> [TopicConfiguration] {
         harness.machines.compactMap(\.core?.meta).compactMap { meta in
-            meta.group(named: ByteString(name)).flatMap(meta.topic)?.configuration
+            meta.group(named: TopicName(qualified: name)).flatMap(meta.topic)?.configuration
         }
     }
 

@@ -60,7 +60,7 @@ struct WaitingSubscriptionTests {
         harness.disconnect(closing)
         harness.run(for: .milliseconds(100))
         var waiting = harness.machines[0].core?.frontend.subscriptions.waiting
-        #expect(waiting?.take(Array("news".utf8)).isEmpty == true)
+        #expect(waiting?.take("news").isEmpty == true)
         #expect(harness.publish(node: 0, "news", "one") == 1)
         harness.run(for: .seconds(1))
         #expect(leaving.messages.isEmpty)

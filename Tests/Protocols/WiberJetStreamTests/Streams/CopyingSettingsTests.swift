@@ -44,7 +44,7 @@ struct CopyingSettingsTests {
             (#""subject_transform":{"src":"a.>","dest":"c"}"#, 10_156),
             (#""subjects":["x.>"],"republish":{"src":">","dest":"x.a.>"}"#, 10_052),
             (#""mirror_direct":true"#, 10_052),
-            (#""mirror":{"name":"S","external":{"api":"hub.API"}}"#, 10_003),
+            (#""mirror":{"name":"S","external":{"api":"hub.*"}}"#, 10_052),
             (#""mirror":{"name":"S"},"allow_atomic":true"#, 10_198),
             (#""sources":[{"name":"S"}],"allow_msg_schedules":true"#, 10_187),
         ] as [(String, UInt64)]

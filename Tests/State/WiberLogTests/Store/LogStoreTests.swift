@@ -127,7 +127,7 @@ struct LogStoreTests {
 
     @Test func `a group cannot be registered under a name that is a path`() throws {
         let driver = try LogDriver(MemoryDisk(), seed: 4)
-        for name in ["", "..", "a/b", "a.b", String(repeating: "x", count: 256)] {
+        for name in ["", "..", "a/b/c", "a/..", "/b", "a.b", String(repeating: "x", count: 256)] {
             let isTaken = driver.store.writer.register(GroupID(11), name: name)
             #expect(!isTaken)
         }

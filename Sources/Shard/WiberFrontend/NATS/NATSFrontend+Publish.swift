@@ -156,8 +156,10 @@ extension NATSFrontend {
             shard.limits.clients.requestsPerConnection - pending,
             tokens.messages
         )
+        // A whole run would take several times as long as an account's slice of a turn.
+        let isContended = shard.tenancy.isContended(at: shard.now)
         let bytesMax = min(
-            Self.runMax.bytes,
+            Self.runMax.bytes / (isContended ? 4 : 1),
             shard.limits.clients.publishBytesPerConnection / 8,
             tokens.bytes
         )

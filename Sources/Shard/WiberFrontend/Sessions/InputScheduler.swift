@@ -13,7 +13,7 @@ final class InputScheduler {
     /// The number of waiting clients that can use a full share in one turn.
     private static let sharesPerTurn = 8
     /// The number of accounts that can use a full slice in one turn.
-    private static let slicesPerTurn = 64
+    private static let slicesPerTurn = 512
     /// Throttled clients wait this much longer than necessary, so that they send several messages.
     private static let throttleSlack = Instant.Span.milliseconds(1)
 

@@ -253,7 +253,7 @@ struct Pub: AsyncParsableCommand {
         var text = "Published \(Plural.of(published, "message")) to \(topic)."
         if isStorageExpected {
             fields["stored"] = 0
-            text += " Nothing was stored: no topic captures this subject."
+            text += " Nothing was stored in this account: no topic captures this subject."
         }
         switch client.output {
         case .text: Terminal.say(text)

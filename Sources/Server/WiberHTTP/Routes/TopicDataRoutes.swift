@@ -2,8 +2,10 @@ import Foundation
 import Hummingbird
 import NIOCore
 import WiberAdminClient
+import WiberAuth
 import WiberBase
 import WiberClient
+import WiberCredentials
 import WiberNIO
 import WiberNode
 import WiberShardContext
@@ -60,7 +62,13 @@ struct TopicDataRoutes: Sendable {
             }
         }
         router.post("/api/topics/:name/messages") { request, context in
-            let limit = try await host.inspect { $0.clientLimits.payloadBytes }
+            let own = host.authenticator.policy.accounts[Caller.current.account]?.limits
+                .payloadBytes
+            let limit = min(
+                own ?? .max,
+                Caller.current.user?.token?.rights.payloadBytes ?? .max,
+                try await host.inspect { $0.clientLimits.payloadBytes }
+            )
             // JSON may escape every byte of a payload, and the headers need space too.
             let most = min(
                 6 * max(limit, MessageSize.standard) + (1 << 20),

@@ -238,7 +238,10 @@ final class AccountBridge: MessageHandler {
         guard space.hasJetStream else { return jetStream.refuseDisabled(message, in: space.name) }
         let isWholeAPI = ["$JS.API.>", "$JS.>", ">"].contains(link.value.export.subject)
         if !isWholeAPI, jetStream.refuseBeyondExport(message, in: space.name) { return true }
-        let endpoint = jetStream.route(message, in: space.name, with: nil) {
+        // The user's other rules name subjects of its own account, and have been checked.
+        let denied = client.session.permit?.permissions.subscribe.deny ?? []
+        let permissions = denied.isEmpty ? nil : Permissions(subscribe: SubjectRules(deny: denied))
+        let endpoint = jetStream.route(message, in: space.name, with: permissions) {
             clientReply.flatMap { router.subscription(of: client, to: $0)?.rawValue }
         } isPrivate: { _ in
             false

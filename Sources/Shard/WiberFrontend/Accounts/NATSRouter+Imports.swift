@@ -38,6 +38,18 @@ extension NATSRouter {
         return hasReceiver
     }
 
+    /// Whether an account imports a service on a subject.
+    func isImported(_ subject: UnsafeRawBufferPointer, in space: AccountSpace) -> Bool {
+        space.importsServices
+            && space.match(subject).plain.contains {
+                if case .link(let link)? = hub[$0]?.target {
+                    link.value.rule.kind == .service
+                } else {
+                    false
+                }
+            }
+    }
+
     /// Whether the account's own JetStream API answers a subject below `$JS.`.
     ///
     /// If a service imports the subject, it answers only for the streams that the account has.
@@ -46,14 +58,7 @@ extension NATSRouter {
         in space: AccountSpace,
         _ jetStream: RequestRouter
     ) -> Bool {
-        guard space.importsServices else { return true }
-        let isImported = space.match(subject).plain.contains {
-            if case .link(let link)? = hub[$0]?.target {
-                link.value.rule.kind == .service
-            } else {
-                false
-            }
-        }
-        return !isImported || space.hasJetStream && jetStream.namesStream(subject, of: space.name)
+        !isImported(subject, in: space)
+            || space.hasJetStream && jetStream.namesStream(subject, of: space.name)
     }
 }

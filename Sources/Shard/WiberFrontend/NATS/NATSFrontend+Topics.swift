@@ -155,7 +155,7 @@ extension NATSFrontend {
         }
         return (
             .forbidden,
-            "Another account's topic accepts no schedules, Wiber-Replaces or Nats-Rollup: all."
+            "Another account's topic accepts no schedules, delays or Nats-Rollup: all."
         )
     }
 

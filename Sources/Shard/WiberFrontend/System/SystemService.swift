@@ -54,7 +54,8 @@ package final class SystemService {
         from client: NATSClient,
         importer: AccountName? = nil
     ) -> Bool {
-        guard let subject = parse(message, in: space.name), !isImported(message.subject, in: space),
+        guard let subject = parse(message, in: space.name),
+            !router.isImported(message.subject, in: space),
             importer.map({ mayImport(subject, from: space.name, by: $0) }) != false
         else { return false }
         if subject.kind == .user {
@@ -164,17 +165,5 @@ package final class SystemService {
     private func address(for message: NATSPublish, in account: AccountName) -> SystemOutput.Address?
     {
         message.reply.map { SystemOutput.Address(subject: Array($0), account: account) }
-    }
-
-    /// Whether an import leads a subject to another account, which then answers in place of the nodes.
-    private func isImported(_ subject: UnsafeRawBufferPointer, in space: AccountSpace) -> Bool {
-        space.importsServices
-            && space.match(subject).plain.contains {
-                if case .link(let link)? = router.hub[$0]?.target {
-                    link.value.rule.kind == .service
-                } else {
-                    false
-                }
-            }
     }
 }

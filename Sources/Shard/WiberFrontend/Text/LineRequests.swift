@@ -135,6 +135,12 @@ final class LineRequests {
                 $0.append(body, PublishOptions(nil))
             }
         }
+        // A new topic would capture the subject, and answer in place of the service.
+        guard !router.isImported(publish.topic, in: space(of: connection)) else {
+            let reason =
+                "'\(text(publish.topic))' is a service of another account. Use `wiber req`."
+            return sessions.reply(connection, error: .noTopic, reason)
+        }
         guard !publish.topicIsSubject else {
             if topicSync.unconfirmedTopics?.name(
                 capturing: publish.topic,

@@ -186,10 +186,41 @@ struct ImportTests {
         #expect(
             harness.tenantRequest(client, "orders.1", header: schedule).contains("no schedules")
         )
+        #expect(
+            harness.tenantRequest(client, "orders.1", header: "Wiber-Delay: 1h").contains("delays")
+        )
+        #expect(harness.leader("A/DELAYED_O") == nil)
         #expect(harness.tenantRequest(client, "A.API.STREAM.DELETE.O").contains("503"))
         #expect(
             harness.tenantRequest(client, "$JS.API.STREAM.DELETE.O").contains("stream not found")
         )
+    }
+
+    @Test func `a denied subject cannot be read through an imported API`() {
+        let harness = NodeHarness.tenants(nodes: 1)
+        harness.reloadTenants(permissions: Permissions(subscribe: .allowing(denying: "o.secret"))) {
+            Self.share(.service, "$JS.API.>", as: "A.>", in: &$0)
+        }
+        let (owner, bob) = (harness.tenant("A"), harness.tenant("bob"))
+        harness.tenantStream(owner, "O", #""subjects":["o.*"]"#)
+        for subject in ["o.secret", "o.open"] { harness.tenantRequest(owner, subject) }
+        #expect(
+            harness.tenantRequest(bob, "A.STREAM.MSG.GET.O", #"{"seq":1}"#).number(of: "code")
+                == 403
+        )
+        #expect(
+            harness.tenantRequest(bob, "A.STREAM.MSG.GET.O", #"{"last_by_subj":"o.open"}"#).number(
+                of: "seq"
+            ) == 2
+        )
+    }
+
+    @Test func `a text publish creates no topic on an imported subject`() {
+        let harness = NodeHarness.tenants(nodes: 1) { Self.share(.service, "svc", in: &$0) }
+        #expect(
+            harness.say(harness.connect(to: 0), "AUTH B pw\r\nPUB svc x").contains("ERR NO_TOPIC")
+        )
+        #expect(harness.leader("B/svc") == nil)
     }
 
     @Test func `a restricted importer cannot aim the answer of a service at a forbidden subject`() {

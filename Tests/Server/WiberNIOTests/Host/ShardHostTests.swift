@@ -2,8 +2,9 @@ import Glibc
 import Testing
 import WiberBase
 import WiberNIO
-@testable import WiberNode
 import WiberShardContext
+
+@testable import WiberNode
 
 @Suite("A shard on real sockets and a real disk", .serialized, .timeLimit(.minutes(5)))
 struct ShardHostTests {

@@ -19,8 +19,8 @@ final class TenantCluster {
     let cluster: Cluster
     var node: Node { cluster.nodes[0] }
 
-    init(nodes: Int = 1) throws {
-        cluster = try Cluster.started(nodes: nodes, more: Self.settings)
+    init(nodes: Int = 1, settings: String = TenantCluster.settings) throws {
+        cluster = try Cluster.started(nodes: nodes, more: settings)
     }
 
     func path(_ name: String) -> String { cluster.folder.appending(path: name).path }

@@ -110,6 +110,17 @@ extension EndToEnd {
             }
         }
 
+        @Test func `a message above the account's max_payload is refused as too large`() throws {
+            let limited = "{ name: blue, limits: { max_payload: 1KiB } }"
+            let tenants = try TenantCluster(
+                settings: TenantCluster.settings.replacing("{ name: blue }", with: limited)
+            )
+            try tenants.addOrders("BLUE", as: "blue")
+            let body = #"{"data":"\#(String(repeating: "x", count: 2_000))"}"#
+            let reply = try tenants.send("POST /api/topics/orders/messages", body, as: "blue")
+            #expect(reply.status == 400 && reply.text.contains("1024 bytes"), "\(reply.text)")
+        }
+
         @Test func `a session ends when its user moves, and a removed account stays manageable`()
             throws
         {

@@ -29,6 +29,9 @@ class Member(Conversation):
     def __init__(self, port, user, lines):
         super().__init__(port, **({"user": user, "pass": "p"} if user else {}))
         self.user, self.lines = user, lines
+        # Each flush uses up a subscription ID, and a conversation that waits flushes repeatedly.
+        # The transcript therefore numbers the subscriptions itself.
+        self.numbers = {}
 
     def note(self, text):
         super().note(f"{self.user}: {text}")
@@ -53,7 +56,7 @@ class Member(Conversation):
     def heard(self, sid):
         """Records and returns the messages that earlier publishes brought to a subscription."""
         self.flush()
-        self.note(f"subscription {sid}")
+        self.note(f"subscription {self.numbers.setdefault(sid, len(self.numbers) + 1)}")
         for message in [m for m in self.unread[sid] if m.subject.startswith("flush.")]:
             self.unread[sid].remove(message)
         return self.read(sid, len(self.unread[sid]))

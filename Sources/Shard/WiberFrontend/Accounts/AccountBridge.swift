@@ -146,6 +146,8 @@ final class AccountBridge: MessageHandler {
         from sender: NATSClient?,
         storedHops: UInt8?
     ) -> Bool {
+        // The reply's token and the header that describes the client cost far more than routing.
+        shard.work.charge(steps: 96)
         let export = link.value.export
         let token = original.reply.flatMap {
             remember(

@@ -33,6 +33,10 @@ public struct TLSSettings: Equatable, Sendable {
         case peers
         /// The WebSocket port.
         case webSocket = "websocket"
+        /// The MQTT port.
+        case mqtt
+        /// The port for leaf nodes.
+        case leaf = "leafnodes"
     }
 
     /// When a client starts its handshake (`handshake_first`).
@@ -63,6 +67,12 @@ public struct TLSSettings: Equatable, Sendable {
     public var peers: Port?
     /// The WebSocket port.
     public var webSocket: Port?
+    /// The MQTT port.
+    public var mqtt: Port?
+    /// The port for leaf nodes.
+    public var leaf: Port?
+    /// When a leaf node starts its handshake.
+    public var leafHandshake = Handshake.afterInfo
     /// When a client starts its handshake.
     public var handshake = Handshake.afterInfo
     /// Whether the client port also accepts plain text (`allow_non_tls`).
@@ -80,6 +90,8 @@ public struct TLSSettings: Equatable, Sendable {
         case .http: http
         case .peers: peers
         case .webSocket: webSocket
+        case .mqtt: mqtt
+        case .leaf: leaf
         }
     }
 }

@@ -66,7 +66,7 @@ package final class Broker {
         idle = IdleExpiry(lower, commits)
         admission = PublishAdmission(lower, commits, idle)
         publisher = Publisher(lower, commits, idle, admission)
-        internalPublisher = InternalPublisher(lower, publisher)
+        internalPublisher = InternalPublisher(groups, transport.clients, publisher)
         autoCreation = TopicAutoCreation(lower, publisher)
         timeEntries = TimeEntryWriter(lower, commits)
         backups = Backups(lower, consumerLog)

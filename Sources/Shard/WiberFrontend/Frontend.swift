@@ -15,8 +15,8 @@ package import WiberTransport
 
 /// The components that translate client protocols into calls to the broker.
 ///
-/// Clients use the NATS protocol or the text protocol on the same port. This class builds the
-/// components for both, and passes each connection event to the one that handles it.
+/// This class builds the components that all protocols share, and passes each connection event to
+/// the ``ClientAdapter`` that handles it.
 package final class Frontend {
     private let shard: ShardContext
     private let clients: ClientTable
@@ -33,12 +33,13 @@ package final class Frontend {
     package let jetStreamMonitor: JetStreamMonitor
     package let quotas: ClientQuotas
     package let system: SystemService
+    package let routing: SubjectRouting
     private let nats: NATSFrontend
     private let outlet: NATSOutlet
     private let bridge: AccountBridge
     private let meter: SessionMeter
     private let history: HistoryReader
-    private let requests: LineRequests
+
     private let lines: LineFrontend
     private let gate: Gatekeeper
     private let review: AccessReview
@@ -87,8 +88,17 @@ package final class Frontend {
         meter = SessionMeter(lower, sessions, subscriptions, proxy)
         history = HistoryReader(lower, sessions, proxy, meter)
         listing = TopicListing(lower, subscriptions)
-        requests = LineRequests(lower, sessions, router, subscriptions, proxy, history, listing)
-        lines = LineFrontend(lower, sessions, nats, meter, requests)
+        let requests = LineRequests(lower, sessions, router, subscriptions, proxy, history, listing)
+        lines = LineFrontend(
+            lower,
+            sessions,
+            nats,
+            meter,
+            requests,
+            (subscriptions, proxy, history)
+        )
+        routing = SubjectRouting(nats)
+        (sessions.adapters.nats, sessions.adapters.text) = (nats, lines)
         jetStreamMonitor = JetStreamMonitor(lower)
         monitor = NATSMonitor(lower, sessions, router, announcer, jetStreamMonitor)
         system = SystemService(lower, router, announcer, monitor)
@@ -97,7 +107,9 @@ package final class Frontend {
         (callouts, resolver) = (CalloutRelay(lower, router), ResolverRelay(lower, router))
         gate = Gatekeeper(lower, sessions, quotas, callouts)
         review = AccessReview(lower, router, gate)
-        gate.admit = { [unowned self] connection, input, hasEnded in
+        gate.admit = { [unowned self] session, input, hasEnded in
+            let connection = session.connection
+            session.adapter?.open(session)
             if !input.isEmpty { _ = input.withUnsafeBytes { receive($0, on: connection) } }
             if hasEnded { inputEnded(connection) }
         }
@@ -113,7 +125,10 @@ package final class Frontend {
 
     // MARK: Connections
 
-    /// Accepts a client connection and sends it INFO, or refuses it at `max_connections`.
+    /// Adds MQTT, before any event.
+    package func install(mqtt adapter: any ClientAdapter) { sessions.adapters.mqtt = adapter }
+
+    /// Accepts a client connection and greets it, or refuses it at `max_connections`.
     package func openSession(
         _ connection: ConnectionID,
         _ address: String,
@@ -124,35 +139,19 @@ package final class Frontend {
             return refuseSession(connection, port)
         }
         let session = sessions.open(connection, address: address, port: port)
-        session.infoVersion = announcer.infoVersion
         gate.open(session, nonce: nonce)
-        sessions.withOutput(of: connection) { out in
-            announcer.info(connection, address, on: port, nonce: nonce).write(into: &out)
-        }
-        clients.touch(connection)
     }
 
     /// Handles bytes from a client.
     ///
     /// - Returns: `false` if the connection does not belong to a client.
     package func receive(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) -> Bool {
-        if let client = router.hub.clients[connection] {
-            sessions.counters.clientBytesReceived += UInt64(bytes.count)
-            nats.receive(bytes, from: client)
-            client.charge(sessions.clientMemory, at: shard.now)
-            if sessions.large.areAllowed, !client.isHeld,
-                let size = client.inbox.withUnsafeBytes(NATSScanner.announcedSize),
-                size > MessageSize.large
-            {
-                sessions.large.expect(size, from: client.session)
-            }
-            return true
-        }
-        guard sessions[connection] != nil else { return false }
+        guard let session = sessions[connection] else { return false }
         if gate.holds(connection) {
             gate.receive(bytes, on: connection)
         } else {
-            lines.receive(bytes, on: connection)
+            sessions.counters.clientBytesReceived += UInt64(bytes.count)
+            sessions.adapters[session]?.receive(bytes, from: session)
         }
         return true
     }
@@ -164,18 +163,8 @@ package final class Frontend {
 
     /// Pauses or resumes delivery when a client's socket becomes full or writable again.
     package func writable(_ connection: ConnectionID, _ isWritable: Bool) {
-        if let client = router.hub.clients[connection] {
-            return nats.setWritable(client, isWritable)
-        }
-
-        guard sessions[connection] != nil else { return }
-        sessions[connection]?.unwritableSince = isWritable ? nil : shard.now
-        proxy.setReading(isWritable, for: connection)
-        clients.touch(connection)
-        guard isWritable, let session = sessions[connection] else { return }
-        for subscription in session.subscriptions {
-            if let slot = groups.slotOfGroup[subscription.group] { groups.markDirty(slot) }
-        }
+        guard let session = sessions[connection] else { return }
+        sessions.adapters[session]?.setWritable(session, isWritable)
     }
 
     /// Charges a client for the output that the host could not write to its socket yet.
@@ -183,29 +172,17 @@ package final class Frontend {
         sessions.clientMemory.charge(backlog, to: sessions[connection], at: shard.now)
     }
 
-    /// Handles a client that has closed its side of the connection, as `printf … | nc` does.
-    ///
-    /// The node answers the outstanding requests before it closes the connection.
+    /// Handles a client that has closed its side of the connection.
     package func inputEnded(_ connection: ConnectionID) {
-        if let client = router.hub.clients[connection] {
-            return nats.inputEnded(client)
-        }
-        guard sessions[connection] != nil else { return }
+        guard let session = sessions[connection] else { return }
         guard !gate.holds(connection) else { return gate.inputEnded(connection) }
-        sessions[connection]?.hasInputEnded = true
-        clients.touch(connection)
+        sessions.adapters[session]?.inputEnded(session)
     }
 
     /// Closes a client's connection during shutdown.
-    ///
-    /// A text-protocol client first gets its outstanding replies.
     package func disconnect(_ connection: ConnectionID) {
-        if let client = router.hub.clients[connection] {
-            router.close(client, .lameDuck)
-        } else if sessions[connection]?.isQuitting == false {
-            sessions[connection]?.isQuitting = true
-            clients.touch(connection)
-        }
+        guard let session = sessions[connection] else { return }
+        sessions.adapters[session]?.close(session, CloseNotice(.lameDuck))
     }
 
     /// Releases the state of a connection that has closed.
@@ -236,11 +213,8 @@ package final class Frontend {
         quotas.leave(session)
         sessions.clientMemory.close(session.ledger)
         gate.closed(connection)
-        nats.closed(connection)
         sessions.remove(connection)
-        subscriptions.removeAll(of: session)
-        proxy.cancelReads(of: connection, topic: nil)
-        history.cancelAll(of: connection)
+        sessions.adapters[session]?.closed(session)
         system.events.closed(report, wasAnnounced: wasAnnounced)
     }
 
@@ -284,13 +258,7 @@ package final class Frontend {
         }
     }
 
-    private func flush(_ session: Session) {
-        if let client = router.hub.clients[session.connection] {
-            nats.acknowledgeStored(client)
-        } else {
-            lines.flush(session)
-        }
-    }
+    private func flush(_ session: Session) { sessions.adapters[session]?.flush(session) }
 
     /// Sends the turn's output to NATS clients and other nodes, and enforces `client_memory`.
     package func endTurn() {
@@ -320,11 +288,10 @@ package final class Frontend {
             shed(session)
         }
         review.sweep()
-        nats.sweep()
+        for adapter in sessions.adapters.all { adapter.sweep() }
         bridge.sweep()
         system.events.sweep()
         proxy.sweep()
-        lines.sweep()
     }
 
     // MARK: Users
@@ -390,12 +357,7 @@ package final class Frontend {
     }
 
     private func shed(_ session: Session) {
-        if let client = router.hub.clients[session.connection] {
-            if client.shed() { router.close(client, .clientMemory) }
-        } else {
-            shard.emit(.write(session.connection, session.shed()))
-            shard.emit(.close(session.connection, reason: CloseReason.clientMemory.rawValue))
-        }
+        sessions.adapters[session]?.close(session, session.memoryNotice)
         if session.ledger.hasBacklog { shard.emit(.abort(session.connection)) }
         closeSession(session.connection, .clientMemory)
     }

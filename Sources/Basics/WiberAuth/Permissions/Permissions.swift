@@ -17,6 +17,10 @@ public struct Permissions: Equatable, Sendable {
     }
 
     private static let standardInbox = Array("_INBOX".utf8)
+    /// The start of the subjects under which MQTT stores copies of messages on any subject.
+    ///
+    /// A user with any `deny` rule is denied these too, because they would bypass that rule.
+    private static let mqttPrefix = Array("$MQTT.".utf8)
 
     /// The rules for publishing.
     public var publish: SubjectRules
@@ -61,6 +65,7 @@ public struct Permissions: Equatable, Sendable {
     /// Whether a `deny` rule for publishing matches `subject`.
     public func deniesPublish(to subject: UnsafeRawBufferPointer) -> Bool {
         publish.deny.contains { $0.matches(subject) }
+            || !publish.deny.isEmpty && subject.starts(with: Self.mqttPrefix)
     }
 
     /// Whether the user may have the node send replies or deliveries to `subject`.
@@ -93,6 +98,7 @@ public struct Permissions: Equatable, Sendable {
     public func mayPublish(toAll pattern: [UInt8]) -> Bool {
         pattern.withUnsafeBytes { pattern in
             publish.allow?.contains { $0.covers(pattern) } != false
+                && (publish.deny.isEmpty || !pattern.starts(with: Self.mqttPrefix))
                 && !publish.deny.contains {
                     $0.subject.withUnsafeBytes { Subject.overlaps($0, pattern) }
                 }
@@ -117,8 +123,12 @@ public struct Permissions: Equatable, Sendable {
     /// Whether a message on `subject` must be kept from a subscription in `queue`.
     public func denies(_ subject: UnsafeRawBufferPointer, queue: [UInt8]?) -> Bool {
         subscribe.deny.contains { $0.matches(subject) && $0.applies(toQueue: queue) }
+            || !subscribe.deny.isEmpty && subject.starts(with: Self.mqttPrefix)
     }
 
     /// The patterns of the stored messages that the user must not read on any path.
-    public var unreadable: [[UInt8]] { subscribe.deny.filter { $0.queue == nil }.map(\.subject) }
+    public var unreadable: [[UInt8]] {
+        let denied = subscribe.deny.filter { $0.queue == nil }.map(\.subject)
+        return denied.isEmpty ? [] : denied + [Self.mqttPrefix + ">".utf8]
+    }
 }

@@ -13,11 +13,11 @@ public struct AccessPolicy: Equatable, Sendable {
     public var protectsData: Bool
     /// The accounts, which are the same on all ports.
     public var accounts = AccountTable() {
-        didSet { for index in webSocket.indices { webSocket[index].accounts = accounts } }
+        didSet { for index in ports.indices { ports[index].policy.accounts = accounts } }
     }
     /// The rules for users who have a JWT, which are the same on all ports.
     public var tokens = TokenAuthority() {
-        didSet { for index in webSocket.indices { webSocket[index].tokens = tokens } }
+        didSet { for index in ports.indices { ports[index].policy.tokens = tokens } }
     }
     /// The users, in the order of the file.
     public let users: [User]
@@ -28,8 +28,13 @@ public struct AccessPolicy: Equatable, Sendable {
     /// Whether a user has an NKey, so that INFO must carry a nonce.
     public let needsNonce: Bool
     private let indexOfName: [ByteString: Int]
-    /// The policy of the WebSocket port if it differs, in an array because the type is recursive.
-    private var webSocket: [AccessPolicy] = []
+    /// The ports that have a policy of their own.
+    private var ports: [PortPolicy] = []
+
+    private struct PortPolicy: Equatable, Sendable {
+        let port: ClientPort
+        var policy: AccessPolicy
+    }
 
     /// Creates a policy, which requires authentication unless `users` is `nil`.
     public init(users: [User]? = nil, anonymousUser: String? = nil) {
@@ -43,11 +48,21 @@ public struct AccessPolicy: Equatable, Sendable {
 
     /// The policy for the clients of a port.
     public func on(_ port: ClientPort) -> AccessPolicy {
-        port == .webSocket ? webSocket.first ?? self : self
+        ports.first { $0.port == port }?.policy ?? self
     }
 
-    /// Gives the WebSocket port a policy of its own.
-    public mutating func setWebSocketPolicy(_ policy: AccessPolicy) { webSocket = [policy] }
+    /// Gives a port a policy of its own.
+    public mutating func setPolicy(_ policy: AccessPolicy, on port: ClientPort) {
+        ports.removeAll { $0.port == port }
+        ports.append(PortPolicy(port: port, policy: policy.withoutPorts))
+    }
+
+    /// This policy without those of the other ports.
+    public var withoutPorts: AccessPolicy {
+        var policy = self
+        policy.ports = []
+        return policy
+    }
 
     /// The same users and timeout with another `no_auth_user`; `nil` if no user has that name.
     public func replacingAnonymousUser(with name: String) -> AccessPolicy? {

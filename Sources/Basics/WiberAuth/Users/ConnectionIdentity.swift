@@ -5,7 +5,9 @@ public enum ConnectionIdentity: Equatable, Sendable {
     /// `names` is empty unless the client presented a certificate that the node trusts.
     case client(version: String, names: [CertificateName])
     /// A client that has finished the WebSocket handshake, with the credentials in its cookies.
-    case webSocket(cookies: Login)
+    ///
+    /// `port` is the protocol that the path of the request selects.
+    case webSocket(cookies: Login, port: ClientPort = .webSocket)
     /// A node, with the node ID in its certificate.
     case node(String)
     /// A part of this process that acts for a user; `nil` if authentication is off.

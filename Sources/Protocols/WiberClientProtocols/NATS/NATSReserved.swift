@@ -2,10 +2,20 @@
 ///
 /// Wiber rejects the same subjects as nats-server, although it does not use all of them.
 public enum NATSReserved {
+    /// The start of the subjects on which only the nodes of a cluster send and receive.
+    public static let privatePrefix = "_W_."
+
+    /// Whether a subject starts with ``privatePrefix``.
+    @inlinable
+    public static func isPrivate(_ subject: UnsafeRawBufferPointer) -> Bool {
+        subject.count > 4 && subject[0] == UInt8(ascii: "_") && subject[1] == UInt8(ascii: "W")
+            && subject[2] == UInt8(ascii: "_") && subject[3] == UInt8(ascii: ".")
+    }
+
     /// Whether clients may not publish to `subject`.
     public static func isSubject(_ subject: UnsafeRawBufferPointer) -> Bool {
         switch subject.first {
-        case UInt8(ascii: "_"): begins(subject, "_GR_.", more: 1)
+        case UInt8(ascii: "_"): begins(subject, "_GR_.", more: 1) || isPrivate(subject)
         case UInt8(ascii: "$"): begins(subject, "$NRG.", more: 0)
         default: false
         }
@@ -14,7 +24,8 @@ public enum NATSReserved {
     /// Whether clients may not use `reply` as a reply subject.
     public static func isReply(_ reply: UnsafeRawBufferPointer) -> Bool {
         switch reply.first {
-        case UInt8(ascii: "_"): begins(reply, "_R_.", more: 0) || begins(reply, "_GR_.", more: 1)
+        case UInt8(ascii: "_"):
+            begins(reply, "_R_.", more: 0) || begins(reply, "_GR_.", more: 1) || isPrivate(reply)
         case UInt8(ascii: "$"): begins(reply, "$JS.ACK.", more: 1)
         default: false
         }

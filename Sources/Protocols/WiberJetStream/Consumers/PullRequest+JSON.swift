@@ -50,6 +50,7 @@ extension PullRequest {
             if pendingMin > 0 { json.field("min_pending", pendingMin) }
             if ackPendingMin > 0 { json.field("min_ack_pending", ackPendingMin) }
             if priority > 0 { json.field("priority", UInt64(priority)) }
+            if let resumeAfter { json.field("wiber_resume_after", resumeAfter.rawValue) }
         }
         return json.bytes
     }
@@ -100,6 +101,8 @@ private struct PullFields {
             request.pin = id.isEmpty ? nil : UInt64(id) ?? 0
         } else if name.isWord("priority") {
             priority = try json.integer() ?? 0
+        } else if name.isWord("wiber_resume_after") {
+            request.resumeAfter = try json.integer().map { Sequence(UInt64(clamping: $0)) }
         } else {
             try json.skip()
         }

@@ -43,7 +43,7 @@ extension ConfigurationParser {
             let text = "`no_auth_user` must name one of the `users`."
             return reader.error(fields["no_auth_user"], text)
         }
-        configuration.access.setWebSocketPolicy(policy)
+        configuration.access.setPolicy(policy, on: .webSocket)
     }
 
     private mutating func parseWebSocketSettings(_ fields: [String: Node]) -> WebSocketSettings {

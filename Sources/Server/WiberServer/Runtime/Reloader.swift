@@ -175,9 +175,8 @@ struct Reloader: Sendable {
     /// The policy of each port, with all that concerns only the users.
     private static func withoutAccounts(_ policy: AccessPolicy) -> [AccessPolicy] {
         ClientPort.allCases.map { port in
-            var users = policy.on(port)
+            var users = policy.on(port).withoutPorts
             users.accounts = AccountTable()
-            users.setWebSocketPolicy(AccessPolicy())
             return users
         }
     }

@@ -16,8 +16,9 @@ package final class InternalPublisher {
         case failed(ErrorCode, String)
     }
 
-    private static let connection = ConnectionID(rawValue: .max - 1)
-    private static let publishesMax = 16_384
+    private let connection: ConnectionID
+    private let publishesMax: Int
+    private let clients: ClientTable
 
     private let groups: GroupTable
     private let publisher: Publisher
@@ -27,11 +28,34 @@ package final class InternalPublisher {
     private var completions: [UInt64: (Outcome) -> Void] = [:]
     private var publishCount: UInt64 = 0
 
-    init(_ lower: BrokerDependencies, _ publisher: Publisher) {
-        groups = lower.replicas.groups
+    init(
+        _ groups: GroupTable,
+        _ clients: ClientTable,
+        _ publisher: Publisher,
+        connection: ConnectionID = ConnectionID(rawValue: .max - 1),
+        publishesMax: Int = 16_384
+    ) {
+        self.groups = groups
+        self.clients = clients
         self.publisher = publisher
-        channel = lower.transport.clients.open(Self.connection)
+        self.connection = connection
+        self.publishesMax = publishesMax
+        channel = clients.open(connection)
         channel.replies.isUnordered = true
+    }
+
+    /// Returns a second publisher with a limit of its own, which its owner must flush.
+    ///
+    /// - Precondition: It is called at most once.
+    package func makeSibling(publishesMax: Int) -> InternalPublisher {
+        let next = ConnectionID(rawValue: connection.rawValue - 1)
+        return InternalPublisher(
+            groups,
+            clients,
+            publisher,
+            connection: next,
+            publishesMax: publishesMax
+        )
     }
 
     /// Publishes a message to the topic at `slot`, whatever subjects that topic captures.
@@ -43,14 +67,14 @@ package final class InternalPublisher {
         _ slot: GroupSlot,
         completion: @escaping (Outcome) -> Void
     ) {
-        guard completions.count < Self.publishesMax else {
+        guard completions.count < publishesMax else {
             let text = "This node is copying too many messages. The message was not stored."
             return completion(.failed(.overloaded, text))
         }
         completions[publishCount] = completion
         publishCount += 1
         // The direct path could finish a chunk, and thereby re-enter the caller.
-        publisher.queue(body, slot, from: Self.connection)
+        publisher.queue(body, slot, from: connection)
     }
 
     /// Publishes the payload of a stored message with other fields, and an internal `id`.

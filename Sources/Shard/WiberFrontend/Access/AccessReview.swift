@@ -127,7 +127,7 @@ final class AccessReview {
             }
         } catch {
             sessions.accessLog.denied(session, error.text)
-            close(session, .forbidden, error.text)
+            close(session, CloseNotice(.authentication, title: error.text, .forbidden, error.text))
             return false
         }
         return true
@@ -149,20 +149,14 @@ final class AccessReview {
             user: session.identity?.user?.name,
             reason: reason
         )
-        guard let client = router.hub.clients[session.connection] else {
-            return close(
-                session,
-                .unauthorized,
-                "\(title): \(reason). Log in again."
-            )
-        }
-        NATSWriter.error(title, into: &client.output.tail)
-        router.close(client, cause)
+        let text = "\(title): \(reason). Log in again."
+        close(session, CloseNotice(cause, title: title, .unauthorized, text))
     }
 
-    private func close(_ session: Session, _ code: ErrorCode, _ text: String) {
-        shard.emit(.write(session.connection, session.lastOutput(code, text)))
-        shard.emit(.close(session.connection, reason: CloseReason.authentication.rawValue))
+    private func close(_ session: Session, _ notice: CloseNotice) {
+        sessions.adapters[session]?.close(session, notice)
+        // The router already ignores a client of its own that is closing.
+        guard router.hub.clients[session.connection] == nil else { return }
         expel(session.connection, .authentication)
     }
 }

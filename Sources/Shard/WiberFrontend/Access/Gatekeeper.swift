@@ -2,6 +2,7 @@ import WiberAuth
 import WiberBase
 import WiberClientProtocols
 import WiberShardContext
+import WiberTransport
 
 /// Holds back the input of new connections until they have authenticated.
 ///
@@ -9,17 +10,20 @@ import WiberShardContext
 /// the check.
 final class Gatekeeper {
     /// Passes on the input of a connection that has authenticated, and whether it has ended.
-    var admit: (ConnectionID, [UInt8], _ hasEnded: Bool) -> Void = { _, _, _ in }
+    var admit: (Session, [UInt8], _ hasEnded: Bool) -> Void = { _, _, _ in }
     /// Releases the state of a connection that is being closed.
     var expel: (ConnectionID, CloseReason) -> Void = { _, _ in }
 
     private let shard: ShardContext
     private let sessions: SessionTable
+    private let clients: ClientTable
     private let quotas: ClientQuotas
     private let callouts: CalloutRelay
 
     /// The total input that all connections may have pipelined behind their credentials, in bytes.
     private static let pipelinedBytesMax = 8 << 20
+    /// The longest CONNECT packet of MQTT, whose credentials follow a will of up to 64 KiB.
+    private static let mqttGreetingBytesMax = 128 << 10
 
     private final class Candidate {
         let session: Session
@@ -31,6 +35,8 @@ final class Gatekeeper {
         /// Set while the host checks the credentials.
         var greeting: Greeting?
         var hasInputEnded = false
+        /// Whether the path of a WebSocket has yet to select the protocol.
+        var awaitsPath = false
         /// How current the accounts were when the host was asked.
         var freshness = TokenAuthority.Freshness.current
         /// Whether the host has to be asked again once the accounts are more current.
@@ -75,6 +81,7 @@ final class Gatekeeper {
         _ callouts: CalloutRelay
     ) {
         shard = lower.shard
+        clients = lower.transport.clients
         self.sessions = sessions
         self.quotas = quotas
         self.callouts = callouts
@@ -88,10 +95,22 @@ final class Gatekeeper {
 
     func open(_ session: Session, nonce: String?) {
         session.identity = ClientIdentity()
-        let policy = sessions.policy(of: session)
-        guard policy.isEnabled else { return }
-        let deadline = endOfHandshakes(on: session.port) + policy.timeout
-        candidates[session.connection] = Candidate(session, nonce: nonce, deadline: deadline)
+        let deadline = endOfHandshakes(on: session.port) + sessions.policy(of: session).timeout
+        let candidate = Candidate(session, nonce: nonce, deadline: deadline)
+        candidate.awaitsPath = session.port == .webSocket
+        candidates[session.connection] = candidate
+        if !candidate.awaitsPath { welcome(candidate) }
+    }
+
+    /// Greets a connection whose port is known, and admits it if the port needs no credentials.
+    private func welcome(_ candidate: Candidate) {
+        let session = candidate.session
+        session.adapter = sessions.adapters.only(on: session.port)
+        session.out += sessions.adapters[session]?.welcome(session, nonce: candidate.nonce) ?? []
+        clients.touch(session.connection)
+        guard !sessions.policy(of: session).isEnabled else { return }
+        closed(session.connection)
+        admit(session, [], false)
     }
 
     /// The latest time at which a new connection becomes able to send credentials.
@@ -100,8 +119,11 @@ final class Gatekeeper {
             return shard.now + settings.handshakeTimeout
         }
         let tls = shard.configuration.tls
-        let end = tls.clients == nil ? shard.now : shard.now + tls.timeout
-        if case .firstOrAfter(let delay) = tls.handshake { return end + delay }
+        let own = port == .mqtt ? tls.mqtt : port == .leaf ? tls.leaf : tls.clients
+        let end = own == nil ? shard.now : shard.now + tls.timeout
+        if case .firstOrAfter(let delay) = port == .leaf ? tls.leafHandshake : tls.handshake {
+            return end + delay
+        }
         return end
     }
 
@@ -111,12 +133,15 @@ final class Gatekeeper {
             sessions[connection]?.identity?.tlsVersion = version
             guard let candidate = candidates[connection] else { return }
             candidate.certificateNames = names
-            guard candidate.session.port == .standard else { return }
-            candidate.deadline = shard.now + sessions.policy.timeout
-        case .webSocket(let cookies):
-            guard let candidate = candidates[connection] else { return }
-            candidate.cookies = cookies
+            guard !candidate.awaitsPath else { return }
             candidate.deadline = shard.now + sessions.policy(of: candidate.session).timeout
+        case .webSocket(let cookies, let port):
+            guard let candidate = candidates[connection], candidate.awaitsPath else { return }
+            (candidate.cookies, candidate.session.port, candidate.awaitsPath) = (
+                cookies, port, false
+            )
+            candidate.deadline = shard.now + sessions.policy(of: candidate.session).timeout
+            welcome(candidate)
         case .inProcess(let user):
             guard let candidate = candidates[connection] else { return }
             guard let user, sessions.policy.current(user) != nil else {
@@ -135,13 +160,16 @@ final class Gatekeeper {
         guard pipelinedBytes <= Self.pipelinedBytesMax else { return reject(candidate, .tooLong) }
         guard candidate.greeting == nil else { return }
         let policy = sessions.policy(of: candidate.session)
-        let limit = policy.greetingBytesMax
+        let isMQTT = candidate.session.port.isMQTT
+        let limit = isMQTT ? Self.mqttGreetingBytesMax : policy.greetingBytesMax
         // A long line is searched only once it is complete.
         guard
-            candidate.pipelinedBytes == 0 || candidate.input.count >= limit
+            isMQTT || candidate.pipelinedBytes == 0 || candidate.input.count >= limit
                 || bytes.contains(UInt8(ascii: "\n"))
         else { return }
-        guard let greeting = candidate.input.prefix(limit).withUnsafeBytes({ Greeting($0) }) else {
+        let adapter = sessions.adapters.detect(candidate.session, in: candidate.input)
+        let start = candidate.input.prefix(limit)
+        guard let greeting = start.withUnsafeBytes({ adapter?.greeting(in: $0, policy) }) else {
             if candidate.input.count >= limit { reject(candidate, .tooLong) }
             return
         }
@@ -219,7 +247,7 @@ final class Gatekeeper {
         guard let candidate = candidates[connection] else { return }
         candidate.hasInputEnded = true
         // A port probe connects and closes, which is no failure.
-        if candidate.greeting == nil { close(candidate.session, .clientClosed) }
+        if candidate.greeting == nil { close(candidate, CloseNotice(.clientClosed)) }
     }
 
     func closed(_ connection: ConnectionID) {
@@ -236,7 +264,8 @@ final class Gatekeeper {
         let now = shard.now
         let open = ClientPort.allCases.filter { !sessions.policy.on($0).isEnabled }
         let due = candidates.filter {
-            open.contains($1.session.port) || $1.greeting == nil && $1.deadline <= now
+            !$1.awaitsPath
+                && (open.contains($1.session.port) || $1.greeting == nil && $1.deadline <= now)
         }
         // Close in batches, so that the end of a flood does not stall other clients.
         for (_, candidate) in due.sorted(by: { $0.key.rawValue < $1.key.rawValue }).prefix(512) {
@@ -268,16 +297,14 @@ final class Gatekeeper {
         candidate.session.assign(user)
         if candidate.greeting != nil { shard.emit(.setReading(connection, true)) }
         guard quotas.admit(candidate.session) else {
-            let isNATS = candidate.input.withUnsafeBytes(NATSScanner.isNATS) != false
-            ClientQuotas.writeRefusal(isNATS: isNATS, into: &candidate.session.out)
-            return close(candidate.session, .accountConnections)
+            return close(candidate, ClientQuotas.connectionsNotice)
         }
         if let user, let length = candidate.greeting?.commandLength, length > 0 {
-            candidate.session.isProtocolUnknown = false
+            candidate.session.adapter = sessions.adapters.text
             candidate.input.removeFirst(length)
             sessions.reply(connection, Array("OK authenticated as \(user.name)\r\n".utf8))
         }
-        admit(connection, candidate.input, candidate.hasInputEnded)
+        admit(candidate.session, candidate.input, candidate.hasInputEnded)
     }
 
     private func reject(_ candidate: Candidate, _ failure: Failure, detail: String? = nil) {
@@ -288,18 +315,17 @@ final class Gatekeeper {
         // NATS clients retry after a timeout, and give up after a violation.
         let isTimeout = [.late, .busy, .syncing, .unanswered].contains(failure)
         let title = isTimeout ? "Authentication Timeout" : "Authorization Violation"
-        if candidate.input.withUnsafeBytes(NATSScanner.isNATS) == false {
-            let code: ErrorCode = isTimeout && failure != .late ? .overloaded : .unauthorized
-            LineWriter.error(code, "\(title): \(failure.rawValue).", into: &session.out)
-        } else {
-            NATSWriter.error(title, into: &session.out)
-        }
+        let code: ErrorCode = isTimeout && failure != .late ? .overloaded : .unauthorized
         // The host must read on to notice when the client closes its side.
         if candidate.greeting != nil { shard.emit(.setReading(session.connection, true)) }
-        close(session, isTimeout ? .authenticationTimeout : .authentication)
+        let cause: CloseReason = isTimeout ? .authenticationTimeout : .authentication
+        close(candidate, CloseNotice(cause, title: title, code, "\(title): \(failure.rawValue)."))
     }
 
-    private func close(_ session: Session, _ reason: CloseReason) {
+    private func close(_ candidate: Candidate, _ notice: CloseNotice) {
+        let (session, reason) = (candidate.session, notice.reason)
+        let adapter = sessions.adapters.detect(session, in: candidate.input)
+        session.out += adapter?.refusal(notice, after: candidate.input) ?? []
         if !session.out.isEmpty { shard.emit(.write(session.connection, session.out)) }
         shard.emit(.close(session.connection, reason: reason.rawValue))
         expel(session.connection, reason)

@@ -1,21 +1,26 @@
-import WiberAuth
+package import WiberAuth
 import WiberClientProtocols
 
 /// The first operation of a client that must authenticate.
-struct Greeting {
+package struct Greeting {
     /// The credentials; `nil` if the operation is malformed.
     private(set) var login: Login?
-    /// The name and the library of a NATS client.
+    /// The name and the library of the client.
     private(set) var facts = ClientFacts()
-    /// Whether the client uses the NATS protocol.
-    let isNATS: Bool
+
     /// The length of the `AUTH` or `AUTHKEY` line, or 0 if the client began with something else.
     private(set) var commandLength = 0
 
-    /// Reads the start of a connection's input, and returns `nil` if more is needed.
+    /// Creates the greeting of a protocol that has parsed it.
+    package init(login: Login?, name: String = "") {
+        self.login = login
+        facts.name = name
+    }
+
+    /// Reads the start of NATS or text input, and returns `nil` if more is needed.
     init?(_ bytes: UnsafeRawBufferPointer) {
         guard let isNATS = NATSScanner.isNATS(bytes) else { return nil }
-        self.isNATS = isNATS
+
         guard isNATS || zip(bytes, "AUTH".utf8).allSatisfy({ $0 & 0xdf == $1 }) else {
             login = Login()
             return

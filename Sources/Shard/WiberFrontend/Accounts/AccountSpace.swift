@@ -1,5 +1,6 @@
 import WiberAuth
 import WiberBase
+import WiberClientProtocols
 import WiberShardContext
 import WiberSubject
 
@@ -19,12 +20,16 @@ final class AccountSpace {
     @exclusivity(unchecked) var guardsCallout = false
     /// It skips the dynamic exclusivity check, because the table calls nothing outside itself.
     @exclusivity(unchecked) var table: SubjectTable
+    /// The subscriptions of nodes to private subjects, which no client's wildcard can match.
+    private var privateTable: SubjectTable?
+    private let seed: UInt64
 
     private let shard: ShardContext
 
     init(_ name: AccountName, _ shard: ShardContext, seed: UInt64) {
         self.name = name
         self.shard = shard
+        self.seed = seed
         mapper = PublishMapper(shard)
         table = SubjectTable(seed: seed)
         reload()
@@ -40,8 +45,48 @@ final class AccountSpace {
         if !name.isGlobal { mapper.reload(account?.mappings ?? []) }
     }
 
+    /// Adds a subscription, and returns whether its subject is valid.
+    func insert(
+        _ id: SubscriptionID,
+        _ interest: Interest,
+        for target: NATSSubscription.Target
+    ) -> Bool {
+        interest.subject.withUnsafeBytes { subject in
+            guard Self.isPrivate(subject, target) else {
+                return table.insert(id, subject, queue: interest.queue)
+            }
+            if privateTable == nil { privateTable = SubjectTable(seed: seed) }
+            return privateTable?.insert(id, subject, queue: interest.queue) == true
+        }
+    }
+
+    /// Removes a subscription, and returns whether it was present.
+    func remove(_ id: SubscriptionID, _ subscription: NATSSubscription) -> Bool {
+        let queue = subscription.interest.queue
+        return subscription.interest.subject.withUnsafeBytes { subject in
+            Self.isPrivate(subject, subscription.target)
+                ? privateTable?.remove(id, subject, queue: queue) == true
+                : table.remove(id, subject, queue: queue)
+        }
+    }
+
+    private static func isPrivate(
+        _ subject: UnsafeRawBufferPointer,
+        _ target: NATSSubscription.Target
+    ) -> Bool {
+        switch target {
+        case .node, .handler: NATSReserved.isPrivate(subject)
+        case .client, .topic, .link: false
+        }
+    }
+
     /// Returns the subscriptions that match a subject, and charges the search to the turn.
     func match(_ subject: UnsafeRawBufferPointer) -> SubjectMatches {
+        if NATSReserved.isPrivate(subject) {
+            if privateTable == nil { privateTable = SubjectTable(seed: seed) }
+            shard.work.charge(steps: 4)
+            if let matches = privateTable?.match(subject) { return matches }
+        }
         let matches = table.match(subject)
         shard.work.charge(steps: table.takeSteps() + matches.plain.count + matches.queues.count)
         return matches

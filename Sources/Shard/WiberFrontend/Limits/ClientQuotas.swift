@@ -63,15 +63,12 @@ package final class ClientQuotas {
         return true
     }
 
-    /// Appends the error for a connection beyond its account's limit.
-    static func writeRefusal(isNATS: Bool, into out: inout [UInt8]) {
-        guard !isNATS else { return NATSWriter.error(connectionsTitle, into: &out) }
-        LineWriter.error(.limit, connectionsTitle + connectionsAdvice, into: &out)
+    /// The notice for a connection beyond its account's limit.
+    static var connectionsNotice: CloseNotice {
+        let title = "maximum account active connections exceeded"
+        let advice = ". Close another connection, or raise the account's max_connections."
+        return CloseNotice(.accountConnections, title: title, .limit, title + advice)
     }
-
-    private static let connectionsTitle = "maximum account active connections exceeded"
-    private static let connectionsAdvice =
-        ". Close another connection, or raise the account's max_connections."
 
     /// Removes a connection from its account.
     func leave(_ session: Session) {
@@ -144,7 +141,8 @@ package final class ClientQuotas {
         else { return }
         shard.tenancy.noteRefusal(by: .subscriptions, in: session.account)
         let advice = ". Connect again, and subscribe to at most \(limit) topics."
-        close(session, .subscriptions, "maximum subscriptions exceeded", advice)
+        let title = "maximum subscriptions exceeded"
+        close(session, CloseNotice(.subscriptions, title: title, .limit, title + advice))
     }
 
     /// Closes the newest connections that the counts of the nodes before this one leave no space for.
@@ -161,20 +159,13 @@ package final class ClientQuotas {
             .dropFirst(space)
         {
             shard.tenancy.noteRefusal(by: .connections, in: share.name)
-            close(session, .accountConnections, Self.connectionsTitle, Self.connectionsAdvice)
+            close(session, Self.connectionsNotice)
         }
     }
 
-    private func close(_ session: Session, _ reason: CloseReason, _ title: String, _ advice: String)
-    {
-        if let client = router.hub.clients[session.connection] {
-            if !client.isClosing { NATSWriter.error(title, into: &client.output.tail) }
-            router.close(client, reason)
-        } else {
-            shard.emit(.write(session.connection, session.lastOutput(.limit, title + advice)))
-            shard.emit(.close(session.connection, reason: reason.rawValue))
-        }
-        expel(session.connection, reason)
+    private func close(_ session: Session, _ notice: CloseNotice) {
+        sessions.adapters[session]?.close(session, notice)
+        expel(session.connection, notice.reason)
     }
 
     // MARK: Other nodes

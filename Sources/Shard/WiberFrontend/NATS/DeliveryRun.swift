@@ -13,6 +13,7 @@ struct DeliveryRun {
     private let client: NATSClient
     private let sid: [UInt8]
     private let hasHeaders: Bool
+    private let codec: (any ClientCodec)?
     /// The client's permissions, if they depend on each message.
     private let permit: Permit?
     private let countMax: Int
@@ -26,7 +27,7 @@ struct DeliveryRun {
             case .client(let client, let sid) = subscription.target, client.accepts(from: sender)
         else { return nil }
         (self.id, self.subscription, self.client, self.sid) = (id, subscription, client, sid)
-        hasHeaders = client.options.hasHeaders
+        (hasHeaders, codec) = (client.options.hasHeaders, client.codec)
         permit = client.session.permit.flatMap { $0.checksDeliveries ? $0 : nil }
         // Any message may be the last of a limited or a restricted subscription.
         countMax = subscription.max > 0 || permit != nil ? 1 : 256
@@ -40,7 +41,13 @@ struct DeliveryRun {
     @inline(__always)
     mutating func append(_ fanOut: inout FanOut, _ router: NATSRouter) -> Bool {
         if let permit, !router.admit(&fanOut, to: id, of: client, permit) { return false }
-        fanOut.write(sid: sid, hasHeaders: hasHeaders, into: &client.output)
+        if let codec {
+            router.shard.work.charge(bytes: 8 * (fanOut.byteCount - fanOut.message.payload.count))
+            // A skipped message still has a receiver, because it may arrive in another way.
+            guard fanOut.write(sid: sid, with: codec, into: &client.output) else { return true }
+        } else {
+            fanOut.write(sid: sid, hasHeaders: hasHeaders, into: &client.output)
+        }
         count += 1
         bytes.carried += fanOut.byteCount
         bytes.copied += fanOut.ownBytes + sid.count

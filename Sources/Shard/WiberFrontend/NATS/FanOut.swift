@@ -87,6 +87,15 @@ struct FanOut {
         output.tail.appendLiteral("\r\n")
     }
 
+    /// Appends the message in another protocol, unless its codec skips it.
+    func write(sid: [UInt8], with codec: any ClientCodec, into output: inout NATSOutput) -> Bool {
+        guard codec.writeHead(of: message, by: target, sid: sid, into: &output.tail) else {
+            return false
+        }
+        output.append(message.payload, sharedAs: payload)
+        return true
+    }
+
     /// Whether the headers say that the message was stored under a subject that a user is denied.
     ///
     /// A message that names too many subjects counts as denied.

@@ -13,7 +13,7 @@ package final class InfoAnnouncer {
     private let router: NATSRouter
 
     /// The URLs of each port in the current version of the INFO message.
-    private var announcedURLs: [[String]] = ClientPort.allCases.map { _ in [] }
+    private var announcedURLs: [[String]] = [[], []]
     /// Increases with every change of the INFO message.
     private(set) var infoVersion: UInt64 = 0
     /// The version that all connected clients have been sent.
@@ -65,6 +65,8 @@ package final class InfoAnnouncer {
 
     /// The bytes for a client that exceeds the connection limit, as nats-server sends them.
     package func refusalOfClient(on port: ClientPort) -> [UInt8] {
+        // The form of a refusal depends on the version of MQTT, which is not known yet.
+        guard !port.isMQTT else { return [] }
         var bytes: [UInt8] = []
         info(ConnectionID(rawValue: 0), "", on: port).write(into: &bytes)
         return bytes + Array("-ERR 'maximum connections exceeded'\r\n".utf8)
@@ -91,7 +93,7 @@ package final class InfoAnnouncer {
     /// Schedules a new INFO message if the client URLs changed, as when a peer link opens or
     /// closes.
     package func nodesChanged() {
-        let urls = ClientPort.allCases.map(urls)
+        let urls = [.standard, .webSocket].map(urls)
         guard urls != announcedURLs else { return }
         announcedURLs = urls
         infoVersion &+= 1

@@ -4,7 +4,7 @@ import WiberShardContext
 import WiberSubject
 import WiberTransport
 
-/// A client connection that uses the NATS protocol.
+/// A client of the router, which uses the NATS protocol unless it has a ``codec``.
 final class NATSClient {
     let session: Session
     let connection: ConnectionID
@@ -14,6 +14,10 @@ final class NATSClient {
     /// The options from the client's `CONNECT`, or the defaults until then.
     var options = NATSConnect()
     var hasConnected = false
+    /// The parser and the writer of another protocol.
+    ///
+    /// It skips the dynamic exclusivity check, because it is never passed `inout`.
+    @exclusivity(unchecked) var codec: (any ClientCodec)?
     /// The version of the last INFO message that the client was sent.
     var infoVersion: UInt64 = 0
     var ping: PingState
@@ -92,18 +96,13 @@ final class NATSClient {
         usage.shared = output.sharedBytes
         usage.subscriptions = isClosing ? 0 : subscriptionBytes + (session.permit?.byteCount ?? 0)
         usage.publishes = session.channel.replies.memoryBytes + acknowledgements.byteCount
+        if let held = codec?.memoryBytes, !isClosing {
+            usage.publishes += held.publishes
+            usage.output += held.deliveries
+            usage.subscriptions += held.subscriptions
+        }
         memory.charge(session.ledger) {
             $0.update(usage, requestCount: messagesIn, isPaused: isHeld || isStalled, at: now)
         }
-    }
-
-    /// Replaces the waiting output with the reason for disconnecting the client to free memory.
-    ///
-    /// - Returns: `false` if the client is already closing.
-    func shed() -> Bool {
-        guard !isClosing else { return false }
-        output.removeAll()
-        NATSWriter.error("Client Memory Exceeded: \(session.ledger.cause)", into: &output.tail)
-        return true
     }
 }

@@ -273,7 +273,7 @@ extension NATSFrontend {
     }
 
     /// Counts a client's publishes; `bytes` is the size of their headers and payloads.
-    private func didReceive(_ count: Int, bytes: Int, from client: NATSClient) {
+    func didReceive(_ count: Int, bytes: Int, from client: NATSClient) {
         client.session.share?.didPublish(count, size: bytes, at: shard.now)
         client.messagesIn &+= UInt64(count)
         sessions.counters.natsMessagesIn &+= UInt64(count)

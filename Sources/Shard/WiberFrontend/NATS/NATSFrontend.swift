@@ -22,7 +22,7 @@ final class NATSFrontend {
     let sessions: SessionTable
     let router: NATSRouter
 
-    private let announcer: InfoAnnouncer
+    let announcer: InfoAnnouncer
     /// The router of JetStream requests; `nil` if the API is disabled.
     let jetStream: RequestRouter?
 
@@ -62,49 +62,6 @@ final class NATSFrontend {
     }
 
     // MARK: Connections
-
-    /// Turns a session into a NATS client, and processes `bytes`, its input so far.
-    func open(_ session: Session, _ bytes: [UInt8]) {
-        session.inbox = []
-        session.isProtocolUnknown = false
-        session.channel.replies.isUnordered = true
-        let client = NATSClient(
-            session,
-            in: sessions.spaces[session.account],
-            pingInterval: pingInterval(of: session),
-            now: shard.now
-        )
-        client.output.tail = session.out
-        session.out = []
-        client.infoVersion = session.infoVersion
-        router.hub.clients[client.connection] = client
-        router.hub.touch(client)
-        bytes.withUnsafeBytes { receive($0, from: client) }
-        client.charge(sessions.clientMemory, at: shard.now)
-    }
-
-    /// Removes the client of a connection that has closed, if it is a NATS client.
-    func closed(_ connection: ConnectionID) {
-        guard let client = router.hub.clients.removeValue(forKey: connection) else { return }
-        client.isClosing = true
-        client.output.removeAll()
-        router.removeSubscriptions(client)
-    }
-
-    /// Handles a client that has closed its side of the connection.
-    ///
-    /// The client may still read replies, but it leaves its queue groups because it cannot answer
-    /// requests.
-    func inputEnded(_ client: NATSClient) {
-        client.hasInputEnded = true
-        router.hub.end(client.subscriptions.values.filter { router.hub[$0]?.interest.queue != nil })
-        router.hub.touch(client)
-    }
-
-    func setWritable(_ client: NATSClient, _ isWritable: Bool) {
-        client.unwritableSince = isWritable ? nil : client.unwritableSince ?? shard.now
-        if isWritable { router.hub.touch(client) }
-    }
 
     /// Closes the connection, after an error message if nats-server would send one.
     private func fail(_ client: NATSClient, _ failure: NATSFailure) {
@@ -184,6 +141,7 @@ final class NATSFrontend {
         var offset = 0
         let (session, start) = (client.session, shard.work.used)
         defer { sessions.input.finish(session, since: start) }
+        if let codec = client.codec { return codec.perform(bytes) }
         let payloadMax = session.limits.payloadMax(within: shard.limits.clients)
         let connectMax =
             client.hasConnected ? NATSLimits.controlLineMax : sessions.policy.greetingBytesMax
@@ -277,11 +235,7 @@ final class NATSFrontend {
         let sid = Array(request.sid)
         // If the sid is in use, nats-server keeps the old subscription and reports no error.
         guard client.subscriptions[sid] == nil else { return sendOK(to: client) }
-        let isAtOwnLimit = client.subscriptions.count >= client.session.limits.subscriptions ?? .max
-        if isAtOwnLimit { shard.tenancy.noteRefusal(by: .subscriptions, in: client.space.name) }
-        guard !isAtOwnLimit,
-            client.subscriptions.count < shard.limits.clients.natsSubscriptionsPerConnection
-        else {
+        guard admit(client.subscriptions.count + 1, for: client) else {
             return NATSWriter.error("maximum subscriptions exceeded", into: &client.output.tail)
         }
         let interest = Interest(
@@ -294,6 +248,15 @@ final class NATSFrontend {
             return NATSWriter.error("Invalid Subject", into: &client.output.tail)
         }
         sendOK(to: client)
+    }
+
+    /// Returns whether a client may have this many subscriptions.
+    func admit(_ subscriptionCount: Int, for client: NATSClient) -> Bool {
+        guard subscriptionCount <= client.session.limits.subscriptions ?? .max else {
+            shard.tenancy.noteRefusal(by: .subscriptions, in: client.space.name)
+            return false
+        }
+        return subscriptionCount <= shard.limits.clients.natsSubscriptionsPerConnection
     }
 
     private func unsubscribe(_ sid: [UInt8], _ max: UInt64, _ client: NATSClient) {
@@ -368,7 +331,7 @@ final class NATSFrontend {
                 shard.now.since(since) > shard.limits.clients.slowReader
             {
                 router.disconnectSlow(client, .writeDeadline)
-            } else if client.ping.next <= shard.now {
+            } else if client.ping.next <= shard.now, client.codec == nil {
                 ping(client)
             }
         }

@@ -135,9 +135,7 @@ struct NATSHub {
         let index = freeIndices.last ?? subscriptions.count
         let id = SubscriptionID(rawValue: UInt64(index))
         let space = spaces[interest.account]
-        let isValid = interest.subject.withUnsafeBytes {
-            space.table.insert(id, $0, queue: interest.queue)
-        }
+        let isValid = space.insert(id, interest, for: target)
         chargeChange(interest, in: space)
         guard isValid else { return nil }
         var epoch: UInt32 = 0
@@ -166,9 +164,7 @@ struct NATSHub {
         guard let subscription = subscriptions[Int(id.rawValue)] else { return }
         let interest = subscription.interest
         let space = spaces[interest.account]
-        let wasPresent = interest.subject.withUnsafeBytes {
-            space.table.remove(id, $0, queue: interest.queue)
-        }
+        let wasPresent = space.remove(id, subscription)
         invariant(wasPresent, "subscription \(id.rawValue) is in the table")
         chargeChange(interest, in: space)
         removed &+= 1

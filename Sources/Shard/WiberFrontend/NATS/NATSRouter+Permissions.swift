@@ -84,6 +84,7 @@ extension NATSRouter {
     private func report(_ interest: Interest, to client: NATSClient) {
         let subject = String(decoding: interest.subject, as: UTF8.self)
         sessions.accessLog.denied(client.session, "subscribe \(subject)")
+        guard client.codec == nil else { return }
         NATSWriter.violation(
             subscribeTo: interest.subject,
             queue: interest.queue,

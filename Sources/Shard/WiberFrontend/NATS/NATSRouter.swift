@@ -63,7 +63,8 @@ package final class NATSRouter {
     func mustPostpone(_ target: UnsafeRawBufferPointer, in space: AccountSpace) -> Bool {
         guard shard.work.isExhausted || !postponed.isEmpty else { return false }
         return postponed.contains(target, in: space.name)
-            || !space.table.isNarrow(target, most: Self.narrowSteps)
+            || !NATSReserved.isPrivate(target)
+                && !space.table.isNarrow(target, most: Self.narrowSteps)
     }
 
     /// Routes a message of this node, unless it is postponed.
@@ -398,14 +399,23 @@ package final class NATSRouter {
         for event in memory.report([client.session], label: { _ in client.label }) {
             shard.emit(.trace(event))
         }
-        if client.shed() { close(client, .clientMemory) }
+        close(client, client.session.memoryNotice)
     }
 
     // MARK: Closing clients
 
-    /// Sends a client's remaining output, and closes its connection.
-    func close(_ client: NATSClient, _ reason: CloseReason) {
+    func close(_ client: NATSClient, _ reason: CloseReason) { close(client, CloseNotice(reason)) }
+
+    /// Sends a client's remaining output and the notice, and closes its connection.
+    func close(_ client: NATSClient, _ notice: CloseNotice) {
         guard !client.isClosing else { return }
+        let reason = notice.reason
+        if reason == .clientMemory { client.output.removeAll() }
+        if let codec = client.codec {
+            codec.end(notice, into: &client.output.tail)
+        } else if let title = notice.title {
+            NATSWriter.error(title, into: &client.output.tail)
+        }
         client.isClosing = true
         client.closeReason = reason
         shard.trace(

@@ -21,18 +21,21 @@ package enum CloseReason: String {
     case connections = "Maximum Connections Exceeded"
     case accountConnections = "Maximum Account Connections Exceeded"
     case subscriptions = "Maximum Subscriptions Exceeded"
+    case takenOver = "Duplicate Client ID"
+    case unavailable = "Storage Unavailable"
 
     /// The status in a WebSocket's close frame (RFC 6455 §7.4.1), as nats-server chooses it.
     package var webSocketStatus: UInt16 {
         switch self {
         case .clientClosed: 1_000
-        case .stale, .lameDuck, .kicked: 1_001
+        case .stale, .lameDuck, .kicked, .takenOver: 1_001
         case .parseError, .protocolViolation, .clientProtocol: 1_002
         case .pendingBytes, .writeDeadline, .clientMemory, .controlLine, .authentication,
             .authenticationTimeout, .expired, .revoked, .connections, .accountConnections,
             .subscriptions:
             1_008
         case .payload: 1_009
+        case .unavailable: 1_011
         }
     }
 

@@ -1,7 +1,7 @@
 import WiberAuth
 import WiberBase
 import WiberClientProtocols
-import WiberShardContext
+package import WiberShardContext
 import WiberTransport
 
 /// One client's connection.
@@ -10,7 +10,7 @@ import WiberTransport
 /// the buffers.
 ///
 /// It is a class because a copy that is alive during an append would copy the buffers too.
-final class Session {
+package final class Session {
     /// A text-protocol client's position in a topic that it subscribes to.
     struct Subscription {
         let group: GroupID
@@ -33,9 +33,10 @@ final class Session {
         }
     }
 
-    let connection: ConnectionID
+    package let connection: ConnectionID
     let address: String
-    let port: ClientPort
+    /// It changes once, if the path of a WebSocket selects another protocol.
+    var port: ClientPort
     let channel: ReplyChannel
     let ledger = MemoryLedger()
     let since: Instant
@@ -82,8 +83,8 @@ final class Session {
     var isStalled = false
     /// Whether the client waits in the ``InputScheduler``.
     var hasYielded = false
-    /// Whether too few bytes have arrived to tell which protocol the client uses.
-    var isProtocolUnknown = true
+    /// The client's protocol; `nil` until enough bytes have arrived to tell NATS from text.
+    unowned var adapter: (any ClientAdapter)?
     /// Whether the client is another node's read proxy, which retries elsewhere after an error.
     var isProxied = false
     /// Whether the client has closed its side of the connection.
@@ -153,12 +154,13 @@ final class Session {
         }
     }
 
-    /// Returns the last output for a client that is disconnected to free memory.
-    func shed() -> [UInt8] {
+    /// The notice for a client that is disconnected to free memory.
+    var memoryNotice: CloseNotice {
         let text =
             "The node's client_memory is full, and this connection held too much of it"
             + " (\(ledger.cause)). Reconnect, or raise client_memory."
-        return lastOutput(.limit, text)
+        let title = "Client Memory Exceeded: \(ledger.cause)"
+        return CloseNotice(.clientMemory, title: title, .limit, text)
     }
 
     /// Returns the last output for a client that is disconnected with an error.

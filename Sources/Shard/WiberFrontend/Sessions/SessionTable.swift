@@ -17,6 +17,7 @@ package final class SessionTable {
     let accessLog: AccessLog
     let input: InputScheduler
     let spaces: AccountSpaces
+    let adapters = AdapterTable()
     /// The users that are in force.
     var policy: AccessPolicy
 
@@ -69,7 +70,7 @@ package final class SessionTable {
         guard count < shard.limits.clients.connections, !shard.isLameDuck else { return false }
         let session = open(connection, address: address, port: .standard)
         session.isProxied = true
-        session.isProtocolUnknown = false
+        session.adapter = adapters.text
         return true
     }
 

@@ -46,11 +46,7 @@ final class SystemActions {
                 "The node has no client with this `cid`. CONNZ lists its clients."
             )
         }
-        if let client = router.hub.clients[session.connection] {
-            router.close(client, .kicked)
-        } else {
-            shard.emit(.close(session.connection, reason: CloseReason.kicked.rawValue))
-        }
+        router.sessions.adapters[session]?.close(session, CloseNotice(.kicked))
         return .done
     }
 

@@ -1,6 +1,7 @@
 import WiberBase
 import WiberClientProtocols
 import WiberCluster
+import WiberReplica
 import WiberShardContext
 import WiberTransport
 
@@ -9,13 +10,17 @@ import WiberTransport
 /// It also detects the protocol of a new connection, and passes NATS clients to the
 /// ``NATSFrontend``.
 final class LineFrontend {
-    private let shard: ShardContext
-    private let clients: ClientTable
+    let shard: ShardContext
+    let clients: ClientTable
+    let groups: GroupTable
+    let proxy: ReadProxy
     private let topicSync: TopicSync
     private let sessions: SessionTable
-    private let nats: NATSFrontend
+    let nats: NATSFrontend
     private let meter: SessionMeter
     private let requests: LineRequests
+    let subscriptions: TopicSubscriptions
+    let history: HistoryReader
 
     /// The inbox size at which reading pauses, in bytes; the longest line always fits.
     private var inboxMax: Int {
@@ -28,8 +33,11 @@ final class LineFrontend {
         _ sessions: SessionTable,
         _ nats: NATSFrontend,
         _ meter: SessionMeter,
-        _ requests: LineRequests
+        _ requests: LineRequests,
+        _ readers: (subscriptions: TopicSubscriptions, proxy: ReadProxy, history: HistoryReader)
     ) {
+        (subscriptions, proxy, history) = readers
+        groups = lower.replicas.groups
         shard = lower.shard
         clients = lower.transport.clients
         topicSync = lower.cluster.topicSync
@@ -42,17 +50,19 @@ final class LineFrontend {
     // MARK: Input
 
     /// Handles bytes from a client that uses the text protocol, or whose protocol is still unknown.
-    func receive(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) {
-        sessions[connection]?.lastHeard = shard.now
-        sessions.counters.clientBytesReceived += UInt64(bytes.count)
+    func receive(_ bytes: UnsafeRawBufferPointer, from session: Session) {
+        let connection = session.connection
+        session.lastHeard = shard.now
         clients.touch(connection)
-        guard let session = sessions[connection], !session.isQuitting else { return }
+        guard !session.isQuitting else { return }
         if session.isProxied { sessions.counters.proxiedBytesReceived += UInt64(bytes.count) }
-        if session.isProtocolUnknown {
+        if session.adapter == nil {
             let input = session.inbox + Array(bytes)
             switch input.withUnsafeBytes(NATSScanner.isNATS) {
-            case true?: return nats.open(session, input)
-            case false?: sessions[connection]?.isProtocolUnknown = false
+            case true?:
+                nats.open(session)
+                return input.withUnsafeBytes { nats.receive($0, from: session) }
+            case false?: open(session)
             case nil:
                 sessions[connection]?.inbox = input
                 return

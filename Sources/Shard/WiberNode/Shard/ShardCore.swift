@@ -144,6 +144,7 @@ public final class ShardCore {
         case .peerAccepted(let connection, let address):
             transport.links.accept(connection, from: address)
         case .dialed(let connection): transport.links.connected(connection)
+        case .hubDialed(let connection, _): shard.emit(.close(connection, reason: "no such remote"))
         case .dialFailed(let connection, let reason): transport.links.dialFailed(connection, reason)
         case .discovered(let node):
             if cluster.discovery.record(node) { cluster.membership.nodesChanged() }

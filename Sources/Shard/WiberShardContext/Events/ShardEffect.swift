@@ -19,6 +19,10 @@ public enum ShardEffect: Sendable {
     /// The host answers with `.dialed` or `.dialFailed`. With peer TLS, the other side's
     /// certificate must name `node`.
     indirect case dial(ConnectionID, node: String, host: String, port: Int)
+    /// Connects to a hub as a leaf, reads its INFO, and starts TLS if either side asks for it.
+    ///
+    /// The host answers with `.hubDialed` or `.dialFailed`. It then treats the hub like a client.
+    indirect case dialHub(ConnectionID, LeafSettings.Remote, url: LeafSettings.URL)
     /// Resumes (`true`) or pauses reading from a connection.
     case setReading(ConnectionID, Bool)
     /// Checks a client's credentials on another thread.

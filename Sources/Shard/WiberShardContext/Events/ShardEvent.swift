@@ -29,7 +29,9 @@ public enum ShardEvent: Sendable {
     case peerAccepted(ConnectionID, address: String)
     /// A `.dial` succeeded.
     case dialed(ConnectionID)
-    /// A `.dial` failed.
+    /// A `.dialHub` succeeded.
+    indirect case hubDialed(ConnectionID, HubGreeting)
+    /// A `.dial` or a `.dialHub` failed.
     case dialFailed(ConnectionID, reason: String)
     /// The host has exchanged greetings with a node, at the address that the event has.
     indirect case discovered(DiscoveredNode)

@@ -60,6 +60,10 @@ public struct NodeConfiguration: Sendable {
     public var tls = TLSSettings()
     /// The settings of the WebSocket port; `nil` if the node has none.
     public var webSocket: WebSocketSettings?
+    /// The settings of the MQTT port; `nil` if the node has none.
+    public var mqtt: MQTTSettings?
+    /// The settings for leaf nodes; `nil` if the node neither accepts leaves nor is one.
+    public var leaves: LeafSettings?
     /// Whether the node has an archive, in which expired messages stay readable.
     public var hasArchive = false
     /// Returns the seconds by which an IANA time zone is ahead of UTC at a Unix time in seconds.

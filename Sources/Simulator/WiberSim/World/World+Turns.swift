@@ -99,6 +99,7 @@ extension World {
         case .authenticate(let connection, let login):
             sharing?.authenticate(login, on: connection, of: machineIndex, self)
         case .resolve: break  // Simulated nodes have no operator.
+        case .dialHub: break  // No simulated node is a leaf.
         case .stopListening: break  // No simulated fault asks for lame duck mode.
         case .runLog(let job):
             machines[machineIndex].logJob = job

@@ -203,6 +203,20 @@ extension Dispatcher {
         }
     }
 
+    /// Repeats the deliveries after `last`, and tells the reader which delivery precedes them.
+    mutating func resume(after last: Sequence, to inbox: [UInt8], _ host: any DispatchHost) {
+        var missed: [Sequence] = []
+        tracker.progress.open.visitAll(from: last.next) { open in
+            if open.isTimed, open.wait != .delay { missed.append(open.sequence) }
+        }
+        pulls.add(steps: missed.count)
+        for sequence in missed {
+            guard let position = tracker.progress.open.position(of: sequence) else { continue }
+            makeDue(at: position, host)
+        }
+        host.send(.heartbeat(last: tracker.progress.marks.delivered, stalledOn: nil), to: inbox)
+    }
+
     /// Calls `body`, which must not remove messages, for each open message that is not dead.
     mutating func forEachOpen(_ body: (inout Dispatcher, Int, OpenMessage) -> Void) {
         var next = tracker.progress.open.position(from: .zero)

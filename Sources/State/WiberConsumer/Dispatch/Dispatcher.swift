@@ -199,11 +199,13 @@ public struct Dispatcher {
         _ host: any DispatchHost
     ) {
         lastActive = host.now
+        if request.resumeAfter != nil { pulls.endAll(with: .leadershipChange, host) }
         if let status = refusal(of: request, host) {
             // A client with heartbeats notices the silence, and would retry at once after a status.
             if status != .tooManyWaiting || request.heartbeat == 0 { host.send(status, to: inbox) }
             return
         }
+        if let last = request.resumeAfter { resume(after: last, to: inbox, host) }
         pulls.append(PullQueue.Pull(request, inbox: inbox, horizon: horizon, now: host.now))
     }
 

@@ -86,6 +86,8 @@ struct PullQueue {
         return count < most
     }
 
+    mutating func add(steps count: Int) { steps += count }
+
     mutating func takeSteps() -> Int {
         defer { steps = 0 }
         return steps

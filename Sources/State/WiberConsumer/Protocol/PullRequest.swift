@@ -24,6 +24,11 @@ public struct PullRequest: Equatable, Sendable {
     public var ackPendingMin: UInt64 = 0
     /// The place in line under the policy `prioritized`, from 0 (first) to 9.
     public var priority: UInt8 = 0
+    /// The last sequence that a consumer's only reader has received, if it needs the log's order.
+    ///
+    /// The request then replaces all others. It is answered with a heartbeat, and gets the
+    /// unacknowledged messages after this sequence first (`wiber_resume_after`).
+    public var resumeAfter: Sequence?
 
     var hasThreshold: Bool { pendingMin > 0 || ackPendingMin > 0 }
 

@@ -103,7 +103,7 @@ struct WebSocketOptions: Equatable, Sendable {
         }
         policy.timeout = timeout
         policy.tokens = cluster.access.tokens
-        cluster.access.setWebSocketPolicy(policy)
+        cluster.access.setPolicy(policy, on: .webSocket)
     }
 
     /// As on nats-server, the client port's address is not the default.

@@ -45,8 +45,9 @@ struct AuthorizationOptions: Equatable, Sendable {
             callout.defaultPermissions = accounts.defaultPermissions
             // The service may log in on either port.
             var both = try userPolicy(mapsCertificates: mapsCertificates, on: .standard)
-            both.setWebSocketPolicy(
-                try userPolicy(mapsCertificates: mapsCertificates, on: .webSocket)
+            both.setPolicy(
+                try userPolicy(mapsCertificates: mapsCertificates, on: .webSocket),
+                on: .webSocket
             )
             if let problem = both.problem(with: callout) { throw OptionError(problem) }
             policy.tokens.callout = callout

@@ -1,0 +1,29 @@
+package import WiberBase
+
+/// The parser and the writer of one ``RoutedClient``.
+package protocol ClientCodec: AnyObject {
+    /// Performs the complete operations in `bytes`, and returns the number of bytes consumed.
+    func perform(_ bytes: UnsafeRawBufferPointer) -> Int
+
+    /// Returns the size of the incomplete operation at the start of `bytes`, if it is known.
+    func announcedSize(of bytes: UnsafeRawBufferPointer) -> Int?
+
+    /// Writes the part of a message that precedes its payload, or returns `false` to skip it.
+    ///
+    /// `target` is the subject by which the message was routed to the subscription `sid`. This is
+    /// called in the middle of routing, so it must call no other component.
+    func writeHead(
+        of message: NATSPublish,
+        by target: UnsafeRawBufferPointer,
+        sid: [UInt8],
+        into output: inout [UInt8]
+    ) -> Bool
+
+    /// Writes the last bytes of a connection that is ending, and is called once.
+    ///
+    /// It must call no other component either.
+    func end(_ notice: CloseNotice, into output: inout [UInt8])
+
+    /// The memory that the codec holds for `client_memory`, in bytes.
+    var memoryBytes: (publishes: Int, deliveries: Int, subscriptions: Int) { get }
+}

@@ -1,0 +1,143 @@
+package import WiberAuth
+package import WiberBase
+import WiberClientProtocols
+import WiberCluster
+package import WiberShardContext
+import WiberSubject
+import WiberTransport
+
+/// A client of the router, as its ``ClientCodec`` sees it.
+package final class RoutedClient {
+    /// The output at which the codec should stop adding stored messages, in bytes.
+    private static let congestedBytes = 1 << 20
+
+    let client: NATSClient
+    private unowned let nats: NATSFrontend
+
+    init(_ client: NATSClient, _ nats: NATSFrontend) {
+        self.client = client
+        self.nats = nats
+    }
+
+    private var shard: ShardContext { nats.shard }
+    private var router: NATSRouter { nats.router }
+
+    package var connection: ConnectionID { client.connection }
+    package var account: AccountName { client.space.name }
+    /// The address and the name, for the log.
+    package var label: String { client.label }
+    /// `nil` without authentication.
+    package var user: ByteString? { client.session.identity?.user?.name }
+    /// `nil` if the client may use every subject.
+    package var permissions: Permissions? { client.session.permit?.permissions }
+    package var isClosing: Bool { client.isClosing }
+    /// The `max_payload` of the connection, in bytes.
+    package var payloadMax: Int { client.session.limits.payloadMax(within: shard.limits.clients) }
+
+    /// The time for which the client has sent nothing, although the node was reading.
+    package var silence: Instant.Span {
+        if client.isHeld || client.isStalled { client.lastHeard = shard.now }
+        return shard.now.since(client.lastHeard)
+    }
+
+    /// Names the client in the monitoring pages, and announces it to the system account.
+    package func didConnect(name: String, version: String) {
+        (client.options.name, client.options.version) = (name, version)
+        client.hasConnected = true
+        router.system?.events.connected(client)
+    }
+
+    package func close(_ reason: CloseReason) { router.close(client, reason) }
+
+    // MARK: Input
+
+    /// Returns whether the next operation must wait for its turn, and then pauses the input.
+    ///
+    /// `start` is the reading of the work meter at which the codec began with this input.
+    package func yields(isPublish: Bool, since start: Int) -> Bool {
+        guard
+            nats.topicSync.holdsRequests
+                || nats.sessions.input.yields(client.session, isPublish: isPublish, since: start)
+        else { return false }
+        hold()
+        return true
+    }
+
+    /// Pauses the input until ``resume()``, which passes the unconsumed bytes to the codec again.
+    package func hold() { nats.hold(client) }
+
+    package func resume() { if client.isHeld { nats.clients.touch(connection) } }
+
+    /// Whether the client's publishes in flight must shrink, because `client_memory` is filling.
+    package func isThrottled(holding bytes: Int) -> Bool {
+        bytes >= ClientMemory.allowance
+            && nats.sessions.clientMemory.throttlesPublishes(of: client.session.ledger)
+    }
+
+    /// Counts a publish against the rate limit and in the statistics.
+    package func didReceive(bytes: Int) { nats.didReceive(1, bytes: bytes, from: client) }
+
+    /// Returns whether the client may publish to a subject, and logs a refusal.
+    package func admitPublish(to subject: UnsafeRawBufferPointer) -> Bool {
+        if !NATSReserved.isSubject(subject), !client.space.reserves(subject),
+            client.session.permit?.admitPublish(to: subject, at: shard.now) != false
+        {
+            return true
+        }
+        let text = String(decoding: subject, as: UTF8.self)
+        nats.sessions.accessLog.denied(client.session, "publish \(text)")
+        return false
+    }
+
+    /// Whether the client may ask for replies on the reply subject of a message.
+    package func admitsReply(of message: NATSPublish) -> Bool {
+        message.reply.map(NATSReserved.isReply) != true
+            && client.session.permit.map { router.admitsReply(of: message, from: client, $0) }
+                != false
+    }
+
+    // MARK: Subscriptions
+
+    /// Returns whether the client may subscribe to a subject, and logs a refusal.
+    package func admitSubscription(to subject: [UInt8], queue: [UInt8]?) -> Bool {
+        router.admit(Interest(subject: subject, queue: queue, account: account), of: client)
+    }
+
+    /// Returns whether the client may have this many subscriptions, and counts a refusal.
+    package func admit(subscriptionCount count: Int) -> Bool { nats.admit(count, for: client) }
+
+    /// Adds a subscription, unless the client has one with this ID.
+    package func subscribe(sid: [UInt8], to subject: [UInt8], queue: [UInt8]?) {
+        guard !isClosing, client.subscriptions[sid] == nil else { return }
+        let interest = Interest(subject: subject, queue: queue, account: account)
+        _ = router.hub.add(.client(client, sid: sid), interest)
+        router.stallIfLinksAreFull(client)
+    }
+
+    package func unsubscribe(sid: [UInt8]) {
+        if let id = client.subscriptions[sid] { router.hub.remove(id) }
+    }
+
+    // MARK: Output
+
+    /// Appends to the output, unless the connection is closing.
+    package func write(_ body: (inout [UInt8]) -> Void) {
+        guard !isClosing else { return }
+        body(&client.output.tail)
+        router.hub.touch(client)
+    }
+
+    /// Counts a message that the codec has written itself; `bytes` is the size of its payload.
+    package func didWriteMessage(bytes: Int) {
+        router.didWrite(1, bytes: bytes, copied: bytes + 64, to: client)
+    }
+
+    /// Whether the socket is full, or the turn has produced much output for it.
+    package var isCongested: Bool {
+        client.unwritableSince != nil || client.output.count >= Self.congestedBytes
+            || client.isOutputPostponed
+    }
+
+    /// Measures the client's memory again at the end of the turn.
+    package func memoryChanged() { if !isClosing { router.hub.touch(client) } }
+}

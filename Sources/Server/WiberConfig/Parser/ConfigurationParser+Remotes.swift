@@ -73,7 +73,7 @@ extension ConfigurationParser {
         return url
     }
 
-    private mutating func parseLogin(
+    mutating func parseLogin(
         _ fields: [String: Node],
         of node: Node
     ) -> RemoteSettings.Login? {
@@ -92,7 +92,7 @@ extension ConfigurationParser {
         return credential(fields, "creds_file").map { .credentials(path: $0) }
     }
 
-    private mutating func parseClientTLS(_ node: Node) -> RemoteSettings.TLS? {
+    mutating func parseClientTLS(_ node: Node) -> RemoteSettings.TLS? {
         let known = ["ca_file", "cert_file", "key_file", "handshake_first"]
         guard let fields = reader.fields(node, "a remote's tls", known: known) else { return nil }
         if (fields["cert_file"] == nil) != (fields["key_file"] == nil) {

@@ -8,7 +8,7 @@ extension ConfigurationParser {
 
     mutating func parseTLS(_ node: Node?, hasWebSocket: Bool) -> TLSSettings {
         var tls = TLSSettings()
-        let ports = ["clients", "http", "peers", "websocket"]
+        let ports = ["clients", "http", "peers", "websocket", "mqtt", "leafnodes"]
         guard let node,
             let fields = reader.fields(node, "tls", known: Self.fileKeys + ["timeout"] + ports)
         else { return tls }
@@ -34,6 +34,18 @@ extension ConfigurationParser {
             hasWebSocket
         {
             tls.webSocket = parsePort("websocket", own, shared: shared, at: node)
+        }
+        if let own = section(fields, "mqtt", keys: ["verify"], isDefault: isDefault),
+            edge.hasMQTTPort
+        {
+            tls.mqtt = parsePort("mqtt", own, shared: shared, at: node)
+        }
+        let leafKeys = ["verify", "handshake_first"]
+        if let own = section(fields, "leafnodes", keys: leafKeys, isDefault: isDefault),
+            edge.hasLeafPort
+        {
+            tls.leaf = parsePort("leafnodes", own, shared: shared, at: node)
+            tls.leafHandshake = parseHandshake(own["handshake_first"])
         }
         return tls
     }

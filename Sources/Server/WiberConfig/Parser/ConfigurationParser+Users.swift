@@ -11,10 +11,10 @@ extension ConfigurationParser {
 
     /// Reads the users; any `authorization` key requires authentication, even an empty one.
     mutating func parseAccess(_ fields: [String: Node], tls: TLSSettings) -> AccessPolicy {
-        let guest = fields["websocket"]?["no_auth_user"]?.scalar?.string
+        let guests = ["websocket", "mqtt"].map { fields[$0]?["no_auth_user"]?.scalar?.string }
         var policy =
             parseOperator(fields) ?? fields["authorization"].map {
-                parseUsers($0, tls: tls, webSocketGuest: guest)
+                parseUsers($0, tls: tls, guests: guests)
             }
             ?? AccessPolicy()
         policy.timeout = parseTimeout(fields["auth_timeout"], "auth_timeout") ?? policy.timeout
@@ -36,7 +36,7 @@ extension ConfigurationParser {
     private mutating func parseUsers(
         _ node: Node,
         tls: TLSSettings,
-        webSocketGuest: String?
+        guests: [String?]
     ) -> AccessPolicy {
         let known = ["users", "no_auth_user", "auth_callout"]
         let fields = reader.fields(node, "authorization", known: known, hasSecrets: true) ?? [:]
@@ -47,7 +47,7 @@ extension ConfigurationParser {
         for entry in entries {
             guard let user = parseUser(entry) else { continue }
             if let problem = claims.add(user) { reader.error(entry, problem + ".") }
-            let isAnonymous = [anonymous, webSocketGuest].contains(user.name.text)
+            let isAnonymous = ([anonymous] + guests).contains(user.name.text)
             check(user, at: entry, isAnonymous: isAnonymous, tls: tls)
             users.append(user)
         }
@@ -69,7 +69,9 @@ extension ConfigurationParser {
                 "The password of '\(name)' is plain text. Use the hash that `wiber passwd` prints."
             )
         case .certificate
-        where [tls.clients, tls.http, tls.webSocket].allSatisfy({ $0?.authorityFile == nil }):
+        where TLSSettings.PortName.allCases.allSatisfy({
+            $0 == .peers || tls[$0]?.authorityFile == nil
+        }):
             reader.error(
                 node,
                 "The certificate of '\(name)' cannot be verified. Enable `tls` with a `ca_file`."

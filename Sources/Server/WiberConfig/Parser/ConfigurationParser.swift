@@ -19,6 +19,8 @@ struct ConfigurationParser {
 
     /// The WebSocket ports of the nodes that were read, by id.
     private var webSocketPorts: [String: Int] = [:]
+    /// The ports for MQTT and for leaf nodes of the nodes that were read.
+    private(set) var edge = EdgeSettings()
 
     mutating func parse(_ root: Node, path: String) -> ClusterConfiguration {
         var configuration = ClusterConfiguration()
@@ -27,9 +29,10 @@ struct ConfigurationParser {
             "data_dir", "durability", "sync_interval", "auto_create_topics",
             "clock", "lame_duck", "disk_reserve", "disk_quota", "feature_level_max", "archive",
             "dedup_memory", "subject_memory", "ttl_memory", "consumer_memory", "jetstream", "http",
-            "topics", "tls", "insecure_peers", "websocket",
+            "topics", "tls", "insecure_peers", "websocket", "mqtt", "leafnodes",
         ]
-        let excluded = isEmbedded ? ["nodes", "data_dir", "archive", "websocket"] : []
+        let excluded =
+            isEmbedded ? ["nodes", "data_dir", "archive", "websocket", "mqtt", "leafnodes"] : []
         let keys = known.filter { !excluded.contains($0) } + Self.reloadedKeys
         guard let fields = reader.fields(root, "the configuration", known: keys) else {
             return configuration
@@ -55,6 +58,7 @@ struct ConfigurationParser {
         configuration.nodes =
             isEmbedded ? ClusterConfiguration.single().nodes : parseNodes(fields["nodes"], root)
         (configuration.tags, configuration.webSocketPorts) = (tags, webSocketPorts)
+        configuration.edge = edge
         configuration.advertisesNodes = reader.flag(fields["no_advertise"], "no_advertise") != true
         // Without a usable list of nodes, replica counts are checked only against the upper limit.
         let count = isEmbedded ? 1 : fields["nodes"]?.sequence?.count ?? 0
@@ -71,6 +75,7 @@ struct ConfigurationParser {
             reader.flag(fields["insecure_peers"], "insecure_peers") == true
         if reader.errors.isEmpty { configuration.startupSettings = Self.startupSettings(fields) }
         parseWebSocket(fields["websocket"], into: &configuration)
+        EdgeParser.parse(fields, into: &configuration, &self)
         configuration.warnings = reader.warnings.map {
             "\(path):\($0.line):\($0.column): warning: \($0.text)"
         }
@@ -220,10 +225,12 @@ struct ConfigurationParser {
     }
 
     private mutating func parseNode(_ node: Node, _ claims: inout NodeClaims) -> NodeAddress? {
-        let known = [
-            "id", "host", "port", "rpc_port", "http_port", "listen", "advertise", "http_advertise",
-            "tags", "websocket_port", "websocket_advertise",
-        ]
+        let known =
+            [
+                "id", "host", "port", "rpc_port", "http_port", "listen", "advertise",
+                "http_advertise",
+                "tags", "websocket_port", "websocket_advertise",
+            ] + EdgeParser.nodeKeys
         guard let fields = reader.fields(node, "a node", known: known) else { return nil }
         for key in ["id", "host", "port"] where fields[key] == nil {
             reader.error(
@@ -254,6 +261,7 @@ struct ConfigurationParser {
             ports.append(NodeClaims.Port(key: "websocket_port", number: webSocket.port))
             if let name { webSocketPorts[name] = webSocket.port }
         }
+        edge.ports[name ?? ""] = EdgeParser.ports(fields, claims: &ports, &reader)
         for conflict in claims.add(id: name, host: host, ports: ports) {
             reader.error(node, conflict)
         }

@@ -19,6 +19,10 @@ extension ClusterConfiguration {
     /// Warnings about ports that are less protected than the other settings suggest.
     package var exposureWarnings: [String] {
         var warnings = webSocketWarnings
+        if edge.hasMQTTPort { warnings += edgeWarnings("MQTT", .mqtt, edge.mqtt.host, tls.mqtt) }
+        if edge.hasLeafPort {
+            warnings += edgeWarnings("leaf node", .leaf, edge.leaves.host, tls.leaf)
+        }
         guard nodes.contains(where: { !Self.isLoopback($0.listen) }) else { return warnings }
         if access.protectsData, openPeerAddress != nil {
             warnings.append(
@@ -68,6 +72,38 @@ extension ClusterConfiguration {
         {
             warnings.append(
                 "The WebSocket port is open to clients without a certificate. Require TLS with"
+                    + " `verify` on it, or add `authorization`."
+            )
+        }
+        return warnings
+    }
+
+    private func edgeWarnings(
+        _ name: String,
+        _ port: ClientPort,
+        _ host: String?,
+        _ own: TLSSettings.Port?
+    ) -> [String] {
+        let hasUsers = access.on(port).protectsData
+        let verifies = own?.requiresCertificate == true
+        var warnings: [String] = []
+        if !hasUsers, verifies, !webSocketPorts.isEmpty, tls.webSocket?.requiresCertificate != true
+        {
+            warnings.append(
+                "The WebSocket port accepts \(name) connections without a certificate. Require TLS"
+                    + " with `verify` on it, or add `authorization`."
+            )
+        }
+        guard !(host.map { [$0] } ?? nodes.map(\.listen)).allSatisfy(Self.isLoopback) else {
+            return warnings
+        }
+        if hasUsers, own == nil {
+            warnings.append(
+                "The \(name) port accepts credentials without encryption. Require TLS on it."
+            )
+        } else if !hasUsers, !verifies, tls.clients?.requiresCertificate == true {
+            warnings.append(
+                "The \(name) port is open to clients without a certificate. Require TLS with"
                     + " `verify` on it, or add `authorization`."
             )
         }

@@ -49,6 +49,8 @@ package struct ClusterConfiguration: Sendable {
     package var webSocket = WebSocketSettings()
     /// The WebSocket port of each node that has one, by node ID.
     package var webSocketPorts: [String: Int] = [:]
+    /// The settings for MQTT and for leaf nodes.
+    package var edge = EdgeSettings()
     /// The TLS settings, in whose paths `{node}` stands for a node's ID.
     package var tls = TLSSettings()
     /// The users and the accounts.
@@ -94,6 +96,13 @@ package struct ClusterConfiguration: Sendable {
             )
         }
         return configuration
+    }
+
+    /// The ports of a node for WebSocket, MQTT and leaf nodes, as far as it has them.
+    package func optionalPorts(of node: String) -> [(name: String, number: Int)] {
+        let own = edge.ports[node]
+        return [("WebSocket", webSocketPorts[node]), ("MQTT", own?.mqtt), ("leaf node", own?.leaf)]
+            .compactMap { name, number in number.map { (name, $0) } }
     }
 
     /// Overrides the address that a node listens on.
@@ -245,6 +254,7 @@ package struct ClusterConfiguration: Sendable {
             node.webSocket = webSocket
             node.webSocket?.port = port
         }
+        edge.apply(to: &node)
         node.hasArchive = archiveDirectory != nil
         node.tags = tags[name] ?? []
         node.advertisesNodes = advertisesNodes

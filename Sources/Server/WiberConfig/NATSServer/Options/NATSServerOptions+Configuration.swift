@@ -27,6 +27,9 @@ extension NATSServerOptions {
         cluster.tls = try tls.settings()
         // A user that a certificate selects has no password, so every port needs the certificate.
         let mapsCertificates = tls.mapsUsers || webSocket.mapsUsers
+        var authorization = authorization
+        authorization.mappedPorts =
+            (mqtt.mapsUsers ? [.mqtt] : []) + (leaves.mapsUsers ? [.leaf] : [])
         cluster.access = try authorization.policy(mapsCertificates: mapsCertificates)
         if !cluster.access.protectsData, cluster.tls.clients?.requiresCertificate == true,
             httpPort != nil
@@ -42,6 +45,13 @@ extension NATSServerOptions {
         }
         try webSocket.apply(to: &cluster, authorization, mapsCertificates: mapsCertificates)
         cluster.warnings = screen.notes + adjustments
+        try mqtt.apply(
+            to: &cluster,
+            authorization,
+            mapsCertificates: mapsCertificates,
+            isAlone: self.cluster.port == nil
+        )
+        try leaves.apply(to: &cluster, authorization, mapsCertificates: mapsCertificates)
         if ClientPort.allCases.flatMap({ cluster.access.on($0).users }).contains(
             where: Self.hasPlainPassword
         ) {

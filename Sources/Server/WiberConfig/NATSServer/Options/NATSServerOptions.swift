@@ -37,6 +37,8 @@ package struct NATSServerOptions: Equatable, Sendable {
     var authorization = AuthorizationOptions()
     var mappings: [SubjectMapping] = []
     var webSocket = WebSocketOptions()
+    var mqtt = MQTTOptions()
+    var leaves = LeafOptions()
     /// Knows the keys and flags that have no effect.
     var screen = OptionScreen()
     /// One sentence for each value that Wiber had to change.
@@ -85,6 +87,8 @@ package struct NATSServerOptions: Equatable, Sendable {
             authorization.accounts.system = value.isEmpty ? .system : try value.accountName()
         case "mappings": mappings = try value.mappings()
         case "websocket": try value.read { try webSocket.set($0, to: $1) }
+        case "mqtt": try value.read { try mqtt.set($0, to: $1) }
+        case "leafnodes": try value.read { try leaves.set($0, to: $1) }
         case "store_dir": storeDirectory = try value.optionalString()
         case "lame_duck_duration": lameDuck.duration = try value.duration(or: lameDuck.duration)
         case "lame_duck_grace_period": lameDuck.grace = try value.duration(or: lameDuck.grace)
@@ -95,6 +99,12 @@ package struct NATSServerOptions: Equatable, Sendable {
         }
         return true
     }
+
+    /// The address of the MQTT port, whose number may be ``anyPort``; `nil` for none.
+    package var mqttAddress: HostPort? { mqtt.address }
+
+    /// The address of the port for leaf nodes, whose number may be ``anyPort``; `nil` for none.
+    package var leafAddress: HostPort? { leaves.address }
 
     /// The address that clients are given, if it differs from the one that the server binds.
     package func advertisedAddress(port: Int) -> HostPort? {

@@ -10,10 +10,7 @@ struct WebSocketOptions: Equatable, Sendable {
     private var tls = TLSOptions()
     private var allowsPlainText = false
     private var pingInterval: Instant.Span?
-    /// The one user or token that replaces the server's users on this port.
-    private var login = AuthorizationOptions()
-    private var loginTimeout: Instant.Span?
-    private var anonymousUser: String?
+    private var login = PortLogin()
 
     /// Whether a client's certificate selects its user.
     var mapsUsers: Bool { settings.port != 0 && tls.mapsUsers }
@@ -40,14 +37,8 @@ struct WebSocketOptions: Equatable, Sendable {
         case "compression": settings.compresses = try value.flag()
         case "handshake_timeout":
             settings.handshakeTimeout = try value.duration(or: settings.handshakeTimeout)
-        case "ping_interval": pingInterval = try Self.optionalDuration(value)
-        case "authorization":
-            try value.read { key, value in
-                guard key == "timeout" else { return try login.set(key, to: value) }
-                loginTimeout = try Self.optionalDuration(value)
-                return true
-            }
-        case "no_auth_user": anonymousUser = try value.optionalString()
+        case "ping_interval": pingInterval = try value.optionalDuration()
+        case "authorization", "no_auth_user": return try login.set(key, to: value)
         case "user_cookie": settings.userCookie = try value.optionalString()
         case "pass_cookie": settings.passwordCookie = try value.optionalString()
         case "token_cookie": settings.tokenCookie = try value.optionalString()
@@ -73,49 +64,17 @@ struct WebSocketOptions: Equatable, Sendable {
         cluster.webSocket.host = host
         for node in cluster.nodes { cluster.webSocketPorts[node.name] = settings.port }
         cluster.limits.webSocketPingInterval = pingInterval
-        var policy = try authorization.policy(mapsCertificates: mapsCertificates, on: .webSocket)
-        let timeout = loginTimeout ?? policy.timeout
-        if login != AuthorizationOptions() {
-            guard !authorization.hasUsers else {
-                throw OptionError(
-                    "`websocket.authorization` cannot have a user or a token if the server has"
-                        + " `users`. Add the user to that list."
-                )
-            }
-            guard cluster.access.tokens.operatorMode == nil else {
-                throw OptionError(
-                    "`operator` does not allow a user or token in `websocket`. Remove it."
-                )
-            }
-            var login = login
-            login.accounts = authorization.accounts
-            policy = try login.policy(mapsCertificates: false)
-        }
-        if let anonymousUser {
-            guard authorization.hasUsers,
-                let open = policy.replacingAnonymousUser(with: anonymousUser)
-            else {
-                throw OptionError(
-                    "`websocket.no_auth_user` must name one of the `users` that may use WebSocket."
-                )
-            }
-            policy = open
-        }
-        policy.timeout = timeout
-        policy.tokens = cluster.access.tokens
-        cluster.access.setPolicy(policy, on: .webSocket)
+        try login.apply(
+            to: &cluster.access,
+            on: [.webSocket],
+            authorization,
+            mapsCertificates: mapsCertificates,
+            names: ("websocket", "WebSocket")
+        )
     }
 
     /// As on nats-server, the client port's address is not the default.
     fileprivate var host: String { settings.host ?? "0.0.0.0" }
-
-    /// Zero selects the server's value.
-    private static func optionalDuration(_ value: SettingValue) throws(OptionError) -> Instant.Span?
-    {
-        let none = Instant.Span(nanoseconds: 0)
-        let span = try value.duration(or: none)
-        return span == none ? nil : span
-    }
 
     private static func origin(
         _ value: SettingValue
@@ -160,13 +119,16 @@ extension SettingValue {
     /// The ports that a list of connection types permits; an empty list permits all.
     func clientPorts() throws(OptionError) -> [ClientPort] {
         guard !isEmpty else { return ClientPort.allCases }
-        let absent = ["LEAFNODE", "LEAFNODE_WS", "MQTT", "MQTT_WS", "IN_PROCESS"]
         var ports: [ClientPort] = []
         for item in items {
             switch try item.string().uppercased() {
             case "STANDARD": ports.append(.standard)
             case "WEBSOCKET": ports.append(.webSocket)
-            case let type where absent.contains(type): break
+            case "MQTT": ports.append(.mqtt)
+            case "MQTT_WS": ports.append(.mqttWebSocket)
+            case "LEAFNODE": ports.append(.leaf)
+            case "LEAFNODE_WS": ports.append(.leafWebSocket)
+            case "IN_PROCESS": break
             case _: throw OptionError("expected connection types such as STANDARD and WEBSOCKET")
             }
         }

@@ -8,6 +8,11 @@ struct AuthorizationOptions: Equatable, Sendable {
     var anonymousUser: String?
     var accounts = AccountOptions()
     var operatorMode = OperatorOptions()
+    /// The ports for MQTT and for leaf nodes on which a certificate selects one of these users.
+    ///
+    /// Users without a password then need a certificate on every port. The others keep their
+    /// passwords, and cannot use these ports.
+    var mappedPorts: [ClientPort] = []
     private var callout: CalloutSettings?
     private var single = UserOptions()
     private var token: Secret?
@@ -54,7 +59,7 @@ struct AuthorizationOptions: Equatable, Sendable {
             return policy
         }
         guard !hasUsers, accounts.isEmpty, single == UserOptions(), token == nil,
-            anonymousUser == nil, callout == nil, !mapsCertificates
+            anonymousUser == nil, callout == nil, !mapsCertificates, mappedPorts.isEmpty
         else {
             throw OptionError(
                 "With `operator`, all accounts, users and auth callouts come from JWTs. Remove them"
@@ -72,7 +77,8 @@ struct AuthorizationOptions: Equatable, Sendable {
     ) throws(OptionError) -> AccessPolicy {
         let table = try accounts.table()
         let hasNoLogin =
-            !hasBlock && !mapsCertificates && single == UserOptions() && token == nil
+            !hasBlock && !mapsCertificates && mappedPorts.isEmpty && single == UserOptions()
+            && token == nil
             && entries == nil && anonymousUser == nil
         if hasNoLogin, accounts.users.isEmpty {
             var policy = AccessPolicy()
@@ -85,7 +91,7 @@ struct AuthorizationOptions: Equatable, Sendable {
         let everyone = User(name: "$G", proof: .none)
         var users = isOpen ? [everyone] : try ownUsers(mapsCertificates: mapsCertificates)
         for entry in accounts.users {
-            users.append(user(entry, try entry.proof(mapsCertificates: mapsCertificates)))
+            users.append(try user(entry, mapsCertificates: mapsCertificates))
         }
         var claims = UserClaims()
         for (number, user) in zip(1..., users) {
@@ -102,6 +108,9 @@ struct AuthorizationOptions: Equatable, Sendable {
                 $0.name ?? $0.nkey
             }
         )
+        if mappedPorts.contains(port) {
+            users.removeAll { if case .certificate = $0.proof { false } else { true } }
+        }
         var policy = AccessPolicy(
             users: users.filter { !barred.contains($0.name.text) },
             anonymousUser: isOpen ? everyone.name.text : anonymousUser
@@ -114,7 +123,7 @@ struct AuthorizationOptions: Equatable, Sendable {
 
     /// The users of the `authorization` block and of the flags.
     private func ownUsers(mapsCertificates: Bool) throws(OptionError) -> [User] {
-        guard !mapsCertificates || hasUsers else {
+        guard !mapsCertificates && mappedPorts.isEmpty || hasUsers else {
             throw OptionError(
                 "`verify_and_map` needs `users`, in `authorization` or in an account."
             )
@@ -135,8 +144,13 @@ struct AuthorizationOptions: Equatable, Sendable {
         return try (hasSingle ? [single] : entries ?? []).map { entry throws(OptionError) in
             var entry = entry
             entry.permissions = entry.permissions ?? defaultPermissions
-            return user(entry, try entry.proof(mapsCertificates: mapsCertificates))
+            return try user(entry, mapsCertificates: mapsCertificates)
         }
+    }
+
+    private func user(_ entry: UserOptions, mapsCertificates: Bool) throws(OptionError) -> User {
+        let isMapped = !mappedPorts.isEmpty && entry.password?.revealed.isEmpty != false
+        return user(entry, try entry.proof(mapsCertificates: mapsCertificates || isMapped))
     }
 
     /// The file has no roles, so the HTTP port admits the users that may do everything anyway.

@@ -46,6 +46,14 @@ struct TLSOptions: Equatable, Sendable {
         return true
     }
 
+    /// Returns the settings of a further port, and lengthens the common time limit to its own.
+    func further(in settings: inout TLSSettings) throws(OptionError) -> TLSSettings.Port? {
+        if timing.timeout != TLSSettings().timeout {
+            settings.timeout = max(settings.timeout, timing.timeout)
+        }
+        return try self.settings().clients
+    }
+
     /// Checks that the options are complete, without opening the files.
     func settings() throws(OptionError) -> TLSSettings {
         guard isEnabled ?? (port != Self().port) else {

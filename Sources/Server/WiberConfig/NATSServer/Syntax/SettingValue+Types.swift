@@ -85,6 +85,22 @@ extension SettingValue {
         return nanoseconds == 0 ? standard : Instant.Span(nanoseconds: UInt64(nearest.rounded()))
     }
 
+    /// Like ``duration(or:)``, but `nil` for zero.
+    func optionalDuration() throws(OptionError) -> Instant.Span? {
+        let none = Instant.Span(nanoseconds: 0)
+        let span = try duration(or: none)
+        return span == none ? nil : span
+    }
+
+    /// The nearest duration from a second to about 30 years, or `nil` for zero.
+    func lifetime() throws(OptionError) -> Instant.Span? {
+        guard let nanoseconds = try nanoseconds() else {
+            throw OptionError("expected a duration, such as \"72h\"")
+        }
+        return nanoseconds == 0
+            ? nil : Instant.Span(nanoseconds: UInt64(min(max(nanoseconds, 1e9), 1e18)))
+    }
+
     /// Parses seconds, or terms with units and fractions such as `1m1.5s`.
     private func nanoseconds() throws(OptionError) -> Double? {
         let text = try string()

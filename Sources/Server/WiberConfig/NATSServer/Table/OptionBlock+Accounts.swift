@@ -43,7 +43,7 @@ extension OptionBlock {
         .honored("max_payload max_pay", "The size of a message."),
         .honored("max_messages_per_second", "The rate on each server. Only Wiber has this key."),
         .honored("max_bytes_per_second", "The same in bytes. Only Wiber has this key."),
-        .ignored("max_leafnodes max_leafs", "It applies only to leaf nodes."),
+        .ignored("max_leafnodes max_leafs", "Leaf nodes have no limit of their own."),
     ])
 
     static let accountJetStream = OptionBlock([

@@ -13,7 +13,7 @@ extension OptionBlock {
         .refused("tpm", noEncryption),
         .ignored("cipher", "It applies only with `key`."),
         .honored("unique_tag", "The key in `server_tags` over which new streams are spread."),
-        .ignored("extension_hint", "It applies only to leaf nodes."),
+        .ignored("extension_hint", "A leaf node never joins the JetStream cluster of its hub."),
         .ignored("limits", "See its keys.", .jetStreamLimits),
         .ignored("max_outstanding_catchup", "Wiber paces the catch-up of replicas itself."),
         .ignored("max_buffered_size", ownQueues),

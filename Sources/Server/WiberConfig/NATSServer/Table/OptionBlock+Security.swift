@@ -55,7 +55,8 @@ extension OptionBlock {
         .honored("permissions permission authorization", "The user's subjects.", .permissions),
         .honored(
             "allowed_connection_types connection_types clients",
-            "`STANDARD` permits the client and HTTP ports, and `WEBSOCKET` the WebSocket port."
+            "`STANDARD` (the client and HTTP ports), `WEBSOCKET`, `MQTT`, `MQTT_WS`, `LEAFNODE`"
+                + " or `LEAFNODE_WS`."
         ),
         proxyRequired,
     ])
@@ -71,7 +72,7 @@ extension OptionBlock {
         .honored("expires expiration ttl", "The time in which replies are permitted."),
     ])
 
-    private static let proxyRequired =
+    static let proxyRequired =
         ServerOption.refused("proxy_required", "Clients could bypass the proxy.") { $0.isFalse }
     private static let strongCiphers = "Wiber always uses ECDHE with AES-GCM or ChaCha20."
     private static let noCertificateStore =

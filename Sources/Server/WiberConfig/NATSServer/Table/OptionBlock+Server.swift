@@ -78,10 +78,10 @@ extension OptionBlock {
         .refused("resolver_tls", "Wiber has no `URL` resolver. Use the full resolver."),
         .honored("resolver_pinned_accounts", "The only accounts whose users may log in."),
         .honored("default_sentinel", "The bearer JWT for clients that present none."),
-        .refused("leafnodes leaf", "Leaf nodes are not available."),
+        .honored("leafnodes leaf", "The port for leaf nodes, and the hubs to connect to.", .leaves),
         .refused("gateway", "Gateways are not available."),
-        .refused("mqtt", "MQTT is not available."),
-        .ignored("default_js_domain", "It applies only to leaf nodes."),
+        .honored("mqtt", "The port for MQTT clients.", .mqtt),
+        .ignored("default_js_domain", "Clients must name another domain themselves."),
         .ignored("feature_flags", "They select internals of nats-server."),
     ]
 

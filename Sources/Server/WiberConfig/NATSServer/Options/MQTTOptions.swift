@@ -1,0 +1,87 @@
+import WiberAuth
+import WiberBase
+import WiberShardContext
+
+/// The `mqtt` block.
+struct MQTTOptions: Equatable, Sendable {
+    /// The settings, with a port of 0 for none, or ``NATSServerOptions/anyPort``.
+    private var settings = MQTTSettings()
+    private var tls = TLSOptions()
+    private var login = PortLogin()
+    private var domain: String?
+    private var exceedsInFlightLimit = false
+
+    /// Whether a client's certificate selects one of the server's users.
+    var mapsUsers: Bool { settings.port != 0 && tls.mapsUsers }
+
+    /// The address of the port; `nil` for none.
+    var address: HostPort? {
+        settings.port == 0 ? nil : HostPort(host: settings.host ?? "0.0.0.0", port: settings.port)
+    }
+
+    /// Applies one key that ``OptionBlock/mqtt`` honors, by its usual name.
+    mutating func set(_ key: String, to value: SettingValue) throws(OptionError) -> Bool {
+        switch key {
+        case "listen": (settings.host, settings.port) = try value.address()
+        case "port": settings.port = try value.port()
+        case "host": settings.host = try value.host()
+        case "tls":
+            tls.isEnabled = true
+            try value.read { try tls.set($0, to: $1) }
+        case "ack_wait": settings.ackWait = try value.duration(or: settings.ackWait)
+        case "max_ack_pending":
+            let count = try value.limit(in: 1...Int.max) ?? MQTTSettings().inFlightMax
+            settings.inFlightMax = min(count, MQTTSettings.inFlightLimit)
+            exceedsInFlightLimit = count > settings.inFlightMax
+        case "js_domain": domain = try value.optionalString()
+        case "stream_replicas": settings.replicas = try value.limit(in: 1...5)
+        case "consumer_inactive_threshold": settings.sessionExpiryMax = try value.lifetime()
+        case "reject_qos2_publish": settings.rejectsQoS2Publish = try value.flag()
+        case "downgrade_qos2_subscribe": settings.downgradesQoS2Subscribe = try value.flag()
+        case _: return try login.set(key, to: value)
+        }
+        return true
+    }
+
+    /// Checks the block, and adds the port, its TLS settings and its users to a configuration.
+    func apply(
+        to cluster: inout ClusterConfiguration,
+        _ authorization: AuthorizationOptions,
+        mapsCertificates: Bool,
+        isAlone: Bool
+    ) throws(OptionError) {
+        guard let address else { return }
+        guard cluster.jetStream.isEnabled else {
+            throw OptionError(
+                "MQTT keeps its sessions in this server's JetStream. Add `jetstream`."
+            )
+        }
+        guard domain == nil || domain == cluster.jetStream.domain else {
+            throw OptionError(
+                "MQTT keeps its sessions in this server's JetStream domain. Remove `mqtt.js_domain`."
+            )
+        }
+        let port = try tls.further(in: &cluster.tls)
+        cluster.tls.mqtt = port
+        cluster.edge.mqtt = settings
+        cluster.edge.mqtt.host = address.host
+        if isAlone { cluster.edge.mqtt.replicas = nil }
+        for node in cluster.nodes {
+            cluster.edge.ports[node.name, default: .init()].mqtt = address.port
+        }
+        cluster.startupSettings["mqtt"] = "\(settings) \(tls)".hashValue
+        if exceedsInFlightLimit {
+            cluster.warnings.append(
+                "`mqtt.max_ack_pending` is set to \(settings.inFlightMax), the nearest value that"
+                    + " Wiber allows."
+            )
+        }
+        try login.apply(
+            to: &cluster.access,
+            on: [.mqtt, .mqttWebSocket],
+            authorization,
+            mapsCertificates: mapsCertificates,
+            names: ("mqtt", "MQTT")
+        )
+    }
+}

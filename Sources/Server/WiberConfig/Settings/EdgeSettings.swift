@@ -1,0 +1,62 @@
+import WiberAuth
+package import WiberBase
+package import WiberShardContext
+
+/// The settings for MQTT and for leaf nodes, of all nodes of a cluster.
+package struct EdgeSettings: Sendable {
+    /// The ports of one node.
+    package struct Ports: Sendable {
+        /// The MQTT port; `nil` for none.
+        package var mqtt: Int?
+        /// The port for leaf nodes; `nil` for none.
+        package var leaf: Int?
+        /// The address at which leaves reach that port, if it differs from the bound one.
+        package var leafAdvertised: HostPort?
+    }
+
+    /// The most hubs to which a node connects, and the most URLs of each.
+    static let remotesMax = 256
+
+    /// The settings of the MQTT ports, without their numbers.
+    package var mqtt = MQTTSettings()
+    /// The settings for leaf nodes, without the ports.
+    package var leaves = LeafSettings()
+    /// The ports of each node, by node ID.
+    package var ports: [String: Ports] = [:]
+
+    var hasMQTTPort: Bool { ports.values.contains { $0.mqtt != nil } }
+    var hasLeafPort: Bool { ports.values.contains { $0.leaf != nil } }
+
+    /// A hash of ``leaves`` with its secrets, comparable within one process.
+    var leavesHash: Int {
+        let secrets = leaves.remotes.flatMap { remote in
+            [remote.seed] + remote.urls.flatMap { [$0.login.password, $0.login.token] }
+        }
+        return "\(leaves)".hashValue ^ secrets.map(\.?.revealed.text).hashValue
+    }
+
+    /// Gives a node its part of the settings.
+    func apply(to node: inout NodeConfiguration) {
+        let own = ports[node.nodeName] ?? Ports()
+        if let port = own.mqtt {
+            node.mqtt = mqtt
+            node.mqtt?.port = port
+        } else {
+            node.tls.mqtt = nil
+        }
+        if own.leaf == nil { node.tls.leaf = nil }
+        guard own.leaf != nil || !leaves.remotes.isEmpty else { return }
+        node.leaves = leaves
+        node.leaves?.port = own.leaf
+        node.leaves?.advertised = own.leafAdvertised
+    }
+}
+
+extension AccessPolicy {
+    /// The same accounts, timeout and JWTs with other users, and without a `no_auth_user`.
+    func admittingOnly(_ users: [User]) -> AccessPolicy {
+        var policy = AccessPolicy(users: users)
+        (policy.timeout, policy.accounts, policy.tokens) = (timeout, accounts, tokens)
+        return policy
+    }
+}

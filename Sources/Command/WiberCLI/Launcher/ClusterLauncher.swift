@@ -85,7 +85,7 @@ final class ClusterLauncher: Sendable {
         consoleHost: String = "127.0.0.1",
         consolePort: Int? = nil
     ) async throws -> Int32 {
-        try PortCheck.check(configuration.nodes)
+        try PortCheck.check(configuration.nodes, further: configuration.optionalPorts)
         let server = HTTPServer()
         let console = try await serveConsole(on: server, consoleHost, consolePort)
         let record = LocalCluster(
@@ -153,6 +153,9 @@ final class ClusterLauncher: Sendable {
         if let port { return try await listen(port) }
         let isFree = !configuration.nodes.contains {
             [$0.port, $0.rpcPort, $0.httpPort].contains(Self.consolePort)
+                || configuration.optionalPorts(of: $0.name).contains {
+                    $0.number == Self.consolePort
+                }
         }
         if isFree, let address = try? await listen(Self.consolePort) { return address }
         return try await listen(0)
@@ -373,8 +376,10 @@ final class ClusterLauncher: Sendable {
         for node in configuration.nodes {
             let rpc = node.rpcPort.map { ", node-to-node port \($0)" } ?? ""
             let url = ConnectionHint(cluster: configuration).url(of: node)
+            let further = configuration.optionalPorts(of: node.name).map { ", \($0) port \($1)" }
             say(
                 "  \(node.name): clients \(url), HTTP port \(node.httpPort)\(rpc)"
+                    + further.joined()
             )
         }
         if let console { say("Console: http://\(console)") }

@@ -12,12 +12,17 @@ struct PortInUse: Error, CustomStringConvertible {
 /// Finds ports in use before any node is started.
 enum PortCheck {
     /// - Throws: ``PortInUse`` with every port that is in use.
-    static func check(_ nodes: [NodeAddress]) throws(PortInUse) {
+    static func check(
+        _ nodes: [NodeAddress],
+        further: (String) -> [(name: String, number: Int)] = { _ in [] }
+    ) throws(PortInUse) {
         var lines: [String] = []
         for node in nodes {
-            let ports = [
-                ("client", node.port), ("node-to-node", node.rpcPort ?? 0), ("HTTP", node.httpPort),
-            ]
+            let ports =
+                [
+                    ("client", node.port), ("node-to-node", node.rpcPort ?? 0),
+                    ("HTTP", node.httpPort),
+                ] + further(node.name).map { ($0.name, $0.number) }
             for (what, port) in ports where port > 0 && isInUse(port) {
                 lines.append(
                     "Port \(port) (\(what) port of \(node.name)) is in use by another"

@@ -61,12 +61,24 @@ struct DropInServer {
             let webSocket = try options.webSocketAddress.map {
                 try ReservedPort(address($0.host, $0.port, .webSocket))
             }
-            defer { withExtendedLifetime((client, http, peer, webSocket)) {} }
+            let mqtt = try options.mqttAddress.map {
+                try ReservedPort(address($0.host, $0.port, .mqtt))
+            }
+            let leaves = try options.leafAddress.map {
+                try ReservedPort(address($0.host, $0.port, .leaves))
+            }
+            defer { withExtendedLifetime((client, http, peer, webSocket, mqtt, leaves)) {} }
             try await withStore { folder in
                 var runner = try runner(in: folder, client.address, http?.address, peer?.address)
                 if let bound = webSocket?.address {
                     options.serveWebSockets(on: bound.host, bound.port, in: &runner.configuration)
                 }
+                if let bound = mqtt?.address {
+                    runner.configuration.mqtt?.host = bound.host
+                    runner.configuration.mqtt?.port = bound.port
+                }
+                runner.configuration.leaves?.host = leaves?.address.host
+                runner.configuration.leaves?.port = leaves?.address.port
                 try await run(runner)
             }
             return 0
@@ -101,6 +113,21 @@ struct DropInServer {
             urls["websocket"] = runner.configuration.webSocket.map {
                 let scheme = tls.webSocket == nil ? "ws" : "wss"
                 return [ServerProcess.url(scheme, host: $0.host ?? host, port: $0.port)]
+            }
+            urls["mqtt"] = runner.configuration.mqtt.map {
+                [
+                    ServerProcess.url(
+                        tls.mqtt == nil ? "mqtt" : "tls",
+                        host: $0.host ?? host,
+                        port: $0.port
+                    )
+                ]
+            }
+            if let leaves = runner.configuration.leaves, let port = leaves.port {
+                let scheme = tls.leaf == nil ? "nats" : "tls"
+                urls["leafnodes"] = [
+                    ServerProcess.url(scheme, host: leaves.host ?? host, port: port)
+                ]
             }
             try process.writePorts(urls)
         }

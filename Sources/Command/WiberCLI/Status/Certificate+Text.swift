@@ -3,6 +3,7 @@ import WiberAdminClient
 extension ClusterReport.Certificate {
     private static let portNames = [
         "clients": "client", "http": "HTTP", "peers": "peer", "websocket": "WebSocket",
+        "mqtt": "MQTT", "leafnodes": "leaf node",
     ]
     private static let kindNames = ["chain": "A chain certificate", "authority": "An authority"]
 

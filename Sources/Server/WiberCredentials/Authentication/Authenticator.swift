@@ -81,8 +81,12 @@ public final class Authenticator: Sendable {
 
     /// Returns 128 random bits in hexadecimal, for a client to sign; `nil` if no user can sign.
     public func makeNonce(for port: ClientPort = .standard) -> String? {
-        let policy = policy.on(port)
-        guard policy.needsNonce || policy.tokens.isUsed else { return nil }
+        let all = policy
+        // On the WebSocket port, the path of the request selects the users later.
+        let ports = port == .webSocket ? ClientPort.allCases.filter(\.isWebSocket) : [port]
+        guard ports.contains(where: { all.on($0).needsNonce }) || all.tokens.isUsed else {
+            return nil
+        }
         return String(UInt128.random(in: .min ... .max), radix: 16)
     }
 

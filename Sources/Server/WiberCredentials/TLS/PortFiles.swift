@@ -75,7 +75,7 @@ struct PortFiles {
 
     private var leaf: CertificateFacts? { chain.first.flatMap { CertificateFacts($0) } }
 
-    private static func certificates(
+    static func certificates(
         _ path: String,
         _ role: String
     ) throws(CertificateProblem) -> [NIOSSLCertificate] {

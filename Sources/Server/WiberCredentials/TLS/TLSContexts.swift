@@ -11,7 +11,7 @@ import WiberClient
 /// for the context once per connection, because a reload replaces it.
 public final class TLSContexts: Sendable {
     /// The TLS 1.2 suites with forward secrecy and authenticated encryption, as in TLS 1.3.
-    private static let cipherSuites = "ECDHE+AESGCM:ECDHE+CHACHA20"
+    static let cipherSuites = "ECDHE+AESGCM:ECDHE+CHACHA20"
 
     /// The contexts of a port for clients.
     private struct Port {
@@ -25,6 +25,8 @@ public final class TLSContexts: Sendable {
         var clients: Port?
         var http: Port?
         var webSocket: Port?
+        var mqtt: Port?
+        var leaf: Port?
         var httpClient: TLSConfiguration?
         var peers: NIOSSLContext?
         /// The next time at which an authority becomes valid or expires, in seconds since 1970.
@@ -64,6 +66,12 @@ public final class TLSContexts: Sendable {
     public var http: NIOSSLContext? { choose(current.http) }
     /// The context of the WebSocket port, or `nil` if the port is not encrypted.
     public var webSocket: NIOSSLContext? { choose(current.webSocket) }
+    /// The context of the MQTT port, or `nil` if the port is not encrypted.
+    public var mqtt: NIOSSLContext? { choose(current.mqtt) }
+
+    /// The context of the port for leaf nodes, or `nil` if the port is not encrypted.
+    public var leaf: NIOSSLContext? { choose(current.leaf) }
+
     /// The settings of requests to other nodes' HTTP ports, or `nil` if those are not encrypted.
     public var httpClient: TLSConfiguration? { current.httpClient }
     /// The context of connections from and to other nodes, or `nil` if they are not encrypted.
@@ -143,6 +151,8 @@ public final class TLSContexts: Sendable {
         if let port = files[.webSocket] {
             new.webSocket = try contexts(port, now, closeTime: .zero)
         }
+        if let port = files[.mqtt] { new.mqtt = try contexts(port, now, closeTime: .zero) }
+        if let port = files[.leaf] { new.leaf = try contexts(port, now, closeTime: .zero) }
         if let port = files[.http] {
             new.http = try contexts(port, now, closeTime: .seconds(1))
             new.httpClient = client(port, now)

@@ -138,12 +138,20 @@ final class CalloutSigner: Sendable {
         let client = login.client ?? ClientFacts()
         let redacted: String? = login.token == nil ? nil : "[REDACTED]"
         let user: String? = login.nkey ?? login.user?.text ?? token?.key
+        let type: String? =
+            switch login.port {
+            case .standard: "nats"
+            case .webSocket: "websocket"
+            case .mqtt, .mqttWebSocket: "mqtt"
+            case .leaf, .leafWebSocket: nil
+            }
         json.object("client_info") { json in
             json.field("id", client.id)
             json.texts([
                 "host": source, "user": user ?? redacted, "name": client.name,
                 "name_tag": token?.name,
-                "kind": "Client", "type": login.port == .webSocket ? "websocket" : "nats",
+                "kind": login.port.isLeaf ? "Leafnode" : "Client", "type": type,
+                "mqtt_id": login.port.isMQTT ? client.name : nil,
                 "nonce": login.signature == nil ? nil : login.nonce,
             ])
             json.tags(token?.tags ?? [])

@@ -64,12 +64,23 @@ struct RightsClaims: Decodable {
         }
         if let types = allowedConnectionTypes?.map({ $0.uppercased() }), !types.isEmpty {
             rights.conditions.ports.removeAll {
-                !types.contains($0 == .standard ? "STANDARD" : "WEBSOCKET")
+                !types.contains(Self.connectionType($0))
             }
         }
         // Wiber knows no trusted proxies.
         if proxyRequired == true { rights.conditions.ports = [] }
         return rights
+    }
+
+    private static func connectionType(_ port: ClientPort) -> String {
+        switch port {
+        case .standard: "STANDARD"
+        case .webSocket: "WEBSOCKET"
+        case .mqtt: "MQTT"
+        case .mqttWebSocket: "MQTT_WS"
+        case .leaf: "LEAFNODE"
+        case .leafWebSocket: "LEAFNODE_WS"
+        }
     }
 
     private static func responses(_ claims: Responses) -> Permissions.Responses {

@@ -18,10 +18,14 @@ final class Acceptor: @unchecked Sendable {
     private var listeners: [(origin: ConnectionHandler.Origin, channel: any Channel)] = []
     private let refusals = Refusals()
     private let clientTLS: TLSPort?
+    private let mqttTLS: TLSPort?
+    private let leafTLS: TLSPort?
     private let peerTLS: TLSPort?
 
     init(loop: any EventLoop, tls: TLSContexts, trace: @escaping (TraceEvent) -> Void) {
         clientTLS = TLSPort(.clients, tls, loop: loop, trace: trace)
+        mqttTLS = TLSPort(.mqtt, tls, loop: loop, trace: trace)
+        leafTLS = TLSPort(.leaf, tls, loop: loop, trace: trace)
         peerTLS = TLSPort(.peers, tls, loop: loop, trace: trace)
     }
 
@@ -55,7 +59,7 @@ final class Acceptor: @unchecked Sendable {
             .childChannelOption(.maxMessagesPerRead, value: ReceiveBuffer.poolSize)
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
-                    try self.accept(channel, origin, webSocket, host)
+                    try self.accept(channel, origin, address.purpose, webSocket, host)
                 }
             }
         if isIPv6Only {
@@ -83,20 +87,31 @@ final class Acceptor: @unchecked Sendable {
     private func accept(
         _ channel: any Channel,
         _ origin: ConnectionHandler.Origin,
+        _ purpose: ListenAddress.Purpose,
         _ webSocket: WebSocketPort?,
         _ host: ShardHost
     ) throws {
-        let port: ClientPort = webSocket == nil ? .standard : .webSocket
+        let (port, role, tls): (ClientPort, TLSGate.Role, TLSPort?) =
+            switch purpose {
+            case .mqtt: (.mqtt, .mqtt, mqttTLS)
+            case .leaves: (.leaf, .leaf, leafTLS)
+            case .webSocket: (.webSocket, .webSocket, webSocket?.tls)
+            case .clients, .nodes, .http: (.standard, .client, clientTLS)
+            }
+        func prepareClient(owner: ConnectionHandler?) throws {
+            if let tls { try TLSGate(role, on: channel, port: tls, owner: owner) }
+            if let webSocket { try WebSocketHandler(on: channel, port: webSocket, owner: owner) }
+        }
         let files = FileLimit.current
         let limit = min(host.clientsMax, files.clients)
         if origin == .client, host.connections.count - peerCount >= limit {
             let text: StaticString = "connection refused: too many connections; raise `ulimit -n`"
             refusals.note(text, limit: limit).map(host.callbacks.trace)
-            try prepareClient(channel, webSocket, owner: nil)
+            try prepareClient(owner: nil)
             return try refusals.refuse(
                 channel,
                 with: host.core.refusalOfClient(on: port),
-                handshakeTime: webSocket?.timeout ?? clientTLS?.timeout ?? .zero,
+                handshakeTime: webSocket?.timeout ?? tls?.timeout ?? .zero,
                 lingeringMax: files.refused
             )
         }
@@ -108,7 +123,7 @@ final class Acceptor: @unchecked Sendable {
             port: port
         )
         if origin == .client {
-            try prepareClient(channel, webSocket, owner: handler)
+            try prepareClient(owner: handler)
         } else if origin == .peer, let peerTLS {
             unverifiedPeers.append(try TLSGate(.peer, on: channel, port: peerTLS, owner: handler))
         }
@@ -116,20 +131,6 @@ final class Acceptor: @unchecked Sendable {
             try channel.pipeline.syncOperations.addHandler(gate)
         }
         try channel.pipeline.syncOperations.addHandler(handler)
-    }
-
-    /// Adds the handlers for TLS and WebSocket that the port needs.
-    private func prepareClient(
-        _ channel: any Channel,
-        _ webSocket: WebSocketPort?,
-        owner: ConnectionHandler?
-    ) throws {
-        guard let webSocket else {
-            if let clientTLS { try TLSGate(.client, on: channel, port: clientTLS, owner: owner) }
-            return
-        }
-        if let tls = webSocket.tls { try TLSGate(.webSocket, on: channel, port: tls, owner: owner) }
-        try WebSocketHandler(on: channel, port: webSocket, owner: owner)
     }
 
     /// A node identifies itself at once, so connections that do not cannot keep it out.

@@ -13,6 +13,10 @@ final class ConnectionHandler: ChannelInboundHandler {
         case peer
         /// Dialed by the shard, which already knows its ID.
         case dialed
+        /// Dialed by the shard as a leaf node, and then treated like a client.
+        case hub
+
+        var isClientLike: Bool { self == .client || self == .hub }
     }
 
     /// How long a client may take to close its side once it has all replies.
@@ -22,10 +26,11 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     let connection: ConnectionID
     let origin: Origin
-    let port: ClientPort
+    /// On the WebSocket port, the handshake may change it.
+    private(set) var port: ClientPort
     /// Whether there was a write since the last flush.
     var isUnflushed = false
-    /// Whether a ``RouteGate`` decides when the shard hears of the connection.
+    /// Whether a ``RouteGate`` or a ``HubHandshake`` decides when the shard hears of it.
     var awaitsGreeting = false
     /// `nil` on a port without TLS.
     weak var gate: TLSGate?
@@ -38,6 +43,8 @@ final class ConnectionHandler: ChannelInboundHandler {
     private(set) var isClosing = false
     private let host: ShardHost
     private var hasInputEnded = false
+    /// Whether the path of a WebSocket has yet to select the protocol.
+    private var awaitsPath: Bool
     /// Whether all output has been sent since ``close(_:)``.
     private var isDrained = false
     private var unwritableSince: NIODeadline?
@@ -51,7 +58,8 @@ final class ConnectionHandler: ChannelInboundHandler {
         self.connection = connection
         self.origin = origin
         self.port = port
-        meter = origin == .client ? BacklogMeter(host: host, connection: connection) : nil
+        awaitsPath = port == .webSocket
+        meter = origin.isClientLike ? BacklogMeter(host: host, connection: connection) : nil
     }
 
     func channelActive(context: ChannelHandlerContext) {
@@ -66,6 +74,10 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     /// Reports a complete TLS or WebSocket handshake.
     func identified(_ identity: ConnectionIdentity) {
+        if case .webSocket(_, let selected) = identity {
+            (port, awaitsPath) = (selected, false)
+            if !needsLogin { gate?.release() }
+        }
         if origin != .client { host.opened(self, address: address) }
         if origin != .dialed { host.handle(.identified(connection, identity)) }
     }
@@ -82,10 +94,10 @@ final class ConnectionHandler: ChannelInboundHandler {
     /// Whether the connection can do nothing without credentials.
     var needsLogin: Bool {
         let policy = host.authenticator.policy.on(port)
-        return origin == .client && policy.isEnabled && policy.anonymousUser == nil
+        return origin == .client && (awaitsPath || policy.isEnabled && policy.anonymousUser == nil)
     }
 
-    private var address: String {
+    var address: String {
         inProcess?.address ?? channel?.remoteAddress.map(Self.text) ?? "unknown"
     }
 
@@ -201,7 +213,7 @@ final class ConnectionHandler: ChannelInboundHandler {
         isClosing = true
         webSocket?.close(reason)
         channel.flush()
-        let most = origin == .client ? Self.lastReadTime : Self.lingerTime
+        let most = origin.isClientLike ? Self.lastReadTime : Self.lingerTime
         let timeout = unwritableSince.map { $0 + Self.lastReadTime - .now() } ?? most
         guard timeout > .zero else { return channel.close(promise: nil) }
         let limit = channel.eventLoop.scheduleTask(in: timeout) { channel.close(promise: nil) }
@@ -220,7 +232,7 @@ final class ConnectionHandler: ChannelInboundHandler {
     /// connection, and the reset may overtake the last reply.
     private func drained(_ channel: any Channel) {
         isDrained = true
-        guard origin == .client, !hasInputEnded else { return channel.close(promise: nil) }
+        guard origin.isClientLike, !hasInputEnded else { return channel.close(promise: nil) }
         channel.close(mode: .output, promise: nil)
         channel.eventLoop.scheduleTask(in: Self.lingerTime) { channel.close(promise: nil) }
     }

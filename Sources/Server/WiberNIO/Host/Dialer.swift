@@ -1,3 +1,4 @@
+import Dispatch
 import Glibc
 import NIOCore
 import NIOPosix
@@ -7,7 +8,7 @@ import WiberCredentials
 import WiberShardContext
 
 // SAFETY: the variables are accessed only on `loop`.
-/// Opens the shard's connections to other nodes.
+/// Opens the shard's connections to other nodes and to hubs.
 final class Dialer: @unchecked Sendable {
     private struct Dial {
         let connection: ConnectionID
@@ -16,6 +17,8 @@ final class Dialer: @unchecked Sendable {
         let name: String
         let port: Int
         let host: ShardHost
+        /// `nil` unless this node dials as a leaf.
+        var hub: HubHandshake.Target?
     }
 
     private let loop: any EventLoop
@@ -24,6 +27,10 @@ final class Dialer: @unchecked Sendable {
     private let tls: TLSPort?
     /// The connections that are not open yet.
     private var dialing: Set<ConnectionID> = []
+    /// The channels to hubs among them.
+    private var hubChannels: [ConnectionID: any Channel] = [:]
+    /// Reads the credentials and certificates for hubs.
+    private let files = DispatchQueue(label: "wiber.hub")
 
     init(loop: any EventLoop, tls: TLSContexts, trace: @escaping (TraceEvent) -> Void) {
         self.loop = loop
@@ -40,7 +47,6 @@ final class Dialer: @unchecked Sendable {
         port: Int,
         for host: ShardHost
     ) {
-        dialing.insert(connection)
         let dial = Dial(
             connection: connection,
             expected: host.greeter == nil ? node ?? name : name,
@@ -48,26 +54,56 @@ final class Dialer: @unchecked Sendable {
             port: port,
             host: host
         )
-        names.resolve(name) { found in
+        start(dial, shuffles: node == nil)
+    }
+
+    /// Dials a hub.
+    func dial(
+        _ connection: ConnectionID,
+        hub: LeafSettings.Remote,
+        at url: LeafSettings.URL,
+        for host: ShardHost
+    ) {
+        let (name, port) = (url.address.host, url.address.port)
+        var dial = Dial(connection: connection, expected: name, name: name, port: port, host: host)
+        dial.hub = HubHandshake.Target(remote: hub, url: url, files: files)
+        start(dial, shuffles: !hub.keepsOrder)
+    }
+
+    private func start(_ dial: Dial, shuffles: Bool) {
+        dialing.insert(dial.connection)
+        names.resolve(dial.name) { found in
             switch found {
             case .success(let addresses):
                 // One name may stand for several nodes, including this one.
-                self.connect(dial, (node == nil ? addresses.shuffled() : addresses)[...])
-            case .failure(let failure): host.dialFailed(connection, failure.reason)
+                self.connect(dial, (shuffles ? addresses.shuffled() : addresses)[...])
+            case .failure(let failure): dial.host.dialFailed(dial.connection, failure.reason)
             }
         }
     }
 
     /// Ends a dial, and returns whether the shard was still waiting for it.
     @discardableResult
-    func finish(_ connection: ConnectionID) -> Bool { dialing.remove(connection) != nil }
+    func finish(_ connection: ConnectionID) -> Bool {
+        hubChannels[connection] = nil
+        return dialing.remove(connection) != nil
+    }
+
+    /// Ends a dial that the shard no longer waits for.
+    func cancel(_ connection: ConnectionID) {
+        let channel = hubChannels[connection]
+        finish(connection)
+        channel?.close(promise: nil)
+    }
 
     /// Tries the addresses in order.
     private func connect(_ dial: Dial, _ addresses: ArraySlice<SocketAddress>) {
         guard dialing.contains(dial.connection), var first = addresses.first else { return }
         first.port = dial.port
         let (address, start, limit) = (first, loop.now, connectTimeouts.limit(for: first))
-        bootstrap(dial, within: limit).connect(to: address).whenComplete { result in
+        let bootstrap =
+            dial.hub.map { self.bootstrap(dial, to: $0) } ?? self.bootstrap(dial, within: limit)
+        bootstrap.connectTimeout(limit).connect(to: address).whenComplete { result in
             guard case .failure(let error) = result else {
                 return self.connectTimeouts.connected(to: address, after: self.loop.now - start)
             }
@@ -82,7 +118,6 @@ final class Dialer: @unchecked Sendable {
     private func bootstrap(_ dial: Dial, within limit: TimeAmount) -> ClientBootstrap {
         let silence = Int(max(5_000, 2 * limit.nanoseconds / 1_000_000))
         return ClientBootstrap(group: loop)
-            .connectTimeout(limit)
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)
             // Close the connection if data stays unacknowledged for this long. Otherwise the
             // kernel's retransmission backoff would last long after a partition has healed.
@@ -113,8 +148,33 @@ final class Dialer: @unchecked Sendable {
             }
     }
 
+    /// A link to a hub may stall for a while, so only the protocol's PINGs judge it.
+    private func bootstrap(_ dial: Dial, to hub: HubHandshake.Target) -> ClientBootstrap {
+        ClientBootstrap(group: loop)
+            .channelOption(.tcpOption(.tcp_nodelay), value: 1)
+            .channelOption(.writeBufferWaterMark, value: SocketBuffers.clientWaterMark)
+            .channelOption(.recvAllocator, value: SocketBuffers.receiveAllocator)
+            .channelOption(.maxMessagesPerRead, value: ReceiveBuffer.poolSize)
+            .channelInitializer { channel in
+                channel.eventLoop.makeCompletedFuture {
+                    if self.dialing.contains(dial.connection) {
+                        self.hubChannels[dial.connection] = channel
+                    }
+                    let handler = ConnectionHandler(
+                        host: dial.host,
+                        connection: dial.connection,
+                        origin: .hub,
+                        port: .leaf
+                    )
+                    handler.awaitsGreeting = true
+                    let handshake = HubHandshake(hub, owner: handler, host: dial.host)
+                    try channel.pipeline.syncOperations.addHandlers(handshake, handler)
+                }
+            }
+    }
+
     /// A short description of a network error.
-    private static func reason(_ error: any Error) -> String {
+    static func reason(_ error: any Error) -> String {
         if let error = error as? IOError { return String(cString: strerror(error.errnoCode)) }
         if case .connectTimeout? = error as? ChannelError { return "connection timed out" }
         return "\(error)"

@@ -13,6 +13,10 @@ public struct ListenAddress: Sendable, CustomStringConvertible {
         case http
         /// Clients that use WebSocket.
         case webSocket
+        /// MQTT clients.
+        case mqtt
+        /// Leaf nodes.
+        case leaves
 
         /// The key of a node's port in the configuration.
         var key: String {
@@ -21,6 +25,8 @@ public struct ListenAddress: Sendable, CustomStringConvertible {
             case .nodes: "rpc_port"
             case .http: "http_port"
             case .webSocket: "websocket_port"
+            case .mqtt: "mqtt_port"
+            case .leaves: "leafnode_port"
             }
         }
     }

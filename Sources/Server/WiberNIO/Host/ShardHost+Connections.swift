@@ -22,7 +22,7 @@ extension ShardHost {
         handle(.dialFailed(connection, reason: reason))
     }
 
-    func opened(_ handler: ConnectionHandler, address: String) {
+    func opened(_ handler: ConnectionHandler, address: String, greeting: HubGreeting? = nil) {
         let connection = handler.connection
         switch handler.origin {
         case .client:
@@ -33,14 +33,14 @@ extension ShardHost {
             acceptor.peerCount += 1
             connections[connection] = handler
             handle(.peerAccepted(connection, address: address))
-        case .dialed:
+        case .dialed, .hub:
             guard dialer.finish(connection) else {
                 // The shard has cancelled the dial meanwhile.
                 handler.channel?.close(promise: nil)
                 return
             }
             connections[connection] = handler
-            handle(.dialed(connection))
+            handle(greeting.map { .hubDialed(connection, $0) } ?? .dialed(connection))
         }
         trace("connection opened", connection, address)
     }
@@ -67,7 +67,7 @@ extension ShardHost {
     }
 
     func close(_ connection: ConnectionID, _ reason: String) {
-        dialer.finish(connection)
+        dialer.cancel(connection)
         connections[connection]?.close(reason)
     }
 

@@ -194,14 +194,27 @@ public final class ShardHost: @unchecked Sendable {
 
     /// Binds the WebSocket port of a shard that has started, and returns its number.
     ///
+    /// `protocols` are those that a request may select besides NATS.
+    ///
     /// - Throws: ``ListenError`` if the port cannot be bound.
     public func listenForWebSockets(
         on address: ListenAddress,
         _ settings: WebSocketSettings,
+        protocols: [ClientPort],
         isDualStack: Bool
     ) async throws(ListenError) -> Int {
-        let port = WebSocketPort(settings, tls, loop: loop, trace: callbacks.trace)
+        let port = WebSocketPort(settings, protocols, tls, loop: loop, trace: callbacks.trace)
         return try await listen(address, .client, isDualStack, webSocket: port)
+    }
+
+    /// Binds the port for MQTT or for leaf nodes of a shard that has started, and returns its number.
+    ///
+    /// - Throws: ``ListenError`` if the port cannot be bound.
+    public func listen(
+        on address: ListenAddress,
+        isDualStack: Bool
+    ) async throws(ListenError) -> Int {
+        try await listen(address, .client, isDualStack)
     }
 
     private func listen(
@@ -212,7 +225,7 @@ public final class ShardHost: @unchecked Sendable {
     ) async throws(ListenError) -> Int {
         if isDualStack, address.host == "0.0.0.0", address.port != 0 {
             // This fails on a machine without IPv6.
-            let ipv6 = ListenAddress(host: "::", port: address.port)
+            let ipv6 = ListenAddress(host: "::", port: address.port, purpose: address.purpose)
             _ = try? await acceptor.listen(ipv6, origin, webSocket, for: self, isIPv6Only: true)
         }
         return try await acceptor.listen(address, origin, webSocket, for: self)
@@ -394,6 +407,8 @@ public final class ShardHost: @unchecked Sendable {
         case .abort(let connection): connections[connection]?.channel?.close(promise: nil)
         case .dial(let connection, let node, let host, let port):
             dialer.dial(connection, node: node, at: host, port: port, for: self)
+        case .dialHub(let connection, let remote, let url):
+            dialer.dial(connection, hub: remote, at: url, for: self)
         case .setReading(let connection, let isReading):
             connections[connection]?.setReading(isReading)
         case .authenticate(let connection, let login): authenticate(connection, login)

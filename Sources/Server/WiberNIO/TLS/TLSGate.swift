@@ -19,11 +19,16 @@ final class TLSGate: ChannelDuplexHandler {
     enum Role: Equatable {
         case client
         case webSocket
+        case mqtt
+        case leaf
         case peer
         /// This node has dialed the node with this ID, or with routes this host.
         case dialed(String)
 
-        var isClient: Bool { self == .client || self == .webSocket }
+        var isClient: Bool { sendsInfo || self == .webSocket || self == .mqtt }
+
+        /// Whether the protocol lets INFO precede the handshake.
+        var sendsInfo: Bool { self == .client || self == .leaf }
     }
 
     enum State {
@@ -93,7 +98,7 @@ final class TLSGate: ChannelDuplexHandler {
         source = context.remoteAddress?.ipAddress ?? "unknown"
         SocketBuffers.setSmallReads(true, on: context.channel)
         startTimeout()
-        if role == .client { planInfo() }
+        if role.sendsInfo { planInfo() }
         context.fireChannelActive()
         if case .dialed = role { startHandshake() }
     }
@@ -164,8 +169,12 @@ final class TLSGate: ChannelDuplexHandler {
         return role == .client && settings.allowsPlainClients && settings.handshake != .first
     }
 
+    private var handshake: TLSSettings.Handshake {
+        role == .leaf ? port.contexts.settings.leafHandshake : port.contexts.settings.handshake
+    }
+
     private func planInfo() {
-        switch port.contexts.settings.handshake {
+        switch handshake {
         case .afterInfo: isInfoDue = true
         case .first: break
         case .firstOrAfter(let delay):
@@ -191,9 +200,7 @@ final class TLSGate: ChannelDuplexHandler {
 
     private func classify(_ first: ByteBuffer) {
         if first.readableBytesView.first == Self.handshakeRecord {
-            if role != .webSocket, case .firstOrAfter = port.contexts.settings.handshake {
-                startTimeout()
-            }
+            if role.sendsInfo, case .firstOrAfter = handshake { startTimeout() }
             state = .waiting
             return port.handshakes.enqueue(self)
         }
@@ -201,7 +208,7 @@ final class TLSGate: ChannelDuplexHandler {
             open(.plain)
             return feed()
         }
-        guard role == .client else { return fail(TLSFailure.plainText) }
+        guard role.sendsInfo else { return fail(TLSFailure.plainText) }
         port.report(TLSFailure.plainText, of: self)
         end()
         // Closing with unread input would reset the connection, and could discard the reply.
@@ -219,6 +226,8 @@ final class TLSGate: ChannelDuplexHandler {
             switch role {
             case .client: port.contexts.clients
             case .webSocket: port.contexts.webSocket
+            case .mqtt: port.contexts.mqtt
+            case .leaf: port.contexts.leaf
             case .peer, .dialed: port.contexts.peers
             }
         guard let tls else { return closeSocket() }
@@ -226,7 +235,7 @@ final class TLSGate: ChannelDuplexHandler {
         do {
             let handler: NIOSSLHandler =
                 switch role {
-                case .client, .webSocket, .peer: NIOSSLServerHandler(context: tls)
+                case .client, .webSocket, .mqtt, .leaf, .peer: NIOSSLServerHandler(context: tls)
                 case .dialed: try NIOSSLClientHandler(context: tls, serverHostname: nil)
                 }
             ssl = handler
@@ -247,7 +256,7 @@ final class TLSGate: ChannelDuplexHandler {
     /// Checks the other side's identity, before any of its data is decrypted.
     func handshakeCompleted() {
         guard state == .handshaking, let ssl else { return }
-        if role != .client, case .hosts(let hosts) = port.contexts.settings.peerNames {
+        if !role.isClient, case .hosts(let hosts) = port.contexts.settings.peerNames {
             return checkHost(among: hosts, in: ssl.peerCertificate)
         }
         let identity: ConnectionIdentity

@@ -49,6 +49,8 @@ final class TLSPort {
             switch gate.role {
             case .client: ("port", "client")
             case .webSocket: ("port", "websocket")
+            case .mqtt: ("port", "mqtt")
+            case .leaf: ("port", "leafnodes")
             case .peer: ("port", "peer")
             case .dialed(let node): ("node", node)
             }

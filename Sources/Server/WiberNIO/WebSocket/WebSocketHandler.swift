@@ -145,7 +145,12 @@ final class WebSocketHandler: ChannelDuplexHandler {
         }
         do {
             accept(
-                try WebSocketHandshake(request, port.settings, isSecure: port.tls != nil),
+                try WebSocketHandshake(
+                    request,
+                    port.settings,
+                    offering: port.protocols,
+                    isSecure: port.tls != nil
+                ),
                 context
             )
         } catch {
@@ -163,8 +168,13 @@ final class WebSocketHandler: ChannelDuplexHandler {
             guard case .success(let response) = result else { return refuse(.malformed) }
             timer?.cancel()
             (timer, state) = (nil, .open)
-            reader = WebSocketReader(allowsCompression: handshake.compresses)
-            owner?.identified(.webSocket(cookies: handshake.cookies))
+            reader = WebSocketReader(
+                allowsCompression: handshake.compresses,
+                requiresMask: handshake.requiresMask
+            )
+            owner?.identified(.webSocket(cookies: handshake.cookies, port: handshake.port))
+            // The refusal at the connection limit was written for a NATS client.
+            if owner == nil, handshake.port.isMQTT { writer?.emptyWaitingOutput() }
             writer?.open(with: response, compresses: handshake.compresses)
         }
     }

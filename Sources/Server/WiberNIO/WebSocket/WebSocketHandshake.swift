@@ -32,6 +32,13 @@ struct WebSocketHandshake {
     private static let compressionTerms =
         "permessage-deflate; server_no_context_takeover; client_no_context_takeover"
 
+    /// The subprotocols of MQTT, in the order of preference (MQTT 5.0 §6).
+    private static let mqttSubprotocols = ["mqtt", "mqttv3.1"]
+
+    /// The protocol that the request selects.
+    let port: ClientPort
+    /// Whether the client must mask its frames, which a leaf node may decline.
+    let requiresMask: Bool
     /// Whether both sides may compress messages.
     let compresses: Bool
     /// The credentials in the request's cookies.
@@ -39,9 +46,18 @@ struct WebSocketHandshake {
     private let request: HTTPRequestHead
     private var headers: HTTPHeaders
 
-    /// Checks a request.
-    init(_ request: HTTPRequestHead, _ settings: WebSocketSettings, isSecure: Bool) throws(Refusal)
-    {
+    /// Checks a request, which may select one of `protocols` in place of NATS.
+    init(
+        _ request: HTTPRequestHead,
+        _ settings: WebSocketSettings,
+        offering protocols: [ClientPort],
+        isSecure: Bool
+    ) throws(Refusal) {
+        let offers = request.headers[canonicalForm: "Sec-WebSocket-Protocol"]
+        let subprotocol = Self.mqttSubprotocols.first { offers.contains($0[...]) }
+        port = try Self.select(request, offersMQTT: subprotocol != nil, among: protocols)
+        requiresMask =
+            !port.isLeaf || request.headers.first(name: "Nats-No-Masking")?.lowercased() != "true"
         try Self.check(request)
         let own = request.headers.first(name: "Host").flatMap {
             WebSocketSettings.Origin((isSecure ? "https://" : "http://") + $0)
@@ -56,6 +72,10 @@ struct WebSocketHandshake {
         if compresses {
             headers.add(name: "Sec-WebSocket-Extensions", value: Self.compressionTerms)
         }
+        if port.isMQTT, let subprotocol {
+            headers.add(name: "Sec-WebSocket-Protocol", value: subprotocol)
+        }
+        if !requiresMask { headers.add(name: "Nats-No-Masking", value: "true") }
         cookies.user = cookie(settings.userCookie).map { ByteString($0) }
         cookies.password = cookie(settings.passwordCookie).map { Secret($0) }
         cookies.token = cookie(settings.tokenCookie).map { Secret($0) }
@@ -87,11 +107,27 @@ struct WebSocketHandshake {
         return ByteBuffer(string: lines.joined(separator: "\r\n") + "\r\n\r\n" + body)
     }
 
-    private static func check(_ request: HTTPRequestHead) throws(Refusal) {
+    /// Many MQTT clients use another path than `/mqtt`, but all of them offer the subprotocol.
+    private static func select(
+        _ request: HTTPRequestHead,
+        offersMQTT: Bool,
+        among protocols: [ClientPort]
+    ) throws(Refusal) -> ClientPort {
         let path = request.uri.prefix { $0 != "?" }
-        guard !path.hasSuffix("/mqtt"), !path.hasSuffix("/leafnode") else {
-            throw Refusal(status: .notFound, text: "Wiber does not support MQTT or leaf nodes.")
+        let isLeaf = path.hasSuffix("/leafnode")
+        guard isLeaf || offersMQTT || path.hasSuffix("/mqtt") else { return .webSocket }
+        let port: ClientPort = isLeaf ? .leafWebSocket : .mqttWebSocket
+        guard protocols.contains(port) else {
+            let name = isLeaf ? "leaf nodes" : "MQTT"
+            throw Refusal(
+                status: .notFound,
+                text: "This node has no port for \(name). Configure one."
+            )
         }
+        return port
+    }
+
+    private static func check(_ request: HTTPRequestHead) throws(Refusal) {
         guard request.method == .GET else {
             throw Refusal(status: .methodNotAllowed, text: Refusal.malformed.text)
         }

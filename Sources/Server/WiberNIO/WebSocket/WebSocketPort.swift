@@ -18,6 +18,8 @@ final class WebSocketPort: @unchecked Sendable {
     private static let logPeriod = TimeAmount.seconds(10)
 
     let settings: WebSocketSettings
+    /// The protocols that a request may select besides NATS.
+    let protocols: [ClientPort]
     /// `nil` if the port is not encrypted.
     let tls: TLSPort?
     /// The time limit of the TLS and WebSocket handshakes together.
@@ -34,11 +36,13 @@ final class WebSocketPort: @unchecked Sendable {
 
     init(
         _ settings: WebSocketSettings,
+        _ protocols: [ClientPort],
         _ contexts: TLSContexts,
         loop: any EventLoop,
         trace: @escaping (TraceEvent) -> Void
     ) {
         self.settings = settings
+        self.protocols = protocols
         self.loop = loop
         self.trace = trace
         let limit = settings.handshakeTimeout

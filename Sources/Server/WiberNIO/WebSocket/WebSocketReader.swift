@@ -63,13 +63,18 @@ struct WebSocketReader {
     private static let marker: [UInt8] = [0x00, 0x00, 0xff, 0xff]
 
     private let allowsCompression: Bool
+    private let requiresMask: Bool
     private var frame: Frame?
     private var isInMessage = false
     /// `nil` outside a compressed message.
     private var inflater: Inflater?
     private var markerLeft = Self.marker[...]
 
-    init(allowsCompression: Bool) { self.allowsCompression = allowsCompression }
+    /// A hub sends no masks, and neither does a leaf that has agreed on `Nats-No-Masking`.
+    init(allowsCompression: Bool, requiresMask: Bool = true) {
+        self.allowsCompression = allowsCompression
+        self.requiresMask = requiresMask
+    }
 
     /// Whether the reader is inside a compressed message.
     var isExpanding: Bool { inflater != nil }
@@ -111,14 +116,17 @@ struct WebSocketReader {
         guard let (first, second) = rest.readMultipleIntegers(as: (UInt8, UInt8).self) else {
             return nil
         }
-        guard second & 0x80 != 0 else { throw .unmasked }
+        let isMasked = second & 0x80 != 0
+        guard isMasked || !requiresMask else { throw .unmasked }
         let length: UInt64? =
             switch second & 0x7f {
             case 126: rest.readInteger(as: UInt16.self).map { UInt64($0) }
             case 127: rest.readInteger(as: UInt64.self)
             case let short: UInt64(short)
             }
-        guard let length, let mask = rest.readInteger(endianness: .little, as: UInt32.self) else {
+        guard let length,
+            let mask = isMasked ? rest.readInteger(endianness: .little, as: UInt32.self) : 0
+        else {
             return nil
         }
         guard let count = Int(exactly: length) else { throw .length }

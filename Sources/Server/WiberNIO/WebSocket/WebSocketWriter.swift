@@ -55,6 +55,9 @@ final class WebSocketWriter {
         releaseWaiting()
     }
 
+    /// Removes the bytes that have waited, but still completes their promises.
+    func emptyWaitingOutput() { waiting = waiting.map { (ByteBuffer(), $0.promise) } }
+
     /// Fails the writes that have waited, because the connection has closed.
     func discard() {
         state = .ended

@@ -326,6 +326,8 @@ package struct NodeRunner: Sendable {
             peerHost: configuration.routes?.listen ?? address.listen,
             listeners: listeners,
             webSocket: configuration.webSocket,
+            mqtt: configuration.mqtt,
+            leaves: configuration.leaves,
             host: host,
             certificates: CertificateWatch(host: host, logger: logger),
             remotes: remotes,

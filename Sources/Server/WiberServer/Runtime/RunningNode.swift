@@ -54,6 +54,10 @@ struct RunningNode: Sendable {
     let listeners: ListenerSettings
     /// `nil` if the node has no WebSocket port.
     let webSocket: WebSocketSettings?
+    /// `nil` if the node has no MQTT port.
+    let mqtt: MQTTSettings?
+    /// `nil` if the node neither accepts leaves nor is one.
+    let leaves: LeafSettings?
     let host: ShardHost
     let certificates: CertificateWatch
     let remotes: RemotePool
@@ -132,6 +136,15 @@ struct RunningNode: Sendable {
             )
         }
         if let webSocket { try await listenForWebSockets(webSocket) }
+        if let mqtt {
+            let bound = try await listen(mqtt.host, mqtt.port, for: .mqtt)
+            let scheme = host.tls.settings.mqtt == nil ? "mqtt" : "tls"
+            logger.info("Listening for MQTT clients on \(scheme)://\(bound)")
+        }
+        if let port = leaves?.port {
+            let bound = try await listen(leaves?.host, port, for: .leaves)
+            logger.info("Listening for leafnode connections on \(bound)")
+        }
         let bound = { HostPort(host: address.listen, port: $0) }
         logger.info("Listening for client connections on \(bound(ports.client))")
         if let peer = ports.peer {
@@ -146,11 +159,23 @@ struct RunningNode: Sendable {
         return NodePorts(client: ports.client, peer: ports.peer, http: httpAddress?.port ?? 0)
     }
 
+    private func listen(
+        _ ip: String?,
+        _ port: Int,
+        for purpose: ListenAddress.Purpose
+    ) async throws -> HostPort {
+        let wanted = ListenAddress(host: ip ?? address.listen, port: port, purpose: purpose)
+        let port = try await host.listen(on: wanted, isDualStack: listeners.isDualStack)
+        return HostPort(host: wanted.host, port: port)
+    }
+
     private func listenForWebSockets(_ settings: WebSocketSettings) async throws {
         let ip = settings.host ?? address.listen
         let port = try await host.listenForWebSockets(
             on: ListenAddress(host: ip, port: settings.port, purpose: .webSocket),
             settings,
+            protocols: (mqtt == nil ? [] : [.mqttWebSocket])
+                + (leaves?.port == nil ? [] : [.leafWebSocket]),
             isDualStack: listeners.isDualStack
         )
         let scheme = host.tls.settings.webSocket == nil ? "ws" : "wss"

@@ -28,6 +28,14 @@ struct OptionTableTests {
         ),
         ("`websocket`", .webSocket, "websocket { % }"),
         ("`websocket.authorization`", .webSocketAuthorization, "websocket { authorization { % } }"),
+        ("`mqtt`", .mqtt, "mqtt { % }"),
+        ("`leafnodes`", .leaves, "leafnodes { % }"),
+        ("`leafnodes.authorization`", .leafAuthorization, "leafnodes { authorization { % } }"),
+        ("A remote of `leafnodes`", .leafRemote, "leafnodes { remotes: [{ url: h, % }] }"),
+        (
+            "`tls` of a remote, where it differs from `tls`", .remoteTLSChanges,
+            "leafnodes { remotes: [{ url: h, tls { % } }] }"
+        ),
         ("An account", .account, "accounts { A { % } }"),
         ("An export", .export, "accounts { A { exports: [{ service: s, % }] } }"),
         (

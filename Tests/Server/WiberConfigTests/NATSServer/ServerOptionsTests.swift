@@ -78,7 +78,10 @@ struct ServerOptionsTests {
     }
 
     @Test(arguments: [
-        ("port: 1\nleaf { port: 2 }", "n.conf:2: Wiber does not support the key `leaf`. Leaf"),
+        (
+            "port: 1\ngateway { port: 2 }",
+            "n.conf:2: Wiber does not support the key `gateway`. Gate"
+        ),
         ("jetstream {\n key: 0 }", "n.conf:2: Wiber does not support the key `jetstream.key`"),
         ("max_paylod: 1", #"n.conf:1: unknown field "max_paylod". Did you mean `max_payload`?"#),
         ("UNUSED: 1", "unknown field"), ("jetstream { limits { a: 1 } }", "in `jetstream.limits`"),

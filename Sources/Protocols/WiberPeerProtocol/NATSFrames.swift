@@ -2,7 +2,7 @@ public import WiberBase
 
 /// A change to the subscriptions of a node's NATS clients.
 ///
-/// A change with a queue group adds or removes one worker, so it must be sent exactly once.
+/// A change with a queue group or an origin adds or removes workers, so it must be sent exactly once.
 public struct InterestChange: Sendable, Equatable {
     /// The target size of a frame of changes, in bytes.
     public static let frameBytes = 256 << 10
@@ -15,6 +15,10 @@ public struct InterestChange: Sendable, Equatable {
     public var subject: [UInt8]
     /// The queue group; `nil` for a plain subscription.
     public var queue: [UInt8]?
+    /// The cluster that has the subscribers, if they are beyond a leaf node connection.
+    public var origin: LeafOrigin?
+    /// The number of workers that come or go, which is 1 without an ``origin``.
+    public var weight: UInt32 = 1
 
     /// Creates a change.
     public init(isWanted: Bool, subject: [UInt8], queue: [UInt8]?, in account: AccountName) {
@@ -27,24 +31,33 @@ public struct InterestChange: Sendable, Equatable {
     /// The approximate encoded size, in bytes.
     public var encodedLength: Int {
         9 + account.encodedLength + subject.count + (queue?.count ?? 0)
+            + (origin.map { $0.encodedLength + 4 } ?? 0)
     }
 
     func encode(into bytes: inout [UInt8]) {
-        bytes.append((isWanted ? 1 : 0) | (queue == nil ? 0 : 2) | (account.isGlobal ? 0 : 4))
+        let flags: UInt8 = (isWanted ? 1 : 0) | (queue == nil ? 0 : 2) | (account.isGlobal ? 0 : 4)
+        bytes.append(flags | (origin == nil ? 0 : 8))
         bytes.appendBlob(subject)
         if let queue { bytes.appendBlob(queue) }
         if !account.isGlobal { bytes.appendString(account) }
+        guard let origin else { return }
+        origin.encode(into: &bytes)
+        bytes.appendInteger(weight)
     }
 
     static func decode(_ reader: inout ByteReader) throws(CodecError) -> InterestChange {
         let flags = try reader.integer(UInt8.self)
-        guard flags < 8 else { throw .invalid(field: "flags", value: UInt64(flags)) }
-        return InterestChange(
+        guard flags < 16 else { throw .invalid(field: "flags", value: UInt64(flags)) }
+        var change = InterestChange(
             isWanted: flags & 1 != 0,
             subject: try reader.blob(limit: NATSPublish.subjectMax),
             queue: flags & 2 != 0 ? try reader.blob(limit: NATSPublish.subjectMax) : nil,
             in: flags & 4 != 0 ? try AccountName.decode(&reader) : .global
         )
+        guard flags & 8 != 0 else { return change }
+        change.origin = try LeafOrigin(from: &reader)
+        change.weight = try reader.integer(UInt32.self)
+        return change
     }
 
     static func decodeAll(_ reader: inout ByteReader) throws(CodecError) -> [InterestChange] {
@@ -58,8 +71,9 @@ public struct InterestChange: Sendable, Equatable {
 /// A NATS message that is routed to another node's subscribers.
 ///
 ///     byte  size  field
-///     0     1     flags     1 plain, 2 reply, 4 headers, 8 target, 16 hop, 32 account
+///     0     1     flags     1 plain, 2 reply, 4 headers, 8 target, 16 hop, 32 account, 64 origin
 ///     1     4+n   account   length u32, bytes; left out for the global account
+///     …     5+n   origin
 ///     …     4+n   subject    length u32, bytes
 ///     …     4+n   target
 ///     …     4+n   hop
@@ -85,6 +99,8 @@ public struct RoutedMessage {
     public var target: UnsafeRawBufferPointer?
     /// The message's place in its trace, such as `2` or `2.1`; `nil` unless it is traced.
     public var hop: UnsafeRawBufferPointer?
+    /// The cluster from which the message came over a leaf node connection.
+    public var origin: LeafOrigin?
     /// Whether the receiver delivers the message to all its plain subscriptions.
     public var isPlain: Bool
     /// The queue groups in which the receiver delivers the message to one member.
@@ -102,7 +118,7 @@ public struct RoutedMessage {
     public var encodedLength: Int {
         queues.reduce(32) { $0 + 4 + $1.count } + message.subject.count + (target?.count ?? 0)
             + (message.reply?.count ?? 0) + (message.headers?.count ?? 0) + message.payload.count
-            + (hop?.count ?? 0) + account.encodedLength
+            + (hop?.count ?? 0) + account.encodedLength + (origin?.encodedLength ?? 0)
     }
 
     /// Appends the message to a frame's body.
@@ -110,8 +126,11 @@ public struct RoutedMessage {
         let flags: UInt8 =
             (isPlain ? 1 : 0) | (message.reply == nil ? 0 : 2) | (message.headers == nil ? 0 : 4)
         let isGlobal = account.isGlobal
-        bytes.append(flags | (target == nil ? 0 : 8) | (hop == nil ? 0 : 16) | (isGlobal ? 0 : 32))
+        let routing: UInt8 =
+            (target == nil ? 0 : 8) | (hop == nil ? 0 : 16) | (origin == nil ? 0 : 64)
+        bytes.append(flags | routing | (isGlobal ? 0 : 32))
         if !isGlobal { bytes.appendString(account) }
+        origin?.encode(into: &bytes)
         Self.append(message.subject, &bytes)
         if let target { Self.append(target, &bytes) }
         if let hop { Self.append(hop, &bytes) }
@@ -130,8 +149,9 @@ public struct RoutedMessage {
     /// Decodes the next message of a frame's body; the result borrows from that body.
     public static func decode(_ reader: inout ByteReader) throws(CodecError) -> RoutedMessage {
         let flags = try reader.integer(UInt8.self)
-        guard flags < 64 else { throw .invalid(field: "flags", value: UInt64(flags)) }
+        guard flags < 128 else { throw .invalid(field: "flags", value: UInt64(flags)) }
         let account = flags & 32 != 0 ? try AccountName.decode(&reader) : .global
+        let origin = flags & 64 != 0 ? try LeafOrigin(from: &reader) : nil
         let subject = try slice(&reader)
         let target = flags & 8 != 0 ? try slice(&reader) : nil
         let hop = flags & 16 != 0 ? try slice(&reader) : nil
@@ -158,7 +178,7 @@ public struct RoutedMessage {
             isPlain: flags & 1 != 0,
             queues: queues
         )
-        (routed.target, routed.hop) = (target, hop)
+        (routed.target, routed.hop, routed.origin) = (target, hop, origin)
         return routed
     }
 

@@ -46,7 +46,9 @@ package struct AccountOutput {
 
     /// Tells the sender of a request that nothing answers its subject.
     package func sendNoResponders(for request: NATSPublish) {
-        guard let reply = request.reply else { return }
+        guard let reply = request.reply,
+            output.outlet?.isServedElsewhere(request.subject, in: account) != true
+        else { return }
         let headers = Array("NATS/1.0 503\r\nNats-Subject: ".utf8) + request.subject
         send(headers: headers + "\r\n\r\n".utf8, to: Array(reply))
     }

@@ -28,4 +28,6 @@ package protocol MessageOutlet: AnyObject {
     func takeInterestChanges() -> [[UInt8]]?
     /// Tells the other nodes about new subscriptions now, instead of at the end of the turn.
     func flushInterest()
+    /// Whether a server beyond a leaf node connection answers a subject below `$JS.`.
+    func isServedElsewhere(_ subject: UnsafeRawBufferPointer, in account: AccountName) -> Bool
 }

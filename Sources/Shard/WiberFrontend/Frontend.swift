@@ -34,6 +34,8 @@ package final class Frontend {
     package let quotas: ClientQuotas
     package let system: SystemService
     package let routing: SubjectRouting
+    /// `nil` unless the node accepts leaves or is one.
+    package let leaves: LeafService?
     private let nats: NATSFrontend
     private let outlet: NATSOutlet
     private let bridge: AccountBridge
@@ -99,6 +101,8 @@ package final class Frontend {
         )
         routing = SubjectRouting(nats)
         (sessions.adapters.nats, sessions.adapters.text) = (nats, lines)
+        leaves = shard.configuration.leaves.map { [routing] in LeafService($0, routing) }
+        (sessions.adapters.leaf, router.leaves) = (leaves, leaves)
         jetStreamMonitor = JetStreamMonitor(lower)
         monitor = NATSMonitor(lower, sessions, router, announcer, jetStreamMonitor)
         system = SystemService(lower, router, announcer, monitor)
@@ -224,6 +228,7 @@ package final class Frontend {
     package func resumeLeftovers() {
         if outlet.sendPostponed() { consumers.connectionBecameWritable() }
         router.deliverWaiting()
+        leaves?.resume()
         if router.hub.hasStale { shard.work.perform(.cleanup) { router.hub.removeStale() } }
         history.resumeYielded()
         sessions.input.resumeWaiting { session in
@@ -236,6 +241,7 @@ package final class Frontend {
     package var hasLeftovers: Bool {
         router.hub.hasWaiting || router.hub.hasStale || router.hub.hasPostponedOutput
             || !router.postponed.isEmpty || sessions.input.hasWaiting || history.hasYielded
+            || leaves?.hasLeftovers == true
     }
 
     /// The time at which a client that waits for a rate limit can continue.
@@ -264,6 +270,7 @@ package final class Frontend {
     package func endTurn() {
         system.resume()
         resolver.reportFreshness()
+        leaves?.flush()
         nats.flush()
         shedClients()
         sessions.large.admitWaiting { session in
@@ -280,6 +287,7 @@ package final class Frontend {
     /// Checks all clients for timeouts, about once a second.
     package func sweepSessions() {
         gate.sweep()
+        leaves?.advance()
         guard nextSweep <= shard.now else { return }
         nextSweep = shard.now + shard.limits.clients.sweepInterval
         for session in sessions.large.overdue {
@@ -324,11 +332,13 @@ package final class Frontend {
         resolver.reload(policy)
         review.reload(policy)
         quotas.reload()
+        leaves?.reload()
     }
 
     /// Replaces the subject mappings of the global account.
     package func reload(_ mappings: [SubjectMapping]) {
         sessions.spaces.global.mapper.reload(mappings)
+        leaves?.reload()
     }
 
     /// Ends the text subscriptions that a change of a topic's subjects makes forbidden.
@@ -430,7 +440,7 @@ package final class Frontend {
     package var metrics: [Metric] {
         [
             sessions.metrics, router.metrics, subscriptions.metrics, proxy.metrics, history.metrics,
-            bridge.metrics, quotas.metrics, monitor.accounts.metrics,
+            bridge.metrics, quotas.metrics, monitor.accounts.metrics, leaves?.metrics ?? [],
         ].flatMap { $0 }
     }
 }

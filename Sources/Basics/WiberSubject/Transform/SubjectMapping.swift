@@ -54,6 +54,9 @@ public struct SubjectMapping: Equatable, Sendable {
     private var choices: [Choice] = []
     private let dropsRest: Bool
 
+    /// The pattern of the subjects to which the mapping applies.
+    public var sourcePattern: [UInt8] { source.source }
+
     /// Checks a rule.
     public init(_ pattern: String, to destinations: [Destination]) throws(Invalid) {
         source = try Self.transform(pattern, to: nil)

@@ -41,7 +41,7 @@ struct MonitoringRoutes: Sendable {
 
     private func addAccountPages(to router: Router<BasicRequestContext>) {
         page("/gatewayz", router) { _ in .json(try await host.inspect { $0.gatewayzJSON() }) }
-        page("/leafz", router) { _ in .json(try await host.inspect { $0.leafzJSON() }) }
+        page("/leafz", router) { query in .json(try await host.inspect { $0.leafzJSON(query) }) }
         page("/accstatz", router) { query in
             .json(try await host.inspect { $0.accstatzJSON(query) })
         }

@@ -33,6 +33,8 @@ final class AccessReview {
                 continue
             }
             let policy = new.on(session.port)
+            // A leaf without a user has the account of its port.
+            if session.port.isLeaf, identity.user == nil, !policy.isEnabled { continue }
             if let token = identity.user?.token {
                 if !policy.treats(token, as: old) { review(token, of: session, policy, old) }
                 continue
@@ -91,8 +93,13 @@ final class AccessReview {
 
     private func restrict(_ session: Session, to user: User?) {
         guard user != session.identity?.user else { return }
+        let old = session.permit?.permissions
         session.assign(user)
-        if let client = router.hub.clients[session.connection] {
+        if let link = router.hub.clients[session.connection]?.leaf {
+            guard session.permit?.permissions != old else { return }
+            link.problem = "The user's permissions have changed, so the leaf must connect again."
+            router.close(link.client, .clientClosed)
+        } else if let client = router.hub.clients[session.connection] {
             router.removeForbiddenSubscriptions(of: client)
         } else {
             review(session.subscribedTopics, of: session)

@@ -39,6 +39,7 @@ final class AccountSpace {
     func reload() {
         let (account, links) = (shard.accounts[name], shard.accounts.links(of: name))
         hasJetStream = account?.jetStream != nil
+        mapper.serveDomain(hasJetStream)
         importsServices = links.contains { $0.rule.kind == .service }
         importsStreams = links.contains { $0.rule.kind == .stream }
         // The mappings of the global account are outside of `accounts`.
@@ -76,7 +77,7 @@ final class AccountSpace {
     ) -> Bool {
         switch target {
         case .node, .handler: NATSReserved.isPrivate(subject)
-        case .client, .topic, .link: false
+        case .client, .leaf, .topic, .link: false
         }
     }
 

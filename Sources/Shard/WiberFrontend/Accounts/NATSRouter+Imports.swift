@@ -31,7 +31,7 @@ extension NATSRouter {
                         from: sender,
                         storedHops: storedHops
                     ) == true
-                case .link, .client, .node, .topic, nil: false
+                case .link, .client, .leaf, .node, .topic, nil: false
                 }
             if isReceived { hasReceiver = true }
         }

@@ -95,8 +95,10 @@ package final class ClientQuotas {
     }
 
     /// The HTTP API must work in an account that has used up its connections.
+    ///
+    /// A leaf node is not a client.
     private static func isCounted(_ session: Session) -> Bool {
-        session.identity?.origin != .inProcess
+        session.identity?.origin != .inProcess && !session.port.isLeaf
     }
 
     /// `nil` before authentication, and in a cluster without tenants or limits.

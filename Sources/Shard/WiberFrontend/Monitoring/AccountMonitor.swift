@@ -35,6 +35,7 @@ package final class AccountMonitor {
     ///
     /// A request of the HTTP API has none either, because its user may be from another account.
     func account(of session: Session) -> AccountName? {
+        if session.port.isLeaf, session.identity == nil { return session.account }
         guard let identity = session.identity, identity.origin != .inProcess else { return nil }
         return identity.user != nil || !sessions.policy(of: session).isEnabled
             ? session.account : nil
@@ -60,7 +61,7 @@ package final class AccountMonitor {
         for session in sessions.values where wanted ?? session.account == session.account {
             guard let account = account(of: session) else { continue }
             var use = uses[account] ?? AccountUse()
-            use.connections += 1
+            if session.port.isLeaf { use.leaves += 1 } else { use.connections += 1 }
             if let client = router.hub.clients[session.connection] {
                 use.subscriptions += UInt64(client.subscriptions.count)
                 use.addTraffic(of: client)
@@ -77,7 +78,7 @@ package final class AccountMonitor {
         let uses = uses(of: query.account)
         let names = shard.accounts.all.map(\.name).filter { name in
             guard query.account == nil else { return name == query.account }
-            let isUsed = uses[name]?.connections ?? 0 > 0
+            let isUsed = uses[name].map { $0.connections + $0.leaves > 0 } == true
             return (query.accounts.isEmpty || query.accounts.contains(name))
                 && (query.includesUnused || isUsed)
         }
@@ -120,7 +121,7 @@ package final class AccountMonitor {
                 "jetstream_enabled",
                 shard.configuration.jetStream.isEnabled && account.jetStream != nil
             )
-            json.field("leafnode_connections", UInt64(0))
+            json.field("leafnode_connections", use.leaves)
             json.field("client_connections", use.connections)
             json.field("subscriptions", use.subscriptions)
             writeSharing(of: account, into: &json)

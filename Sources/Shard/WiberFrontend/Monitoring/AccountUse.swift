@@ -18,6 +18,8 @@ struct Traffic {
 /// The clients of one account on this node, and their traffic since the node started.
 struct AccountUse {
     var connections: UInt64 = 0
+    /// The leaf node connections, which ``connections`` leaves out.
+    var leaves: UInt64 = 0
     var subscriptions: UInt64 = 0
     var slowConsumers: UInt64 = 0
     /// The messages to the clients.
@@ -38,8 +40,8 @@ struct AccountUse {
         json.field("acc", account.description)
         json.field("name", account.description)
         json.field("conns", connections)
-        json.field("leafnodes", UInt64(0))
-        json.field("total_conns", connections)
+        json.field("leafnodes", leaves)
+        json.field("total_conns", connections + leaves)
         json.field("num_subscriptions", subscriptions)
         sent.write("sent", into: &json)
         received.write("received", into: &json)

@@ -83,7 +83,7 @@ struct ConnectionReport {
     }
 
     /// Splits an address such as `127.0.0.1:4222` or `[::1]:4222` into host and port.
-    private static func parts(of address: String) -> (host: String, port: UInt64) {
+    static func parts(of address: String) -> (host: String, port: UInt64) {
         guard let colon = address.lastIndex(of: ":"),
             let port = UInt64(address[colon...].dropFirst())
         else { return (address, 0) }

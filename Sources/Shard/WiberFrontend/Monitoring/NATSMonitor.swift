@@ -105,7 +105,9 @@ package final class NATSMonitor {
         if let number = query.connection {
             return sessions[ConnectionID(rawValue: number)].map { [report($0)] } ?? []
         }
-        return sessions.values.filter { query.account ?? $0.account == $0.account }.map(report)
+        return sessions.values.filter {
+            query.account ?? $0.account == $0.account && !$0.port.isLeaf
+        }.map(report)
     }
 
     private func report(_ session: Session) -> ConnectionReport {
@@ -252,7 +254,7 @@ package final class NATSMonitor {
             "sent_bytes",
             sessions.counters.clientBytesSent - sessions.counters.proxiedBytesSent
         )
-        let clients = sessions.values.filter { !$0.isProxied }
+        let clients = sessions.values.filter { !$0.isProxied && !$0.port.isLeaf }
         json.field("connections", UInt64(clients.count))
         json.field("slow_consumers", UInt64(clients.count(where: isSlow)))
     }
@@ -317,7 +319,8 @@ package final class NATSMonitor {
         if tls.clients?.requiresCertificate == true { json.field("tls_verify", true) }
         json.field("http_base_path", "")
         if !tags.isEmpty { json.array("tags", tags) { $0.string($1) } }
-        for name in ["gateway", "leaf", "mqtt"] { json.object(name) { _ in } }
+        for name in ["gateway", "mqtt"] { json.object(name) { _ in } }
+        json.object("leaf") { router.leaves?.writeSettings(into: &$0) }
     }
 
     /// The `statsz` object of `$SYS` replies and events.
@@ -332,7 +335,7 @@ package final class NATSMonitor {
             json.field("cores", process.cores)
             json.field("gomaxprocs", process.cores)
             json.field("cpu", thousandths: process.cpuThousandths)
-            json.field("connections", UInt64(sessions.count))
+            json.field("connections", UInt64(clamping: clientCount))
             json.field("total_connections", counters.connectionsOpened)
             json.field(
                 "active_accounts",
@@ -359,11 +362,11 @@ package final class NATSMonitor {
 
     private func writeTraffic(into json: inout JSONWriter) {
         let linkCount = UInt64(peers.count { $0.openLink != nil })
-        json.field("connections", UInt64(sessions.count))
+        json.field("connections", UInt64(clamping: clientCount))
         json.field("total_connections", sessions.counters.connectionsOpened)
         json.field("routes", linkCount)
         json.field("remotes", linkCount)
-        json.field("leafnodes", UInt64(0))
+        json.field("leafnodes", UInt64(router.leaves?.established.count ?? 0))
         json.field("in_msgs", sessions.counters.natsMessagesIn)
         json.field("in_bytes", sessions.counters.natsBytesIn)
         json.field("out_msgs", sessions.counters.natsMessagesOut)
@@ -376,6 +379,9 @@ package final class NATSMonitor {
             for name in ["routes", "gateways", "leafs"] { json.field(name, UInt64(0)) }
         }
     }
+
+    /// The number of connections, without those of other servers.
+    private var clientCount: Int { sessions.count - (router.leaves?.links.count ?? 0) }
 
     /// Whether the client is not reading its output.
     private func isSlow(_ session: Session) -> Bool {
@@ -425,11 +431,18 @@ package final class NATSMonitor {
         }
     }
 
-    /// The JSON of `/leafz`, which is empty because Wiber has no leaf nodes.
-    package func leafzJSON() -> [UInt8] {
-        MonitoringPage.json(shard) { json in
-            json.field("leafnodes", UInt64(0))
-            json.array("leafs", [String]()) { $0.string($1) }
+    /// The JSON of `/leafz`, which lists the connections to leaves and to hubs.
+    package func leafzJSON(_ query: MonitoringQuery) -> [UInt8] {
+        let links =
+            router.leaves?.established.filter { query.account ?? $0.account == $0.account } ?? []
+        var subjectsLeft = query.subscriptions == .none ? nil : MonitoringQuery.rowsMax
+        return MonitoringPage.json(shard) { json in
+            json.field("leafnodes", UInt64(links.count))
+            json.array("leafs", links.dropFirst(query.offset).prefix(MonitoringQuery.rowsMax)) {
+                json,
+                link in
+                json.object { link.service.write(link, subjects: &subjectsLeft, into: &$0) }
+            }
         }
     }
 

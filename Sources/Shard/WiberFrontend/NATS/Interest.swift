@@ -1,4 +1,5 @@
 import WiberBase
+import WiberClientProtocols
 import WiberPeerProtocol
 
 /// A subject of an account, and the queue group if there is one.
@@ -16,6 +17,12 @@ struct Interest: Hashable, Comparable {
         return 352 + 2 * subject.count + (queue.map { 128 + 2 * $0.count } ?? 0) + sid.count
             + 128 * tokens
     }
+
+    /// Whether only the nodes of this cluster use the subject.
+    var isPrivate: Bool { subject.withUnsafeBytes(NATSReserved.isPrivate) }
+
+    /// The subject and the queue group, by which a leaf node connection names its subscription.
+    var key: [UInt8] { queue.map { subject + [0x20] + $0 } ?? subject }
 
     /// The announcement of a new subscription, or of one that has ended, to the other nodes.
     func change(isWanted: Bool) -> InterestChange {

@@ -112,6 +112,11 @@ extension NATSFrontend {
 
     /// Checks the subjects of a publish, and tells the client if they are wrong.
     private func admit(_ publish: NATSPublish, _ client: NATSClient) -> Bool {
+        // Another server has its own rules, which apply before any mapping.
+        guard client.codec == nil else {
+            return !NATSReserved.isPrivate(publish.subject)
+                && !client.space.reserves(publish.subject)
+        }
         if client.options.isPedantic, !Subject.isLiteral(publish.subject) {
             // This is only a warning: the message is still published and acknowledged.
             NATSWriter.error("Invalid Publish Subject", into: &client.output.tail)
@@ -248,7 +253,9 @@ extension NATSFrontend {
     /// Passes a request to the JetStream API, or returns `false` if it addresses no endpoint.
     private func performJetStream(_ publish: NATSPublish, _ client: NATSClient) -> Bool {
         let space = client.space
-        guard let jetStream, router.isOwnRequest(publish.subject, in: space, jetStream) else {
+        guard let jetStream, router.isOwnRequest(publish.subject, in: space, jetStream),
+            !router.isForOtherCluster(publish.subject, from: client)
+        else {
             return false
         }
         guard space.hasJetStream else { return jetStream.refuseDisabled(publish, in: space.name) }

@@ -331,14 +331,16 @@ final class NATSFrontend {
                 shard.now.since(since) > shard.limits.clients.slowReader
             {
                 router.disconnectSlow(client, .writeDeadline)
-            } else if client.ping.next <= shard.now, client.codec == nil {
+            } else if client.ping.next <= shard.now, client.codec == nil || client.leaf != nil {
                 ping(client)
             }
         }
     }
 
     private func pingInterval(of session: Session) -> Instant.Span {
-        shard.limits.clients.pingInterval(on: session.port)
+        let interval = shard.limits.clients.pingInterval(on: session.port)
+        // Many clients depend on a leaf node connection, and its path often fails silently.
+        return session.port.isLeaf ? min(interval, .seconds(20)) : interval
     }
 
     private func ping(_ client: NATSClient) {

@@ -32,6 +32,12 @@ struct NATSHub {
     private var staleBelow = 0
 
     var watch = InterestWatch()
+    /// Follows all subscriptions for the leaf node connections; `nil` if the node can have none.
+    var leafAccounts: LeafAccounts?
+    /// The number of subscriptions that have an origin.
+    private(set) var leafCount = 0
+    /// The leaf node connections that get the message being routed.
+    var markedLeaves: [LeafLink] = []
 
     private let isAlone: Bool
     /// The number of local subscriptions to each plain subject; empty if the node is alone.
@@ -131,7 +137,12 @@ struct NATSHub {
     /// Adds a subscription.
     ///
     /// - Returns: `nil` if the subject is not valid.
-    mutating func add(_ target: NATSSubscription.Target, _ interest: Interest) -> SubscriptionID? {
+    mutating func add(
+        _ target: NATSSubscription.Target,
+        _ interest: Interest,
+        from origin: LeafOrigin? = nil,
+        weight: Int = 1
+    ) -> SubscriptionID? {
         let index = freeIndices.last ?? subscriptions.count
         let id = SubscriptionID(rawValue: UInt64(index))
         let space = spaces[interest.account]
@@ -141,6 +152,8 @@ struct NATSHub {
         var epoch: UInt32 = 0
         if case .node(let peer) = target { epoch = epochs[peer] }
         let subscription = NATSSubscription(target: target, interest: interest, epoch: epoch)
+        (subscription.origin, subscription.weight) = (origin, weight)
+        if origin != nil { leafCount += 1 }
         inserted &+= 1
         watch.record(interest.subject, step: 1, in: space)
         if freeIndices.popLast() == nil {
@@ -152,11 +165,13 @@ struct NATSHub {
         case .client(let client, let sid):
             client.subscriptions[sid] = id
             client.subscriptionBytes += interest.memoryBytes(sid: sid)
-            recordChange(interest, isWanted: true)
-        case .handler: recordChange(interest, isWanted: true)
-        case .node, .link: break
+        case .leaf(let link):
+            link.client.subscriptions[interest.key] = id
+            link.client.subscriptionBytes += interest.memoryBytes(sid: interest.subject)
+        case .node, .link, .handler: break
         case .topic: topicCount += 1
         }
+        record(subscription, change: weight)
         return id
     }
 
@@ -176,11 +191,22 @@ struct NATSHub {
             // The sid of a subscription that has ended may be in use again.
             if client.subscriptions[sid] == id { client.subscriptions[sid] = nil }
             client.subscriptionBytes -= interest.memoryBytes(sid: sid)
-            recordChange(interest, isWanted: false)
-        case .handler: recordChange(interest, isWanted: false)
-        case .node, .link: break
+        case .leaf(let link):
+            let key = interest.key
+            if link.client.subscriptions[key] == id { link.client.subscriptions[key] = nil }
+            link.client.subscriptionBytes -= interest.memoryBytes(sid: interest.subject)
+        case .node, .link, .handler: break
         case .topic: topicCount -= 1
         }
+        if subscription.origin != nil { leafCount -= 1 }
+        record(subscription, change: -subscription.weight)
+    }
+
+    /// Changes the number of subscribers for which a subscription with an origin stands.
+    mutating func setWeight(_ weight: Int, of id: SubscriptionID) {
+        guard let subscription = self[id], subscription.weight != weight else { return }
+        record(subscription, change: weight - subscription.weight)
+        subscription.weight = weight
     }
 
     /// Ends subscriptions of a client at once, and removes them over several turns if necessary.
@@ -231,7 +257,7 @@ struct NATSHub {
             guard let subscription = subscriptions[staleBelow] else { continue }
             let isStale =
                 switch subscription.target {
-                case .client: subscription.hasEnded
+                case .client, .leaf: subscription.hasEnded
                 case .node(let peer): subscription.epoch != epochs[peer]
                 case .topic, .link, .handler: false
                 }
@@ -244,7 +270,7 @@ struct NATSHub {
     /// Draws the worker that gets a message, here or on another node.
     ///
     /// A worker behind a full connection is drawn only if no other is available, and a worker on
-    /// a silent node only after that.
+    /// a silent node only after that. Workers beyond leaf node connections are left out.
     func drawWorker(
         of queue: QueueMatch,
         for subject: UnsafeRawBufferPointer,
@@ -255,6 +281,7 @@ struct NATSHub {
         for minimumReach in Peer.Reach.preferred {
             let id = queue.draw(using: &random) { id in
                 work.charge(steps: 1)
+                guard leafCount == 0 || self[id]?.origin == nil else { return false }
                 return peer(of: id).map { peers[$0].reach >= minimumReach }
                     ?? isReceiver(id, of: subject, from: sender)
             }
@@ -305,11 +332,31 @@ struct NATSHub {
             queue: change.queue,
             account: change.account
         )
-        if !change.isWanted {
+        if let origin = change.origin {
+            let key = RemoteInterest.LeafKey(interest: interest, origin: origin)
+            changeLeaf(key, by: Int(change.weight) * (change.isWanted ? 1 : -1), ofPeer: peer)
+        } else if !change.isWanted {
             if let id = remote[peer].remove(interest) { remove(id) }
         } else if remote[peer].accepts(interest), let id = add(.node(peer), interest) {
             remote[peer].add(id, for: interest)
         }
+    }
+
+    private mutating func changeLeaf(
+        _ key: RemoteInterest.LeafKey,
+        by count: Int,
+        ofPeer peer: PeerIndex
+    ) {
+        guard let id = remote[peer].leaves[key] else {
+            guard count > 0 else { return }
+            let id = add(.node(peer), key.interest, from: key.origin, weight: count)
+            remote[peer].leaves[key] = id
+            return
+        }
+        let weight = min((self[id]?.weight ?? 0) + count, Int(Int32.max))
+        guard weight <= 0 else { return setWeight(weight, of: id) }
+        remote[peer].leaves[key] = nil
+        remove(id)
     }
 
     /// Discards all interest of another node.
@@ -330,10 +377,11 @@ struct NATSHub {
         var wanted: [InterestChange] = []
         for case let subscription? in subscriptions where subscription.isAnnounced {
             let interest = subscription.interest
-            guard interest.queue != nil || listed.insert(interest).inserted else { continue }
-            wanted.append(
-                interest.change(isWanted: true)
-            )
+            guard
+                interest.queue != nil || subscription.origin != nil
+                    || listed.insert(interest).inserted
+            else { continue }
+            wanted.append(subscription.change(by: subscription.weight))
         }
         return wanted
     }
@@ -341,17 +389,18 @@ struct NATSHub {
     /// Whether messages from other nodes wait for the next turn.
     var hasWaiting: Bool { routes.contains { $0.waitingBytes > 0 } }
 
-    private mutating func recordChange(_ interest: Interest, isWanted: Bool) {
-        guard !isAlone else { return }
+    /// Announces that a subscription has gained subscribers, or lost some if `change` is negative.
+    private mutating func record(_ subscription: NATSSubscription, change: Int) {
+        leafAccounts?.record(subscription, change: change)
+        guard !isAlone, subscription.isAnnounced else { return }
+        let (interest, isWanted) = (subscription.interest, change > 0)
         // Other nodes learn of every worker, but only of the first and last plain subscription.
-        if interest.queue == nil {
+        if interest.queue == nil, subscription.origin == nil {
             let before = localCounts[interest] ?? 0
             let after = isWanted ? before + 1 : before - 1
             localCounts[interest] = after == 0 ? nil : after
             guard before == 0 || after == 0 else { return }
         }
-        changes.append(
-            interest.change(isWanted: isWanted)
-        )
+        changes.append(subscription.change(by: change))
     }
 }

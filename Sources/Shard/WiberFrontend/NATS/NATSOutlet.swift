@@ -128,14 +128,25 @@ final class NATSOutlet: MessageOutlet {
 
     func flushInterest() { router.flushChanges() }
 
+    func isServedElsewhere(_ subject: UnsafeRawBufferPointer, in account: AccountName) -> Bool {
+        router.isServedBeyondLeaf(subject, in: sessions.spaces[account])
+    }
+
+    private func reach(of client: NATSClient) -> Reach {
+        guard !client.isClosing else { return .none }
+        let isFull =
+            client.unwritableSince != nil || client.output.count >= Self.clientBytesMax
+            || client.isOutputPostponed || sessions.clientMemory.isExceeded
+        return isFull ? .congested : .open
+    }
+
     private func reach(of id: SubscriptionID, _ subject: [UInt8], in space: AccountSpace) -> Reach {
         switch router.hub[id]?.target {
-        case .client(let client, _):
-            guard !client.isClosing else { return .none }
-            let isFull =
-                client.unwritableSince != nil || client.output.count >= Self.clientBytesMax
-                || client.isOutputPostponed || sessions.clientMemory.isExceeded
-            return isFull ? .congested : .open
+        case .client(let client, _): return reach(of: client)
+        case .leaf(let link):
+            let queue = router.hub[id]?.interest.queue
+            let isAccepted = subject.withUnsafeBytes { link.accepts($0, queue: queue, from: nil) }
+            return isAccepted ? reach(of: link.client) : .none
         case .node(let peerIndex):
             let reach = router.reach(ofPeer: peerIndex)
             let isHeld = router.peers[peerIndex].holds(subject.withUnsafeBytes(FrameFlow.init))

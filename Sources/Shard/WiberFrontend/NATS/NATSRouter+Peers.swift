@@ -100,17 +100,26 @@ extension NATSRouter {
         by target: UnsafeRawBufferPointer?,
         in account: AccountName,
         from sender: NATSClient?,
+        _ origin: LeafOrigin?,
         _ trace: MessageTrace?
     ) -> Bool {
         var hitCongestedLink = false
         for peerIndex in hub.routes.indices where hub.routes[peerIndex].isWanted {
             if let hop = trace?.addHop(to: peers[peerIndex]) {
                 hop.withUnsafeBytes {
-                    send(run[0], by: target, in: account, hop: $0, to: peerIndex, from: sender)
+                    send(
+                        run[0],
+                        by: target,
+                        in: account,
+                        hop: $0,
+                        to: peerIndex,
+                        from: sender,
+                        origin
+                    )
                 }
             } else {
                 for message in run {
-                    send(message, by: target, in: account, to: peerIndex, from: sender)
+                    send(message, by: target, in: account, to: peerIndex, from: sender, origin)
                 }
             }
             hub.routes[peerIndex].isPlain = false
@@ -135,11 +144,12 @@ extension NATSRouter {
         in account: AccountName,
         hop: UnsafeRawBufferPointer? = nil,
         to peerIndex: PeerIndex,
-        from sender: NATSClient?
+        from sender: NATSClient?,
+        _ origin: LeafOrigin?
     ) {
         let isPlain = hub.routes[peerIndex].isPlain
         var routed = RoutedMessage(message: message, in: account, isPlain: isPlain, queues: [])
-        (routed.target, routed.hop) = (target, hop)
+        (routed.target, routed.hop, routed.origin) = (target, hop, origin)
         var length = 0
         for queue in hub.routes[peerIndex].queues {
             if length + queue.count > RoutedMessage.queueBytesMax

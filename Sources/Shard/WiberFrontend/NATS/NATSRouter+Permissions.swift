@@ -104,9 +104,7 @@ extension NATSRouter {
         }
         let matches = client.space.match(subject)
         return !matches.plain.isEmpty && matches.queues.isEmpty
-            && matches.plain.allSatisfy { id in
-                if case .client(let owner, _)? = hub[id]?.target { owner === client } else { false }
-            }
+            && matches.plain.allSatisfy { hub[$0]?.client === client }
     }
 
     /// Whether a subject has the prefix of the client's private inbox `reply`, and no subscriber yet.
@@ -147,7 +145,7 @@ extension NATSRouter {
             switch hub[$0]?.target {
             case .topic: true
             case .link(let link): link.value.rule.kind == .service
-            case .client, .node, .handler, nil: false
+            case .client, .leaf, .node, .handler, nil: false
             }
         }
     }

@@ -25,6 +25,8 @@ package final class NATSRouter {
     unowned var bridge: AccountBridge?
     /// Answers `$SYS` requests; it is set before any event.
     unowned var system: SystemService?
+    /// `nil` unless the node accepts leaves or is one.
+    unowned var leaves: LeafService?
     private let groups: GroupTable
     private let publisher: Publisher
 
@@ -131,12 +133,20 @@ package final class NATSRouter {
         var (routing, isRemote, hasOthers) = (Routing(), false, false)
         var fanOut = fanOut(run[0], by: subject, matches)
         let rest = UnsafeBufferPointer(rebasing: run[1...])
+        // An import takes a message out of the account that its connection joins.
+        let source = sender?.leaf.flatMap { $0.client.space === space ? $0 : nil }
+        let origin = source?.origin
         for id in matches.plain {
             switch hub[id]?.target {
             case .client:
                 if deliver(&fanOut, then: rest, to: id, from: sender, trace) {
                     routing.hasReceiver = true
                 }
+            case .leaf(let link):
+                guard link.accepts(subject, queue: nil, from: origin) else { continue }
+                mark(link, queue: nil)
+                routing.hasReceiver = true
+            case .node where origin != nil && hub[id]?.origin == origin: continue
             case .node(let peerIndex) where peers[peerIndex].openLink == nil:
                 for _ in run { dropRouted(for: peerIndex) }
             case .node(let peerIndex): (hub.routes[peerIndex].isPlain, isRemote) = (true, true)
@@ -145,22 +155,27 @@ package final class NATSRouter {
             case nil: continue
             }
         }
-        for queue in matches.queues {
+        for queue in matches.queues where source?.addressedQueues?.contains(queue.name) != false {
             guard
-                let id = hub.drawWorker(
-                    of: queue,
-                    for: subject,
-                    from: sender,
-                    peers: peers,
-                    using: &shard.random
-                )
+                let id = drawWorker(of: queue, for: subject, from: sender)
+                    ?? drawLeafWorker(of: queue, for: subject, from: origin, mayRoute: true)
             else { continue }
             routing.hasReceiver = true
             if assign(&fanOut, to: id, in: queue, from: sender, trace) { isRemote = true }
         }
+        if !hub.markedLeaves.isEmpty {
+            sendToLeaves(&fanOut, then: rest, from: sender, origin, trace)
+        }
         if isRemote {
             routing.hasReceiver = true
-            routing.hitCongestedLink = send(run, by: target, in: space.name, from: sender, trace)
+            routing.hitCongestedLink = send(
+                run,
+                by: target,
+                in: space.name,
+                from: sender,
+                origin,
+                trace
+            )
         }
         // Links and handlers route messages themselves, so they wait until `hub.routes` is clear.
         guard hasOthers, trace?.isTraceOnly != true else { return routing }
@@ -228,46 +243,48 @@ package final class NATSRouter {
         let subject = routed.target ?? routed.message.subject
         let matches = space.match(subject)
         var fanOut = fanOut(routed.message, by: subject, matches)
+        var hasOthers = false
         if routed.isPlain {
-            var hasOthers = false
             for id in matches.plain where !deliver(&fanOut, to: id, from: nil, trace) {
                 hasOthers = true
-            }
-            if hasOthers, trace?.isTraceOnly != true {
-                _ = pass(routed.message, by: subject, to: matches, in: space, from: nil, false, nil)
+                guard case .leaf(let link)? = hub[id]?.target else { continue }
+                if link.accepts(subject, queue: nil, from: routed.origin) { mark(link, queue: nil) }
             }
         }
         var isRemote = false
         for name in routed.queues {
             guard let queue = matches.queue(named: name) else { continue }
-            var id = queue.draw(using: &shard.random) { hub.isReceiver($0, of: subject, from: nil) }
+            var id =
+                queue.draw(using: &shard.random) { hub.isReceiver($0, of: subject, from: nil) }
+                ?? drawLeafWorker(of: queue, for: subject, from: routed.origin, mayRoute: false)
             // If the last local worker has just left, forward the message to another node. That
             // node learns of the worker's departure first, so it will not send the message back.
             // It would if a worker remains that is only denied this subject.
             if id == nil, !queue.members.contains(where: { hub.isReceiver($0, of: nil, from: nil) })
             {
-                id = hub.drawWorker(
-                    of: queue,
-                    for: subject,
-                    from: nil,
-                    peers: peers,
-                    using: &shard.random
-                )
+                id = drawWorker(of: queue, for: subject, from: nil)
             }
             if let id, assign(&fanOut, to: id, in: queue, from: nil, trace) {
                 isRemote = true
             }
         }
-        guard isRemote else { return }
-        withUnsafePointer(to: routed.message) {
-            _ = send(
-                UnsafeBufferPointer(start: $0, count: 1),
-                by: routed.target,
-                in: space.name,
-                from: nil,
-                trace
-            )
+        if !hub.markedLeaves.isEmpty { sendToLeaves(&fanOut, from: nil, routed.origin, trace) }
+        if isRemote {
+            withUnsafePointer(to: routed.message) {
+                let run = UnsafeBufferPointer(start: $0, count: 1)
+                _ = send(run, by: routed.target, in: space.name, from: nil, routed.origin, trace)
+            }
         }
+        guard hasOthers, trace?.isTraceOnly != true else { return }
+        _ = pass(routed.message, by: subject, to: matches, in: space, from: nil, false, nil)
+    }
+
+    private func drawWorker(
+        of queue: QueueMatch,
+        for subject: UnsafeRawBufferPointer,
+        from sender: NATSClient?
+    ) -> SubscriptionID? {
+        hub.drawWorker(of: queue, for: subject, from: sender, peers: peers, using: &shard.random)
     }
 
     /// Delivers a text-protocol publish to the matching NATS subscribers.
@@ -299,9 +316,7 @@ package final class NATSRouter {
     /// Returns the first of a client's plain subscriptions that matches `subject`.
     func subscription(of client: NATSClient, to subject: UnsafeRawBufferPointer) -> SubscriptionID?
     {
-        client.space.match(subject).plain.first { id in
-            if case .client(let owner, _)? = hub[id]?.target { owner === client } else { false }
-        }
+        client.space.match(subject).plain.first { hub[$0]?.client === client }
     }
 
     /// Delivers to a local worker, or marks the worker's node in `hub.routes` and returns `true`.
@@ -316,7 +331,11 @@ package final class NATSRouter {
             hub.routes[peerIndex].queues.append(queue.name)
             return true
         }
-        _ = deliver(&fanOut, to: id, from: sender, trace)
+        if case .leaf(let link)? = hub[id]?.target {
+            mark(link, queue: queue.name)
+        } else {
+            _ = deliver(&fanOut, to: id, from: sender, trace)
+        }
         return false
     }
 
@@ -385,7 +404,7 @@ package final class NATSRouter {
     ) -> FanOut {
         var fanOut = FanOut(message, by: target)
         guard fanOut.mayShare else { return fanOut }
-        let receivers = matches.plain.count { hub[$0]?.isOfClient == true } + matches.queues.count
+        let receivers = matches.plain.count { hub[$0]?.client != nil } + matches.queues.count
         fanOut.share(among: receivers, budget: shard.work.budget, sessions.clientMemory)
         return fanOut
     }
@@ -400,50 +419,6 @@ package final class NATSRouter {
             shard.emit(.trace(event))
         }
         close(client, client.session.memoryNotice)
-    }
-
-    // MARK: Closing clients
-
-    func close(_ client: NATSClient, _ reason: CloseReason) { close(client, CloseNotice(reason)) }
-
-    /// Sends a client's remaining output and the notice, and closes its connection.
-    func close(_ client: NATSClient, _ notice: CloseNotice) {
-        guard !client.isClosing else { return }
-        let reason = notice.reason
-        if reason == .clientMemory { client.output.removeAll() }
-        if let codec = client.codec {
-            codec.end(notice, into: &client.output.tail)
-        } else if let title = notice.title {
-            NATSWriter.error(title, into: &client.output.tail)
-        }
-        client.isClosing = true
-        client.closeReason = reason
-        shard.trace(
-            .debug,
-            "nats client disconnected",
-            [("client", client.label), ("reason", reason.rawValue)]
-        )
-        removeSubscriptions(client)
-        client.inbox = []
-        client.output.drain(to: client.connection, shard.emit)
-        client.charge(sessions.clientMemory, at: shard.now)
-        shard.emit(.close(client.connection, reason: reason.rawValue))
-    }
-
-    /// Discards a slow consumer's output, and closes its connection.
-    func disconnectSlow(_ client: NATSClient, _ reason: CloseReason) {
-        sessions.counters.countSlowConsumer(in: client.space.name)
-        let metadata = [("client", client.label), ("pending_bytes", "\(client.output.count)")]
-        shard.trace(.warning, "slow consumer disconnected", metadata)
-        client.output.removeAll()
-        close(client, reason)
-    }
-
-    /// Ends all subscriptions of a client.
-    func removeSubscriptions(_ client: NATSClient) {
-        let ids = Array(client.subscriptions.values)
-        client.subscriptions = [:]
-        hub.end(ids)
     }
 
     // MARK: Topics

@@ -1,5 +1,6 @@
 import WiberAuth
 import WiberBase
+import WiberPeerProtocol
 
 /// An entry of the subject table: the interest of a client, a node, a topic or an import.
 ///
@@ -9,6 +10,8 @@ final class NATSSubscription {
     enum Target {
         /// A client of this node, and the `sid` that it chose.
         case client(NATSClient, sid: [UInt8])
+        /// The subscribers beyond a leaf node connection of this node.
+        case leaf(LeafLink)
         /// Another node, by its peer index.
         case node(PeerIndex)
         /// A topic that captures the subject.
@@ -35,10 +38,20 @@ final class NATSSubscription {
     var isOfClient: Bool {
         if case .client = target { true } else { false }
     }
+    /// The connection of this node that gets the messages, which may lead to another server.
+    var client: NATSClient? {
+        switch target {
+        case .client(let client, _): client
+        case .leaf(let link): link.client
+        case .node, .topic, .link, .handler: nil
+        }
+    }
+
     /// Whether the other nodes must send the matching messages to this one.
     var isAnnounced: Bool {
         switch target {
-        case .client, .handler: true
+        case .client: !interest.isPrivate
+        case .leaf, .handler: true
         case .node, .topic, .link: false
         }
     }
@@ -48,6 +61,10 @@ final class NATSSubscription {
     ///
     /// A later epoch makes the subscription stale.
     let epoch: UInt32
+    /// The cluster that has the subscribers, if they are beyond a leaf node connection of any node.
+    var origin: LeafOrigin?
+    /// The number of subscribers, which is 1 without an ``origin``.
+    var weight = 1
     /// The number of deliveries after which the subscription ends; 0 means no limit.
     var max: UInt64 = 0
     var delivered: UInt64 = 0
@@ -58,5 +75,12 @@ final class NATSSubscription {
         self.target = target
         self.interest = interest
         self.epoch = epoch
+    }
+
+    /// The announcement to the other nodes that `count` subscribers have come, or gone if negative.
+    func change(by count: Int) -> InterestChange {
+        var change = interest.change(isWanted: count > 0)
+        (change.origin, change.weight) = (origin, UInt32(clamping: abs(count)))
+        return change
     }
 }

@@ -1,3 +1,4 @@
+import WiberPeerProtocol
 import WiberSubject
 
 /// The subscriptions that stand for the clients of one other node.
@@ -5,11 +6,19 @@ import WiberSubject
 /// A plain subject has one subscription, however many clients want it. A queue group has one for
 /// each worker, so that a uniform draw among its members is fair to all workers.
 struct RemoteInterest {
+    /// The interest of one cluster beyond the node's leaf node connections.
+    struct LeafKey: Hashable {
+        let interest: Interest
+        let origin: LeafOrigin
+    }
+
+    /// The subscriptions with an origin, each of which has a weight instead of several workers.
+    var leaves: [LeafKey: SubscriptionID] = [:]
     private var plain: [Interest: SubscriptionID] = [:]
     private var workers: [Interest: [SubscriptionID]] = [:]
 
     /// The number of distinct subjects and queue groups.
-    var count: Int { plain.count + workers.count }
+    var count: Int { plain.count + workers.count + leaves.count }
 
     /// Whether an announcement of `interest` needs another subscription.
     func accepts(_ interest: Interest) -> Bool { interest.queue != nil || plain[interest] == nil }

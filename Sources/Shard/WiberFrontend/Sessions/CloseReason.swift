@@ -21,6 +21,9 @@ package enum CloseReason: String {
     case connections = "Maximum Connections Exceeded"
     case accountConnections = "Maximum Account Connections Exceeded"
     case subscriptions = "Maximum Subscriptions Exceeded"
+    case wrongPort = "Incorrect Port"
+    case duplicateLeaf = "Duplicate Remote LeafNode Connection"
+    case sameCluster = "Cluster Names Identical"
     case takenOver = "Duplicate Client ID"
     case unavailable = "Storage Unavailable"
 
@@ -28,8 +31,8 @@ package enum CloseReason: String {
     package var webSocketStatus: UInt16 {
         switch self {
         case .clientClosed: 1_000
-        case .stale, .lameDuck, .kicked, .takenOver: 1_001
-        case .parseError, .protocolViolation, .clientProtocol: 1_002
+        case .stale, .lameDuck, .kicked, .takenOver, .duplicateLeaf: 1_001
+        case .parseError, .protocolViolation, .clientProtocol, .wrongPort, .sameCluster: 1_002
         case .pendingBytes, .writeDeadline, .clientMemory, .controlLine, .authentication,
             .authenticationTimeout, .expired, .revoked, .connections, .accountConnections,
             .subscriptions:

@@ -9,7 +9,30 @@ final class PublishMapper {
     private let shard: ShardContext
     @exclusivity(unchecked) private var rules: [SubjectMapping] = []
 
+    /// `$JS.<domain>.API.`; empty unless the account has JetStream and the node has a domain.
+    @exclusivity(unchecked) private var domainPrefix: [UInt8] = []
+
     init(_ shard: ShardContext) { self.shard = shard }
+
+    /// The patterns of the rules.
+    var patterns: [[UInt8]] { rules.map(\.sourcePattern) }
+
+    /// Decides whether the keys and objects of the node's domain are mapped, as on nats-server.
+    func serveDomain(_ hasJetStream: Bool) {
+        let settings = shard.configuration.jetStream
+        let isServed = hasJetStream && settings.isEnabled && !settings.domain.isEmpty
+        domainPrefix = isServed ? Array("$JS.\(settings.domain).API.".utf8) : []
+    }
+
+    /// Returns the `$KV.` or `$OBJ.` subject that follows the prefix of the node's domain.
+    @inline(__always)
+    func withoutDomain(_ subject: UnsafeRawBufferPointer) -> [UInt8]? {
+        guard !domainPrefix.isEmpty, subject.first == UInt8(ascii: "$"),
+            subject.starts(with: domainPrefix)
+        else { return nil }
+        let rest = subject.dropFirst(domainPrefix.count)
+        return rest.starts(with: "$KV.".utf8) || rest.starts(with: "$OBJ.".utf8) ? Array(rest) : nil
+    }
 
     /// Replaces all rules.
     func reload(_ mappings: [SubjectMapping]) {
@@ -19,13 +42,13 @@ final class PublishMapper {
     /// Whether a rule applies to a subject.
     @inline(__always)
     func covers(_ subject: UnsafeRawBufferPointer) -> Bool {
-        !rules.isEmpty && rule(for: subject) != nil
+        !rules.isEmpty && rule(for: subject) != nil || withoutDomain(subject) != nil
     }
 
     /// Decides what becomes of one message; `nil` if no rule applies.
     @inline(__always)
     func map(_ subject: UnsafeRawBufferPointer) -> SubjectMapping.Outcome? {
-        rules.isEmpty ? nil : apply(to: subject)
+        (rules.isEmpty ? nil : apply(to: subject)) ?? withoutDomain(subject).map { .changed($0) }
     }
 
     /// The subjects under which publishes to `subject` can be delivered.

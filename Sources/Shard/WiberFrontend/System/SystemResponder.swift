@@ -68,7 +68,7 @@ final class SystemResponder {
         case .subsz: return .data(monitor.subszJSON(try query()))
         case .routez: return .data(monitor.routezJSON())
         case .gatewayz: return .data(monitor.gatewayzJSON())
-        case .leafz: return .data(monitor.leafzJSON())
+        case .leafz: return .data(monitor.leafzJSON(try query()))
         case .raftz: return .data(raft.json(of: try query().account, group: options["group"]))
         case .accountStatistics: return .data(monitor.accounts.accstatzJSON(try query()))
         case .accountz:

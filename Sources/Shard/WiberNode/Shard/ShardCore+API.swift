@@ -139,7 +139,7 @@ extension ShardCore {
     public func gatewayzJSON() -> [UInt8] { frontend.monitor.gatewayzJSON() }
 
     /// The JSON of `/leafz`.
-    public func leafzJSON() -> [UInt8] { frontend.monitor.leafzJSON() }
+    public func leafzJSON(_ query: MonitoringQuery) -> [UInt8] { frontend.monitor.leafzJSON(query) }
 
     /// The `statsz` object of `$SYS` replies and events.
     public func statszJSON(_ process: ProcessFacts) -> [UInt8] {

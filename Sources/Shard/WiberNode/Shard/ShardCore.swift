@@ -144,8 +144,11 @@ public final class ShardCore {
         case .peerAccepted(let connection, let address):
             transport.links.accept(connection, from: address)
         case .dialed(let connection): transport.links.connected(connection)
-        case .hubDialed(let connection, _): shard.emit(.close(connection, reason: "no such remote"))
-        case .dialFailed(let connection, let reason): transport.links.dialFailed(connection, reason)
+        case .hubDialed(let connection, let greeting): frontend.leaves?.dialed(connection, greeting)
+        case .dialFailed(let connection, let reason):
+            if frontend.leaves?.dialFailed(connection, reason) != true {
+                transport.links.dialFailed(connection, reason)
+            }
         case .discovered(let node):
             if cluster.discovery.record(node) { cluster.membership.nodesChanged() }
         case .foundCluster: cluster.discovery.foundCluster()

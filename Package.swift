@@ -174,6 +174,7 @@ targets += folder(
                 "WiberJetStream", "WiberSubject", "WiberTopic",
             ]
         ),
+        pure("WiberMQTT", ["WiberBase"]),
         library("WiberNATSProtocol", settings: librarySettings),
         tests(
             "WiberPeerProtocolTests",
@@ -280,11 +281,21 @@ targets += folder(
             ]
         ),
         pure(
+            "WiberMQTTService",
+            [
+                "WiberAuth", "WiberBase", "WiberBroker", "WiberClientProtocols", "WiberCluster",
+                "WiberConsumer", "WiberFrontend", "WiberJSON",
+                "WiberJetStream", "WiberJetStreamService", "WiberMQTT", "WiberMeta", "WiberReplica",
+                "WiberShardContext", "WiberSubject", "WiberTopic",
+            ]
+        ),
+        pure(
             "WiberNode",
             [
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker", "WiberClientProtocols",
                 "WiberCluster", "WiberConsumer", "WiberDedup", "WiberDelivery", "WiberFrontend",
-                "WiberJSON", "WiberJetStreamService", "WiberLog", "WiberMeta", "WiberPeerProtocol",
+                "WiberJSON", "WiberJetStreamService", "WiberLog", "WiberMQTTService", "WiberMeta",
+                "WiberPeerProtocol",
                 "WiberRaft", "WiberRepair", "WiberReplica", "WiberShardContext", "WiberStorage",
                 "WiberTime", "WiberTopic", "WiberTransport",
             ]

@@ -6,7 +6,7 @@ struct ByteNameTests {
     static let targets = [
         "WiberBase", "WiberSubject", "WiberAuth", "WiberTopic", "WiberMeta", "WiberBackup",
         "WiberConsumer", "WiberJetStream", "WiberCluster", "WiberBroker", "WiberDelivery",
-        "WiberJetStreamService", "WiberFrontend", "WiberSnapshot",
+        "WiberJetStreamService", "WiberFrontend", "WiberSnapshot", "WiberMQTT", "WiberMQTTService",
     ]
 
     /// The files whose strings are ASCII: node IDs, tags, hosts, file names and constants.

@@ -33,6 +33,7 @@ struct PureTargetTests {
             "WiberClientProtocols",
             ["WiberAuth", "WiberBase", "WiberJSON", "WiberPeerProtocol", "WiberTime"]
         ),
+        PureTarget("WiberMQTT", ["WiberBase"]),
         PureTarget("WiberConsumer", ["WiberBase", "WiberTime", "WiberSubject"]),
         PureTarget(
             "WiberJetStream",
@@ -63,7 +64,7 @@ struct PureTargetTests {
     static let foundations: Set<String> = [
         "WiberBase", "WiberTime", "WiberRaft", "WiberLog", "WiberSubject", "WiberTopic",
         "WiberMeta", "WiberBackup", "WiberJSON", "WiberPeerProtocol", "WiberClientProtocols",
-        "WiberConsumer", "WiberJetStream", "WiberAuth", "WiberDedup", "WiberSnapshot",
+        "WiberConsumer", "WiberJetStream", "WiberAuth", "WiberDedup", "WiberSnapshot", "WiberMQTT",
     ]
 
     /// The layers of a shard, from the bottom up.
@@ -72,7 +73,7 @@ struct PureTargetTests {
     static let shardLayers = [
         "WiberShardContext", "WiberStorage", "WiberTransport", "WiberReplica", "WiberRepair",
         "WiberCluster", "WiberBroker", "WiberDelivery", "WiberJetStreamService", "WiberFrontend",
-        "WiberNode",
+        "WiberMQTTService", "WiberNode",
     ]
 
     static let targets =

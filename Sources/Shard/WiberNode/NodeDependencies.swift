@@ -4,6 +4,7 @@ import WiberDelivery
 import WiberFrontend
 import WiberJetStreamService
 import WiberLog
+import WiberMQTTService
 import WiberRepair
 import WiberReplica
 import WiberShardContext
@@ -24,6 +25,7 @@ struct NodeDependencies {
     let copies: CopyService
     let jetStream: JetStreamService
     let frontend: Frontend
+    let mqtt: MQTTService?
 
     /// A measurement of every budget, from the components that enforce them.
     var budgetUses: [BudgetUse] {

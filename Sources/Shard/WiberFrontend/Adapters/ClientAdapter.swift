@@ -65,5 +65,5 @@ extension RoutedAdapter {
         routing.nats.close(session, notice)
     }
 
-    package func closed(_ session: Session) { routing.nats.closed(session) }
+    package func closed(_ session: Session) { routing.detach(session) }
 }

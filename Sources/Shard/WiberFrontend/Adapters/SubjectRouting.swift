@@ -28,6 +28,9 @@ package final class SubjectRouting {
         client.codec = makeCodec(RoutedClient(client, nats))
     }
 
+    /// Removes the client of a connection that has ended.
+    package func detach(_ session: Session) { nats.closed(session) }
+
     /// Applies an account's mappings to the subject of a publish; `nil` if they drop the message.
     package func map(_ subject: [UInt8], in account: AccountName) -> [UInt8]? {
         switch subject.withUnsafeBytes({ router.hub.spaces[account].mapper.map($0) }) {

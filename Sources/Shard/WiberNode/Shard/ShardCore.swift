@@ -7,6 +7,7 @@ import WiberDelivery
 import WiberFrontend
 import WiberJetStreamService
 public import WiberLog
+import WiberMQTTService
 import WiberRepair
 import WiberReplica
 public import WiberShardContext
@@ -35,6 +36,7 @@ public final class ShardCore {
     let copies: CopyService
     let jetStream: JetStreamService
     let frontend: Frontend
+    let mqtt: MQTTService?
     let applier: MetaApplier
     let shutdown: Shutdown
     let topics: TopicComponents
@@ -102,6 +104,7 @@ public final class ShardCore {
             jetStream,
             seed: seed
         )
+        mqtt = MQTTService(shard, replicas, cluster, broker, jetStream, frontend)
         let lower = NodeDependencies(
             shard: shard,
             storage: storage,
@@ -114,7 +117,8 @@ public final class ShardCore {
             consumers: consumers,
             copies: copies,
             jetStream: jetStream,
-            frontend: frontend
+            frontend: frontend,
+            mqtt: mqtt
         )
         applier = MetaApplier(lower)
         shutdown = Shutdown(lower)
@@ -231,6 +235,7 @@ public final class ShardCore {
             }
             shard.work.perform(.deliveries) { consumers.run() }
             broker.internalPublisher.flush()
+            if let mqtt { shard.work.perform(.clients) { mqtt.run() } }
             shard.work.perform(.clients) { frontend.flushSessions() }
         }
         consumers.endTurn()
@@ -253,7 +258,12 @@ public final class ShardCore {
         }
         let network = min(transport.detector.nextHeartbeat, transport.links.nextDial)
         return min(
-            min(network, shard.nextSweep, consumers.nextDeadline),
+            min(
+                network,
+                shard.nextSweep,
+                consumers.nextDeadline,
+                mqtt?.nextDeadline ?? .distantFuture
+            ),
             min(replicas.consensus.nextDeadline, storage.log.closingBatchAt, frontend.nextDeadline)
         )
     }
@@ -285,5 +295,6 @@ public final class ShardCore {
 
     private var hasUnfinishedTurn: Bool {
         replicas.groups.hasDirty || transport.clients.hasTouched || consumers.hasWork
+            || mqtt?.hasWork == true
     }
 }

@@ -8,6 +8,7 @@ import WiberFrontend
 import WiberJSON
 import WiberJetStreamService
 import WiberLog
+import WiberMQTTService
 import WiberMeta
 import WiberPeerProtocol
 import WiberRaft
@@ -203,6 +204,7 @@ final class NodeStatus {
             repair.metrics, replicas.metrics,
             transport.metrics, storage.metrics, turns.metrics,
             shard.budgets.metrics(of: lower.budgetUses), shard.tenancy.metrics,
+            lower.mqtt?.metrics ?? [],
         ]
         return layers.flatMap { $0 } + topicMetrics() + healthMetrics()
     }

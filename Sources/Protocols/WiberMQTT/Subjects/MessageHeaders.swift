@@ -1,0 +1,185 @@
+import WiberBase
+
+/// The parts of an MQTT message that travel in the headers of a NATS message.
+///
+///     Nmqtt-Pub              the QoS, as on nats-server
+///     Mqtt-Retain            the sequence of the retained copy, if the retain flag is set
+///     Mqtt-Stored            a checksum that is valid only where a stored copy reaches the subscribers
+///     Mqtt-Origin            the publisher's session, if it has a subscription with No Local
+///     Mqtt-Expires           the end of the message's lifetime, in Unix milliseconds
+///     Mqtt-Payload-Format    0 or 1
+///     Content-Type, Mqtt-Response-Topic, Mqtt-Correlation-Data    percent-encoded
+///     Mqtt-User-Property     `=`, the percent-encoded name, a space, and the percent-encoded value
+///
+/// Any other header is a user property. Only a user property that cannot be a header, or whose name
+/// a server would act on, takes the last form.
+public struct MessageHeaders: Equatable, Sendable {
+    /// The QoS of the publish, which is 0 for a message from a NATS client.
+    public var qos = QoS.atMostOnce
+    /// The sequence of the retained copy, or 0 if it is not known; `nil` without the retain flag.
+    public var retainedSequence: UInt64?
+    /// The checksum for `Mqtt-Stored`.
+    public var storedTag: UInt64?
+    /// The ID of the publisher's session.
+    public var origin: UInt64?
+    /// The end of the message's lifetime, in Unix milliseconds.
+    public var expiresAt: UInt64?
+    /// The properties, of which the expiry interval is not used.
+    public var properties = MessageProperties()
+
+    private typealias Text = Slice<UnsafeRawBufferPointer>
+
+    /// Creates the headers of a message with QoS 0 and no properties.
+    public init() {}
+
+    /// Reads a header block, and ignores the values that MQTT cannot carry.
+    ///
+    /// Without `wantsProperties`, ``properties`` stays empty. In the reply to a direct get, which
+    /// `isStored`, the headers that the server has added are no user properties.
+    public init(_ block: UnsafeRawBufferPointer?, wantsProperties: Bool, isStored: Bool = false) {
+        guard let block else { return }
+        var start = 0
+        while let end = ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: block, from: start) {
+            let line = block[start..<end]
+            defer { start = end + 1 }
+            guard start > 0, let colon = line.firstIndex(of: UInt8(ascii: ":")), colon > start
+            else { continue }
+            var value = line[(colon + 1)...].drop { $0 <= 0x20 }
+            while value.last.map({ $0 <= 0x20 }) == true { value.removeLast() }
+            let name = line[..<colon]
+            guard !readOwn(name, value), wantsProperties, !readProperty(name, value) else {
+                continue
+            }
+            if !isStored || !Self.isReserved(name) { add(Array(name), Array(value)) }
+        }
+    }
+
+    private mutating func readOwn(_ name: Text, _ value: Text) -> Bool {
+        if Self.equals(name, "Nmqtt-Pub") {
+            qos = Self.number(value).flatMap { QoS(rawValue: UInt8(clamping: $0)) } ?? .atMostOnce
+        } else if Self.equals(name, "Mqtt-Stored") {
+            storedTag = Self.number(value)
+        } else if Self.equals(name, "Mqtt-Retain") {
+            retainedSequence = Self.number(value) ?? 0
+        } else if Self.equals(name, "Mqtt-Origin") {
+            origin = Self.number(value)
+        } else if Self.equals(name, "Mqtt-Expires") {
+            expiresAt = Self.number(value)
+        } else if Self.equals(name, "Nmqtt-RFlags") {
+            // A retained message that came from nats-server has the flags of its PUBLISH.
+            let flags = UInt8(String(decoding: value.prefix(3), as: UTF8.self), radix: 16) ?? 0
+            qos = QoS(rawValue: flags >> 1 & 3) ?? .atMostOnce
+        } else {
+            return false
+        }
+        return true
+    }
+
+    private mutating func readProperty(_ name: Text, _ value: Text) -> Bool {
+        func text() -> [UInt8]? {
+            let bytes = PercentEncoding.decode(value)
+            return bytes.withUnsafeBytes(FieldReader.isText) ? bytes : nil
+        }
+        if Self.equals(name, "Mqtt-Payload-Format") {
+            properties.isText = Self.number(value) == 1
+        } else if Self.equals(name, "Content-Type") {
+            properties.contentType = text()
+        } else if Self.equals(name, "Mqtt-Response-Topic") {
+            properties.responseTopic = text().flatMap {
+                $0.isEmpty || $0.contains(where: TopicMapping.isWildcard) ? nil : $0
+            }
+        } else if Self.equals(name, "Mqtt-Correlation-Data") {
+            let bytes = PercentEncoding.decode(value)
+            properties.correlationData = bytes.count <= UInt16.max ? bytes : nil
+        } else if Self.equals(name, "Mqtt-User-Property") {
+            // The first character only keeps an empty name from being trimmed away.
+            let own = value.dropFirst().prefix { $0 != 0x20 }
+            add(
+                PercentEncoding.decode(own),
+                PercentEncoding.decode(value[own.endIndex...].dropFirst())
+            )
+        } else {
+            return false
+        }
+        return true
+    }
+
+    private mutating func add(_ name: [UInt8], _ value: [UInt8]) {
+        guard name.withUnsafeBytes(FieldReader.isText), value.withUnsafeBytes(FieldReader.isText)
+        else { return }
+        properties.user.append(MessageProperties.UserProperty(name, value))
+    }
+
+    /// Returns the header block, with a `Nats-TTL` of `timeToLive` seconds if that is given.
+    public func block(timeToLive: UInt64? = nil) -> [UInt8] {
+        var block: [UInt8] = []
+        block.reserveCapacity(64)
+        func add(_ name: StaticString, _ number: UInt64?) {
+            guard let number else { return }
+            block.appendLiteral(name)
+            block.appendDecimal(number)
+        }
+        func add(_ name: StaticString, _ bytes: [UInt8]?) {
+            guard let bytes else { return }
+            block.appendLiteral(name)
+            PercentEncoding.append(bytes, to: &block)
+        }
+        add("NATS/1.0\r\nNmqtt-Pub: ", UInt64(qos.rawValue))
+        add("\r\nMqtt-Stored: ", storedTag)
+        add("\r\nMqtt-Retain: ", retainedSequence)
+        add("\r\nMqtt-Origin: ", origin)
+        add("\r\nMqtt-Expires: ", expiresAt)
+        add("\r\nNats-TTL: ", timeToLive)
+        add("\r\nMqtt-Payload-Format: ", properties.isText.map { $0 ? UInt64(1) : 0 })
+        add("\r\nContent-Type: ", properties.contentType)
+        add("\r\nMqtt-Response-Topic: ", properties.responseTopic)
+        add("\r\nMqtt-Correlation-Data: ", properties.correlationData)
+        for property in properties.user { Self.append(property, to: &block) }
+        block.appendLiteral("\r\n\r\n")
+        return block
+    }
+
+    private static func append(_ property: MessageProperties.UserProperty, to block: inout [UInt8])
+    {
+        let (name, value) = (property.name, property.value)
+        let isHeader =
+            !name.isEmpty
+            && name.allSatisfy {
+                $0 > 0x20 && $0 < 0x7f && !#""(),/:;<=>?@[\]{}"#.utf8.contains($0)
+            }
+            && value.allSatisfy { $0 >= 0x20 && $0 != 0x7f } && value.first != 0x20
+            && value.last != 0x20
+            && !name.withUnsafeBytes { isReserved($0[...]) || equals($0[...], "Content-Type") }
+        guard !isHeader else {
+            block += "\r\n".utf8 + name + ": ".utf8 + value
+            return
+        }
+        block.appendLiteral("\r\nMqtt-User-Property: =")
+        PercentEncoding.append(name, keepsSpaces: false, to: &block)
+        block.append(0x20)
+        PercentEncoding.append(value, to: &block)
+    }
+
+    /// Whether a server gives a header a meaning; a publisher may only choose its message ID.
+    private static func isReserved(_ name: Text) -> Bool {
+        let lower = name.prefix(6).map { $0 | 0x20 }
+        return ["nats-", "nmqtt-", "mqtt-", "wiber-"].contains { lower.starts(with: $0.utf8) }
+            && !equals(name, "Nats-Msg-Id")
+    }
+
+    private static func equals(_ name: Text, _ word: StaticString) -> Bool {
+        name.count == word.utf8CodeUnitCount
+            && name.elementsEqual(UnsafeBufferPointer(start: word.utf8Start, count: name.count))
+    }
+
+    private static func number(_ text: Text) -> UInt64? {
+        var number: UInt64 = 0
+        for byte in text {
+            let (shifted, isOver) = number.multipliedReportingOverflow(by: 10)
+            let (sum, isAlsoOver) = shifted.addingReportingOverflow(UInt64(byte &- 0x30))
+            guard byte &- 0x30 < 10, !isOver, !isAlsoOver else { return nil }
+            number = sum
+        }
+        return text.isEmpty ? nil : number
+    }
+}

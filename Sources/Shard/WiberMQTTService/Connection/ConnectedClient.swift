@@ -1,0 +1,168 @@
+import WiberAuth
+import WiberBase
+import WiberFrontend
+import WiberMQTT
+import WiberShardContext
+import WiberSubject
+
+/// A client whose CONNECT was accepted, with the rules that its publishes and deliveries share.
+final class ConnectedClient {
+    /// The most topic aliases that the node assigns on one connection.
+    private static let aliasMax = 64
+
+    let client: RoutedClient
+    let space: MQTTSpace
+    let writer: PacketWriter
+    let lease: SessionLease
+    /// Closes the connection with an error.
+    var fail: (MQTTError) -> Void = { _ in }
+    /// Tells the connection that input which was waiting may continue.
+    var didFinishWork: () -> Void = {}
+    private(set) var aliasBytes = 0
+
+    private let aliasLimit: Int
+    private var aliases: [[UInt8]: UInt16] = [:]
+
+    init(_ client: RoutedClient, _ connect: Connect, _ lease: SessionLease) {
+        self.client = client
+        self.lease = lease
+        space = lease.space
+        writer = PacketWriter(for: connect)
+        aliasLimit = min(Int(connect.aliasMax), Self.aliasMax)
+    }
+
+    /// Calls `completion` once the changes of the record would survive a failure.
+    ///
+    /// That is at once for a session that ends with its connection, and never if the lease is lost.
+    func saveProgress(_ completion: @escaping () -> Void) {
+        guard lease.record.isPersistent else { return completion() }
+        lease.save { if $0 { completion() } }
+    }
+
+    // MARK: Publishes
+
+    func admit(_ publish: Publish) throws(MQTTError) -> [UInt8] {
+        try Self.admit(publish, from: client)
+    }
+
+    /// Returns the subject of a publish or a will, if the client may send it.
+    static func admit(_ publish: Publish, from client: RoutedClient) throws(MQTTError) -> [UInt8] {
+        guard let subject = TopicMapping.subject(of: publish.topic),
+            subject.withUnsafeBytes(Subject.isLiteral)
+        else {
+            throw MQTTError(
+                .invalidTopicName,
+                "A topic name has at most \(TopicMapping.subjectLengthMax) bytes."
+            )
+        }
+        guard !MQTTTopic.isOwn(subject), subject.withUnsafeBytes(client.admitPublish) else {
+            throw MQTTError(
+                .notAuthorized,
+                "This user may not publish to \(String(decoding: subject.prefix(200), as: UTF8.self))."
+            )
+        }
+        // Encoding can make a byte three times as long.
+        if publish.properties.byteCount > NATSHeaders.lengthMax / 4 {
+            var headers = MessageHeaders()
+            headers.properties = publish.properties
+            guard headers.block().count <= NATSHeaders.lengthMax - 256 else {
+                throw MQTTError(
+                    .implementationSpecific,
+                    "The properties of a message have at most 64 KiB as headers."
+                )
+            }
+        }
+        guard
+            publish.properties.isText != true || publish.payload.withUnsafeBytes(UTF8Check.isValid)
+        else {
+            throw MQTTError(
+                .invalidPayloadFormat,
+                "The payload is not UTF-8, although its format indicator says so."
+            )
+        }
+        return subject
+    }
+
+    // MARK: Deliveries
+
+    /// Whether No Local keeps a message from a subscription.
+    func skips(_ headers: MessageHeaders, for subscription: Subscription) -> Bool {
+        subscription.request.isNoLocal && headers.origin == lease.record.id
+    }
+
+    /// Returns the PUBLISH for a message without its payload; `nil` if the client must not get it.
+    ///
+    /// Permissions are checked for each message, because they may have changed since it was stored.
+    func publish(
+        on subject: UnsafeRawBufferPointer,
+        _ headers: MessageHeaders,
+        for subscriptions: [Subscription]
+    ) -> Publish? {
+        if let permissions = client.permissions {
+            space.context.shard.work.charge(
+                steps: permissions.subscribe.deny.count + (permissions.subscribe.allow?.count ?? 0)
+            )
+            let queue = subscriptions.first?.filter.share
+            guard permissions.maySubscribe(to: subject, queue: queue),
+                !permissions.denies(subject, queue: queue)
+            else { return nil }
+        }
+        guard let topic = TopicMapping.topic(of: subject) else { return nil }
+        var publish = Publish(topic: topic)
+        publish.properties = headers.properties
+        for subscription in subscriptions {
+            let request = subscription.request
+            publish.qos = max(publish.qos, min(headers.qos, request.qos))
+            if request.keepsRetainFlag, headers.retainedSequence != nil {
+                publish.isRetained = true
+            }
+            if request.identifier > 0 { publish.subscriptionIDs.append(request.identifier) }
+        }
+        return publish
+    }
+
+    /// Writes a stored message, or returns `false` if it is too large for the client.
+    func send(_ publish: Publish, expiresAt: UInt64?) -> Bool {
+        var isWritten = false
+        client.write { output in
+            isWritten = writeHead(
+                publish,
+                payloadLength: publish.payload.count,
+                expiresAt: expiresAt,
+                into: &output
+            )
+            if isWritten { output += publish.payload }
+        }
+        if isWritten { client.didWriteMessage(bytes: publish.payload.count) }
+        return isWritten
+    }
+
+    /// Writes a message up to its payload, or returns `false` if it is too large for the client.
+    func writeHead(
+        _ message: Publish,
+        payloadLength: Int,
+        expiresAt: UInt64?,
+        into output: inout [UInt8]
+    ) -> Bool {
+        var publish = message
+        publish.properties.expiry = expiresAt.map { end in
+            let left = end - min(end, space.context.time)
+            return UInt32(clamping: left / 1_000 + (left % 1_000 > 0 ? 1 : 0))
+        }
+        let known = aliasLimit > 0 ? aliases[message.topic] : nil
+        if let known {
+            (publish.alias, publish.topic) = (known, [])
+        } else if aliases.count < aliasLimit {
+            publish.alias = UInt16(aliases.count + 1)
+        }
+        guard writer.publishHead(publish, payloadLength: payloadLength, into: &output) else {
+            return false
+        }
+        if known == nil, publish.alias > 0 {
+            aliases[message.topic] = publish.alias
+            aliasBytes += 64 + message.topic.count
+        }
+        space.context.counters.deliveries += 1
+        return true
+    }
+}

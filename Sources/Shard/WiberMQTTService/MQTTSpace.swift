@@ -1,0 +1,46 @@
+import WiberBase
+import WiberCluster
+import WiberMeta
+import WiberShardContext
+
+/// The part of the service that belongs to one account.
+final class MQTTSpace {
+    let account: AccountName
+    let context: MQTTContext
+    let inbox: ReplyInbox
+    let store: MQTTStore
+    let consumers: SessionConsumers
+    let leases = LeaseTable()
+    private(set) lazy var monitor = SessionMonitor(self)
+
+    private var tagSeed: UInt32?
+
+    init(_ account: AccountName, _ context: MQTTContext) {
+        self.account = account
+        self.context = context
+        inbox = ReplyInbox(account, context)
+        store = MQTTStore(inbox)
+        consumers = SessionConsumers(store)
+        inbox.evict = { [unowned leases] number, completion in
+            guard let lease = leases[number] else { return completion() }
+            lease.evict(then: completion)
+        }
+    }
+
+    /// The checksum that marks a core message whose stored copy reaches this account's sessions.
+    ///
+    /// It stops being valid when the message moves to another subject, account or cluster.
+    func storedTag(for subject: UnsafeRawBufferPointer) -> UInt64 {
+        if tagSeed == nil, let cluster = context.meta.state.clusterID {
+            tagSeed = CRC32C.checksum(
+                Array("\(context.shard.fingerprint(of: cluster)) \(account)".utf8)
+            )
+        }
+        return UInt64(CRC32C.checksum(subject, from: tagSeed ?? 0))
+    }
+
+    func sweep() {
+        inbox.sweep()
+        if !context.shard.isStopping { monitor.sweep() }
+    }
+}

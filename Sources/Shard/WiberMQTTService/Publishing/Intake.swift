@@ -1,0 +1,207 @@
+import WiberBase
+import WiberFrontend
+import WiberMQTT
+import WiberShardContext
+
+/// Takes the publishes of one connection, and acknowledges them in order once they are stored.
+///
+/// A publish with QoS 2 gets its message ID, and a persistent session stores that ID, before the
+/// message itself is stored. Any node then recognizes the publish when the client repeats it.
+final class Intake {
+    /// The highest topic alias that a client may use.
+    static let aliasMax: UInt16 = 128
+    /// The limits on the publishes that wait for the next burst.
+    private static let waitingMax = (count: 1_024, bytes: 1 << 20)
+
+    private let peer: ConnectedClient
+    private var waiting: [IncomingMessage] = []
+    private var waitingBytes = 0
+    /// The size of the burst in progress; `nil` if there is none, and none is about to start.
+    private var burstBytes: Int?
+    /// The publishes with QoS 1 that have no PUBACK yet.
+    private var unacknowledgedCount = 0
+    /// The PUBREL packets that have no PUBCOMP yet.
+    private var releaseCount = 0
+    private var aliases: [UInt16: [UInt8]] = [:]
+    private var aliasBytes = 0
+
+    init(_ peer: ConnectedClient) { self.peer = peer }
+
+    var isIdle: Bool { burstBytes == nil }
+    var isFull: Bool {
+        waiting.count >= Self.waitingMax.count || waitingBytes >= Self.waitingMax.bytes
+            || peer.client.isThrottled(holding: publishBytes)
+    }
+    var hasManyReleases: Bool { releaseCount >= Self.waitingMax.count }
+    var publishBytes: Int { waitingBytes + (burstBytes ?? 0) }
+    /// The memory for topic aliases and unreleased publishes, in bytes.
+    var stateBytes: Int { aliasBytes + 32 * peer.lease.record.incoming.count }
+
+    // MARK: Packets
+
+    /// Queues a publish; `hasNoLocal` tells whether a subscription of the session must skip it.
+    func accept(_ packet: Publish, hasNoLocal: Bool) throws(MQTTError) {
+        let (context, record) = (peer.space.context, peer.lease.record.id)
+        var publish = packet
+        try resolveAlias(of: &publish)
+        try checkLimits(of: publish)
+        peer.client.didReceive(bytes: publish.payload.count)
+        context.counters.publishes += 1
+        let earlier =
+            publish.qos == .exactlyOnce ? peer.lease.record.incoming[publish.packetID] : nil
+        let number =
+            earlier?.number ?? (publish.qos > .atMostOnce ? context.shard.random.next() : 0)
+        let subject = Result { () throws(MQTTError) in try peer.admit(publish) }
+        let message = IncomingMessage(
+            publish,
+            to: try? subject.get(),
+            session: record,
+            number: number,
+            in: peer.space
+        )
+        if hasNoLocal { message.headers.origin = record }
+        if earlier?.isStored == true {
+            message.subject = nil
+        } else if let error = subject.failure {
+            message.failure = error
+        } else if let subject = message.subject {
+            if publish.properties.responseTopic != nil {
+                message.hasReplySubject = message.withCoreMessage(
+                    on: subject,
+                    headers: [],
+                    peer.client.admitsReply
+                )
+            }
+            if earlier != nil {
+                message.isRouted = true
+                message.capture = subject.withUnsafeBytes {
+                    context.routing.topic(capturing: $0, in: peer.space.account)
+                }
+            }
+        }
+        if publish.qos == .atLeastOnce { unacknowledgedCount += 1 }
+        if publish.qos == .exactlyOnce, earlier == nil, message.failure == nil {
+            peer.lease.record.incoming[publish.packetID] = SessionRecord.Incoming(number: number)
+        }
+        waiting.append(message)
+        waitingBytes += message.byteCount
+        guard isIdle else { return }
+        burstBytes = 0
+        context.steps.add(for: peer.space.account) { self.startBurst() }
+    }
+
+    private func resolveAlias(of publish: inout Publish) throws(MQTTError) {
+        guard publish.alias > 0 else { return }
+        guard publish.alias <= Self.aliasMax else {
+            throw MQTTError(.invalidTopicAlias, "The highest topic alias is \(Self.aliasMax).")
+        }
+        guard publish.topic.isEmpty else {
+            aliasBytes +=
+                publish.topic.count
+                - (aliases.updateValue(publish.topic, forKey: publish.alias)?.count ?? -64)
+            return
+        }
+        guard let topic = aliases[publish.alias] else {
+            throw MQTTError(
+                .protocolError,
+                "The topic alias \(publish.alias) has not been set on this connection."
+            )
+        }
+        publish.topic = topic
+    }
+
+    private func checkLimits(of publish: Publish) throws(MQTTError) {
+        let settings = peer.space.context.settings
+        guard publish.payload.count <= peer.client.payloadMax else {
+            throw MQTTError(
+                .packetTooLarge,
+                "The payload exceeds max_payload (\(peer.client.payloadMax) bytes)."
+            )
+        }
+        guard publish.qos < .exactlyOnce || !settings.rejectsQoS2Publish else {
+            throw MQTTError(.unsupportedQoS, "This server does not accept QoS 2. Use QoS 1.")
+        }
+        let incoming = peer.lease.record.incoming
+        guard peer.writer.version == .v5, publish.qos > .atMostOnce,
+            incoming[publish.packetID] == nil,
+            unacknowledgedCount + incoming.count >= settings.inFlightMax
+        else { return }
+        throw MQTTError(
+            .receiveMaximumExceeded,
+            "At most \(settings.inFlightMax) publishes may be unacknowledged."
+        )
+    }
+
+    /// Handles PUBREL, after which the client may use the packet identifier for another message.
+    func release(_ packetID: UInt16) {
+        let isKnown = peer.lease.record.incoming.removeValue(forKey: packetID) != nil
+        releaseCount += 1
+        peer.saveProgress { [self] in
+            releaseCount -= 1
+            let error = isKnown ? nil : MQTTError(.packetIDNotFound, "")
+            peer.client.write {
+                peer.writer.acknowledge(.completed, packetID, error: error, into: &$0)
+            }
+            peer.client.resume()
+        }
+    }
+
+    // MARK: Bursts
+
+    private func startBurst() {
+        let messages = waiting
+        (burstBytes, waiting, waitingBytes) = (waitingBytes, [], 0)
+        peer.client.resume()
+        let burst = PublishBurst(messages, in: peer.space, from: peer.client) {
+            self.finish(messages)
+        }
+        guard peer.lease.record.isPersistent,
+            messages.contains(where: { $0.publish.qos == .exactlyOnce })
+        else {
+            return burst.start()
+        }
+        peer.lease.save { [self] isSaved in
+            if isSaved { burst.start() } else { finish([]) }
+        }
+    }
+
+    private func finish(_ messages: [IncomingMessage]) {
+        for message in messages { answer(message) }
+        guard waiting.isEmpty else { return startBurst() }
+        burstBytes = nil
+        peer.didFinishWork()
+    }
+
+    private func answer(_ message: IncomingMessage) {
+        let (publish, context) = (message.publish, peer.space.context)
+        if publish.qos == .atLeastOnce { unacknowledgedCount -= 1 }
+        let isListed =
+            publish.qos == .exactlyOnce
+            && peer.lease.record.incoming[publish.packetID]?.number == message.number
+        if let error = message.failure {
+            context.counters.refusedPublishes += 1
+            // Before version 5, only the end of the connection can withhold an acknowledgement.
+            if publish.qos > .atMostOnce, peer.writer.version != .v5 || error.reason == .serverBusy
+            {
+                return peer.fail(error)
+            }
+            if error.reason != .notAuthorized {
+                context.warn(
+                    "MQTT publish refused",
+                    [("client", peer.client.label), ("reason", error.text)]
+                )
+            }
+            if isListed {
+                peer.lease.record.incoming[publish.packetID] = nil
+                peer.saveProgress {}
+            }
+        } else if isListed {
+            peer.lease.record.incoming[publish.packetID]?.isStored = true
+        }
+        guard publish.qos > .atMostOnce else { return }
+        let kind: AcknowledgementKind = publish.qos == .atLeastOnce ? .acknowledged : .received
+        peer.client.write {
+            peer.writer.acknowledge(kind, publish.packetID, error: message.failure, into: &$0)
+        }
+    }
+}

@@ -1,0 +1,229 @@
+import WiberBase
+import WiberMQTT
+
+/// The state of a session, as the topic for sessions stores it.
+///
+/// The encoding has a version byte, and then the fields in the order of ``encode()``. Integers are
+/// little-endian, and lists and bytes follow their 32-bit count.
+struct SessionRecord {
+    /// The only lease that may change the record.
+    struct Holder: Equatable {
+        let node: UInt64
+        let lease: UInt64
+    }
+
+    /// The message to publish after the connection has ended.
+    struct Will {
+        var publish: Publish
+        /// In seconds.
+        var delay: UInt32
+        /// Makes the message ID, so that two nodes that publish the will store it once.
+        var number: UInt64
+    }
+
+    /// A publish with QoS 2 that the client has not released.
+    struct Incoming {
+        /// Makes the message ID.
+        let number: UInt64
+        var isStored = false
+    }
+
+    /// A delivery that the client has not completed.
+    struct Outgoing {
+        let packetID: UInt16
+        let sequence: UInt64
+        let qos: QoS
+        /// Whether the client has answered with PUBREC, so that only PUBREL may be repeated.
+        let isReceived: Bool
+    }
+
+    private static let version: UInt8 = 1
+
+    /// A random number, which differs from that of an earlier session with the same client ID.
+    var id: UInt64 = 0
+    /// `nil` unless a connection uses the session, or a node is cleaning it up.
+    var holder: Holder?
+    /// The end of the last connection, in Unix milliseconds; `nil` while it is open.
+    var endedAt: UInt64?
+    /// The time for which the session outlives its connection, in seconds; the maximum is forever.
+    var expiry: UInt32 = 0
+    var will: Will?
+    var clientID: [UInt8] = []
+    /// Whether the session may have a consumer of its own.
+    var hasConsumer = false
+    /// The topic for messages, to which the sequences refer.
+    var topic = GroupID.zero
+    /// Each message up to this sequence is either done, or listed in ``outgoing``.
+    var sentThrough: UInt64 = 0
+    var outgoing: [Outgoing] = []
+    var incoming: [UInt16: Incoming] = [:]
+    /// The subscriptions, by the text of their filter.
+    var subscriptions: [[UInt8]: Subscription] = [:]
+
+    /// Whether the session outlives its connection, so that its progress must be stored.
+    var isPersistent: Bool { expiry > 0 }
+
+    /// The end of the session, in Unix milliseconds.
+    var expiresAt: UInt64 { expiry == .max ? .max : afterEnd(expiry) }
+
+    /// The time at which the will is due, in Unix milliseconds.
+    var willTime: UInt64 { will.map { min(afterEnd($0.delay), expiresAt) } ?? .max }
+
+    /// The earliest time at which a node must act on the session, in Unix milliseconds.
+    var dueTime: UInt64 { min(willTime, expiresAt) }
+
+    /// A delay of 0 must be over on every node, whose clocks differ a little.
+    private func afterEnd(_ seconds: UInt32) -> UInt64 {
+        endedAt.map { seconds == 0 ? 0 : min($0, .max / 2) + 1_000 * UInt64(seconds) } ?? .max
+    }
+
+    var sortedSubscriptions: [Subscription] {
+        subscriptions.values.sorted {
+            $0.request.filter.lexicographicallyPrecedes($1.request.filter)
+        }
+    }
+
+    /// Whether anything outside the record must be cleaned up when the session ends.
+    var ownsConsumers: Bool { hasConsumer || subscriptions.values.contains { $0.share != nil } }
+
+    // MARK: Encoding
+
+    /// Encodes the record; one that is not persistent keeps only what its cleanup needs.
+    func encode() -> [UInt8] {
+        var bytes = [Self.version]
+        for number in [id, holder?.node ?? 0, holder?.lease ?? 0, endedAt ?? 0] {
+            bytes.appendInteger(number)
+        }
+        bytes.appendInteger(expiry)
+        bytes.append(will == nil ? 0 : 1)
+        if let will { Self.encode(will, into: &bytes) }
+        bytes.appendBlob(clientID)
+        bytes.append(hasConsumer ? 1 : 0)
+        bytes.appendInteger(topic.rawValue)
+        bytes.appendInteger(sentThrough)
+        bytes.appendInteger(UInt32(outgoing.count))
+        for delivery in outgoing {
+            bytes.appendInteger(delivery.packetID)
+            bytes.appendInteger(delivery.sequence)
+            bytes.append(delivery.qos.rawValue | (delivery.isReceived ? 4 : 0))
+        }
+        let publishes = isPersistent ? incoming.sorted { $0.key < $1.key } : []
+        bytes.appendInteger(UInt32(publishes.count))
+        for (packetID, publish) in publishes {
+            bytes.appendInteger(packetID)
+            bytes.appendInteger(publish.number)
+            bytes.append(publish.isStored ? 1 : 0)
+        }
+        let kept = sortedSubscriptions.filter { isPersistent || $0.share != nil }
+        bytes.appendInteger(UInt32(kept.count))
+        for subscription in kept { Self.encode(subscription, into: &bytes) }
+        return bytes
+    }
+
+    private static func encode(_ will: Will, into bytes: inout [UInt8]) {
+        var headers = MessageHeaders()
+        (headers.qos, headers.properties) = (will.publish.qos, will.publish.properties)
+        headers.retainedSequence = will.publish.isRetained ? 0 : nil
+        // The lifetime of a will starts only when it is published.
+headers.expiresAt = will.publish.properties.expiry.map { UInt64($0) }  
+        for part in [will.publish.topic, headers.block(), will.publish.payload] {
+            bytes.appendBlob(part)
+        }
+        bytes.appendInteger(will.delay)
+        bytes.appendInteger(will.number)
+    }
+
+    private static func encode(_ subscription: Subscription, into bytes: inout [UInt8]) {
+        let request = subscription.request
+        bytes.appendBlob(request.filter)
+        let flags = [request.isNoLocal, request.keepsRetainFlag, subscription.owesRetained]
+        bytes.append(flags.reduce(request.qos.rawValue) { $0 << 1 | ($1 ? 1 : 0) })
+        bytes.appendInteger(request.identifier)
+        bytes.appendInteger(subscription.since)
+        subscription.share?.encode(into: &bytes)
+    }
+
+    // MARK: Decoding
+
+    /// Decodes a record; `nil` if the payload is empty or invalid.
+    ///
+    /// With `onlyTimes`, it stops after the fields that ``dueTime`` and ``holder`` need.
+    static func decode(_ payload: [UInt8], onlyTimes: Bool = false) -> SessionRecord? {
+        payload.withUnsafeBytes { bytes in
+            var (reader, record) = (ByteReader(bytes), SessionRecord())
+            do {
+                try record.readTimes(&reader)
+                if !onlyTimes { try record.readRest(&reader) }
+                return record
+            } catch {
+                return nil
+            }
+        }
+    }
+
+    private mutating func readTimes(_ reader: inout ByteReader) throws(CodecError) {
+        let version: UInt8 = try reader.integer()
+        guard version == Self.version else {
+            throw .invalid(field: "version", value: UInt64(version))
+        }
+        id = try reader.integer()
+        let found = Holder(node: try reader.integer(), lease: try reader.integer())
+        holder = found.lease == 0 ? nil : found
+        let end: UInt64 = try reader.integer()
+        endedAt = end == 0 ? nil : end
+        expiry = try reader.integer()
+        guard try reader.integer(UInt8.self) == 1 else { return }
+        var publish = Publish(topic: try reader.blob())
+        let headers = try reader.blob().withUnsafeBytes {
+            MessageHeaders($0, wantsProperties: true)
+        }
+        (publish.qos, publish.properties) = (headers.qos, headers.properties)
+        publish.isRetained = headers.retainedSequence != nil
+        publish.properties.expiry = headers.expiresAt.map { UInt32(clamping: $0) }
+        publish.payload = try reader.blob()
+        will = Will(publish: publish, delay: try reader.integer(), number: try reader.integer())
+    }
+
+    private mutating func readRest(_ reader: inout ByteReader) throws(CodecError) {
+        clientID = try reader.blob()
+        hasConsumer = try reader.integer(UInt8.self) == 1
+        topic = try reader.identifier()
+        sentThrough = try reader.integer()
+        for _ in 0..<(try reader.integer(UInt32.self)) {
+            let (packetID, sequence, flags): (UInt16, UInt64, UInt8) = (
+                try reader.integer(), try reader.integer(), try reader.integer()
+            )
+            let qos: QoS = flags & 2 == 0 ? .atLeastOnce : .exactlyOnce
+            outgoing.append(
+                Outgoing(
+                    packetID: packetID,
+                    sequence: sequence,
+                    qos: qos,
+                    isReceived: flags & 4 != 0
+                )
+            )
+        }
+        for _ in 0..<(try reader.integer(UInt32.self)) {
+            let (packetID, number, flag): (UInt16, UInt64, UInt8) = (
+                try reader.integer(), try reader.integer(), try reader.integer()
+            )
+            incoming[packetID] = Incoming(number: number, isStored: flag == 1)
+        }
+        for _ in 0..<(try reader.integer(UInt32.self)) {
+            var request = SubscriptionRequest(filter: try reader.blob())
+            let flags: UInt8 = try reader.integer()
+            guard let filter = try? TopicFilter(request.filter), let qos = QoS(rawValue: flags >> 3)
+            else {
+                throw .invalid(field: "subscription", value: UInt64(flags))
+            }
+            (request.qos, request.isNoLocal, request.keepsRetainFlag) = (
+                qos, flags & 4 != 0, flags & 2 != 0
+            )
+            request.identifier = try reader.integer(UInt32.self) & 0x0FFF_FFFF
+            let subscription = Subscription(request, filter)
+            (subscription.owesRetained, subscription.since) = (flags & 1 != 0, try reader.integer())
+            if filter.share != nil { subscription.share = try UniqueID.decode(&reader) }
+            subscriptions[request.filter] = subscription
+        }
+    }
+}

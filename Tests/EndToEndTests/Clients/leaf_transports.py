@@ -130,7 +130,7 @@ def connect_with_jwt(hub_binary, leaf_binary):
     operator, account = Key("operator"), Key("account")
     settings = f"operator: {operator.issue('operator', operator.public)}\nresolver: MEMORY\n"
     jwt = operator.account(account, limits={"leaf": -1})
-    settings += f"resolver_preload {{ {account.public}: {jwt} }}"
+    settings += f"resolver_preload {{ {account.public}: {jwt} }}\nauthorization {{ timeout: 60 }}"
     hub = start_hub(hub_binary, "authorization { timeout: 60 }", settings)
     write_credentials(account.user({"allowed_connection_types": ["STANDARD"]}))
     leaf = start_leaf(leaf_binary, remote(hub, "nats://{leaf}", 'credentials: "leaf.creds"'))
@@ -180,6 +180,25 @@ def check_failures():
     leaf = start_leaf(WIBER, *[remote(hub, url, keys) for hub, url, keys, _ in cases])
     for *_, reason in cases:
         leaf.await_log(reason)
+
+
+def check_full_hub():
+    hub = start_hub(WIBER, f"tls {{ {OWN} }}", "max_connections: 1")
+    client = Client(hub).ready()
+    for binary in [REFERENCE, WIBER]:
+        leaf = start_leaf(binary, remote(hub, "nats://{leaf}", f"tls {{ {TRUST} }}"))
+        leaf.await_log("maximum connections exceeded")
+    assert not client.has_message()
+
+
+def check_advertised():
+    """The certificate is for 127.0.0.1, which also covers an address that the hub advertises."""
+    second = start_hub(REFERENCE, f"tls {{ {OWN} }}", host="127.0.0.2")
+    first = start_hub(REFERENCE, f'tls {{ {OWN} }}\nadvertise: "127.0.0.2:{second.leaf}"')
+    leaf = start_leaf(WIBER, remote(first, "tls://{leaf}", f"tls {{ {TRUST} }}"))
+    exchange(Client(leaf).ready(), Client(first).ready())
+    first.stop()
+    exchange(Client(leaf).ready(), Client(second).ready())
 
 
 def upgrade(server, path, headers):

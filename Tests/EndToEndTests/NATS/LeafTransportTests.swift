@@ -4,7 +4,7 @@ import Testing
 extension EndToEnd {
     @Suite("TLS, WebSocket and credentials between a leaf node and its hub")
     struct LeafTransportTests {
-        @Test(arguments: ["wiber_hub", "wiber_leaf", "failures", "paths"])
+        @Test(arguments: ["wiber_hub", "wiber_leaf", "failures", "paths", "full_hub", "advertised"])
         func `a check of the script passes`(check: String) throws {
             let command = try Command.run(
                 TLSFixture.python("leaf_transports.py") + [check],

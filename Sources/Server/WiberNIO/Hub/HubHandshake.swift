@@ -23,6 +23,19 @@ final class HubHandshake: ChannelInboundHandler {
         let url: LeafSettings.URL
         let files: DispatchQueue
 
+        /// The name that the hub's certificate must have.
+        ///
+        /// An IP address that the hub has advertised stands for the host of the first URL.
+        var name: String {
+            let isListed = remote.urls.contains { $0.address == url.address }
+            let stands = !isListed && Self.isAddress(url.address.host)
+            return (stands ? remote.urls.first ?? url : url).address.host
+        }
+
+        static func isAddress(_ host: String) -> Bool {
+            (try? SocketAddress(ipAddress: host, port: 0)) != nil
+        }
+
         var requiresTLS: Bool { url.requiresTLS || remote.tls != nil }
     }
 
@@ -169,7 +182,7 @@ final class HubHandshake: ChannelInboundHandler {
 
     private func startTLS() {
         enter(.preparingTLS, for: Self.stepTime, "the TLS handshake timed out")
-        let (tls, name) = (target.remote.tls ?? LeafSettings.RemoteTLS(), target.url.address.host)
+        let (tls, name) = (target.remote.tls ?? LeafSettings.RemoteTLS(), target.name)
         offLoop {
             try HubCredentials.context(
                 identity: tls.certificateFile.map {
@@ -180,7 +193,7 @@ final class HubHandshake: ChannelInboundHandler {
             )
         } then: { [self] sslContext in
             // The name in a handshake must not be an IP address (RFC 6066 §3).
-            let isAddress = (try? SocketAddress(ipAddress: name, port: 0)) != nil
+            let isAddress = Target.isAddress(name)
             let handler = try NIOSSLClientHandler(
                 context: sslContext,
                 serverHostname: isAddress ? nil : name
@@ -192,12 +205,16 @@ final class HubHandshake: ChannelInboundHandler {
 
     /// Checks the name in the hub's certificate, before any data is sent or accepted.
     private func checkHub() {
-        let name = target.url.address.host
+        let names = [target.name, target.url.address.host]
         guard
             target.remote.tls?.skipsVerification == true
-                || ssl?.peerCertificate.map({ TLSContexts.certificate($0, covers: name) }) == true
+                || ssl?.peerCertificate.map({ own in
+                    names.contains { TLSContexts.certificate(own, covers: $0) }
+                }) == true
         else {
-            return fail("TLS: the hub's certificate is not for \(name). Use a name that it has")
+            return fail(
+                "TLS: the hub's certificate is not for \(target.name). Use a name that it has"
+            )
         }
         if info == nil { awaitInfo() } else { sign() }
     }

@@ -173,8 +173,8 @@ final class WebSocketHandler: ChannelDuplexHandler {
                 requiresMask: handshake.requiresMask
             )
             owner?.identified(.webSocket(cookies: handshake.cookies, port: handshake.port))
-            // The refusal at the connection limit was written for a NATS client.
-            if owner == nil, handshake.port.isMQTT { writer?.emptyWaitingOutput() }
+            // Only a refusal at the connection limit can wait, and it is meant for NATS clients.
+            if handshake.port.isMQTT { writer?.emptyWaitingOutput() }
             writer?.open(with: response, compresses: handshake.compresses)
         }
     }

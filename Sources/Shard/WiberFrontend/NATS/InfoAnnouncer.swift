@@ -68,7 +68,16 @@ package final class InfoAnnouncer {
         // The form of a refusal depends on the version of MQTT, which is not known yet.
         guard !port.isMQTT else { return [] }
         var bytes: [UInt8] = []
-        info(ConnectionID(rawValue: 0), "", on: port).write(into: &bytes)
+        let own = info(ConnectionID(rawValue: 0), "", on: port)
+        if port == .leaf {
+            // Without an ID and URLs, a leaf would report that it has dialed the wrong port.
+            var greeting = LeafGreeting()
+            (greeting.serverID, greeting.serverName) = (own.serverID, own.serverName)
+            (greeting.clientID, greeting.announcesAnswer) = (1, true)
+            greeting.writeInfo(with: own, into: &bytes)
+        } else {
+            own.write(into: &bytes)
+        }
         return bytes + Array("-ERR 'maximum connections exceeded'\r\n".utf8)
     }
 

@@ -90,7 +90,7 @@ extension OptionBlock {
             noCompression
         ),
         .ignored("ws_no_masking websocket_no_masking", "Wiber always masks its frames."),
-        .ignored("ignore_discovered_servers", "Wiber connects only to the listed URLs."),
+        .ignored("ignore_discovered_servers", "Set `no_advertise` on the hub instead."),
         .ignored(
             "jetstream_cluster_migrate js_cluster_migrate",
             "Leaders do not move when the hub is unreachable."

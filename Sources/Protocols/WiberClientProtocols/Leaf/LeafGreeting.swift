@@ -22,6 +22,8 @@ public struct LeafGreeting: Equatable, Sendable {
     public var hasHeaders = false
     /// Whether the sender has JetStream.
     public var hasJetStream = false
+    /// The `max_payload` of the sender, in bytes; 0 in the CONNECT of nats-server, which omits it.
+    public var payloadMax = 0
 
     // MARK: INFO
 
@@ -29,8 +31,7 @@ public struct LeafGreeting: Equatable, Sendable {
     public var clientID: UInt64 = 0
     /// The `host:port` of the leaf node port of each server in the cluster.
     public var urls: [String] = []
-    /// The `max_payload` of the sender, in bytes; 0 if it is unknown.
-    public var payloadMax = 0
+
     /// Whether a second INFO follows CONNECT (`info_on_connect`).
     public var announcesAnswer = false
     /// Whether this INFO is the answer to CONNECT (`connect_info`).
@@ -151,7 +152,7 @@ public struct LeafGreeting: Equatable, Sendable {
                 if port.requiresCertificate { json.field("tls_verify", true) }
             }
             json.field("api_lvl", extra.apiLevel)
-            json.field("max_payload", UInt64(clamping: payloadMax))
+
             json.field("client_id", clientID)
             json.array("leafnode_urls", urls) { $0.string($1) }
             json.field("info_on_connect", announcesAnswer)
@@ -188,6 +189,7 @@ public struct LeafGreeting: Equatable, Sendable {
             json.field("server_id", serverID)
             json.field("version", version)
             json.field("headers", hasHeaders)
+            json.field("max_payload", UInt64(clamping: payloadMax))
             if hasJetStream { json.field("jetstream", true) }
             for (name, text) in [
                 ("cluster", cluster), ("domain", domain), ("remote_account", account),

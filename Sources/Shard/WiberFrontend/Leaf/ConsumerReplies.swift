@@ -45,7 +45,7 @@ struct ConsumerReplies {
     }
 
     mutating func endPeriod(_ router: NATSRouter) {
-        for id in previous.values.sorted(by: >) { router.hub.remove(id) }
+        router.hub.end(Array(previous.values))
         (previous, current, last) = (current, [:], [])
     }
 }

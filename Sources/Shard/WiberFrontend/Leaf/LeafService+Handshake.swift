@@ -80,6 +80,7 @@ extension LeafService {
         (own.serverID, own.serverName) = (shard.serverID, shard.configuration.serverName)
         (own.cluster, own.account) = (clusterName, account?.description ?? "")
         (own.hasHeaders, own.domain) = (true, shard.configuration.jetStream.domain)
+        own.payloadMax = shard.limits.clients.payloadBytes
         own.hasJetStream = account.map(hasJetStream) ?? shard.configuration.jetStream.isEnabled
         return own
     }
@@ -200,7 +201,9 @@ extension LeafService {
             link.remote?.waitsLong = true
             let text = "Both clusters are named \(own.cluster). Rename one."
             link.fail(.sameCluster, "remote leafnode has same cluster name", text)
-        } else if isSystem, !own.domain.isEmpty, peer.domain == own.domain {
+        } else if isSystem, shard.configuration.jetStream.isEnabled, !own.domain.isEmpty,
+            peer.domain == own.domain
+        {
             refuseExtension(link)
         }
         guard !link.client.isClosing else { return false }
@@ -212,7 +215,13 @@ extension LeafService {
         link.origin = LeafOrigin(name: isSpoke ? "\(name) \(peer.account)" : name, isHub: isSpoke)
         link.isIsolated = settings.isolatesLeaves
         link.rules.separate(own, from: peer, isSpoke: isSpoke)
-        if isSystem { link.rules.blockReplication() }
+        guard isSystem else { return true }
+        link.rules.blockReplication()
+        shard.trace(
+            .info,
+            "the system account is connected, but JetStream stays separate",
+            link.facts
+        )
         return true
     }
 

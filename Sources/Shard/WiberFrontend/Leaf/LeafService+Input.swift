@@ -26,7 +26,8 @@ extension LeafService {
         {
             return reportLoop(link)
         }
-        if weight > 0, link.account == shard.accounts.system, subject.starts(with: "$NRG.".utf8),
+        if weight > 0, !link.isSpoke, link.account == shard.accounts.system,
+            subject.starts(with: "$NRG.".utf8),
             link.peer.domain == shard.configuration.jetStream.domain
         {
             return refuseExtension(link)

@@ -73,7 +73,7 @@ extension LeafService {
         ]
         shard.trace(
             .warning,
-            "message dropped: it exceeds the hub's max_payload",
+            "message dropped: it exceeds the max_payload of a leaf node or hub",
             link.facts + facts
         )
     }

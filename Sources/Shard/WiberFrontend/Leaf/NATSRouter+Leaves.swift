@@ -80,6 +80,8 @@ extension NATSRouter {
     }
 
     /// Draws a worker beyond a leaf node connection, in proportion to the announced weights.
+    ///
+    /// Connections of other nodes count if `mayRoute`, and those of a silent node come last.
     func drawLeafWorker(
         of queue: QueueMatch,
         for subject: UnsafeRawBufferPointer,
@@ -87,22 +89,25 @@ extension NATSRouter {
         mayRoute: Bool
     ) -> SubscriptionID? {
         guard hub.leafCount > 0 else { return nil }
-        shard.work.charge(steps: queue.members.count)
-        var (drawn, total) = (SubscriptionID?.none, 0)
-        for id in queue.members {
-            guard let member = hub[id], member.origin != nil, member.origin != origin else {
-                continue
+        for minimumReach in Peer.Reach.preferred {
+            shard.work.charge(steps: queue.members.count)
+            var (drawn, total) = (SubscriptionID?.none, 0)
+            for id in queue.members {
+                guard let member = hub[id], member.origin != nil, member.origin != origin else {
+                    continue
+                }
+                if case .leaf(let link) = member.target {
+                    guard link.accepts(subject, queue: queue.name, from: origin) else { continue }
+                } else {
+                    guard mayRoute, let peer = hub.peer(of: id), peers[peer].reach >= minimumReach
+                    else { continue }
+                }
+                total += member.weight
+                if Int.random(in: 0..<total, using: &shard.random) < member.weight { drawn = id }
             }
-            if case .leaf(let link) = member.target {
-                guard link.accepts(subject, queue: queue.name, from: origin) else { continue }
-            } else {
-                guard mayRoute, let peer = hub.peer(of: id), peers[peer].reach >= .congested
-                else { continue }
-            }
-            total += member.weight
-            if Int.random(in: 0..<total, using: &shard.random) < member.weight { drawn = id }
+            if let drawn { return drawn }
         }
-        return drawn
+        return nil
     }
 
     // MARK: JetStream

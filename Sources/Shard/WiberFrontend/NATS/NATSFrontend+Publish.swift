@@ -113,7 +113,7 @@ extension NATSFrontend {
     /// Checks the subjects of a publish, and tells the client if they are wrong.
     private func admit(_ publish: NATSPublish, _ client: NATSClient) -> Bool {
         // Another server has its own rules, which apply before any mapping.
-        guard client.codec == nil else {
+        guard client.leaf == nil else {
             return !NATSReserved.isPrivate(publish.subject)
                 && !client.space.reserves(publish.subject)
         }

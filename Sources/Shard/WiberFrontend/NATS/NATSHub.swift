@@ -209,7 +209,7 @@ struct NATSHub {
         subscription.weight = weight
     }
 
-    /// Ends subscriptions of a client at once, and removes them over several turns if necessary.
+    /// Ends subscriptions of a client or a handler at once, and removes them over several turns if necessary.
     mutating func end(_ ids: [SubscriptionID]) {
         var left = ids
         if left.count <= work.budget / Self.changeCost {
@@ -257,9 +257,9 @@ struct NATSHub {
             guard let subscription = subscriptions[staleBelow] else { continue }
             let isStale =
                 switch subscription.target {
-                case .client, .leaf: subscription.hasEnded
+                case .client, .leaf, .handler: subscription.hasEnded
                 case .node(let peer): subscription.epoch != epochs[peer]
-                case .topic, .link, .handler: false
+                case .topic, .link: false
                 }
             if isStale { remove(SubscriptionID(rawValue: UInt64(staleBelow))) }
         }

@@ -13,9 +13,12 @@ extension NATSRouter {
         guard
             NATSReserved.isSubject(destination)
                 || client.session.permit?.permissions.mayPublish(to: destination) == false
+                || client.leaf?.rules.permitsIncoming(destination) == false
         else { return true }
         let subject = String(decoding: destination, as: UTF8.self)
         sessions.accessLog.denied(client.session, "publish \(subject)")
+        // Another server would take the error for its own, and close the connection.
+        guard client.codec == nil else { return false }
         NATSWriter.violation(publishTo: destination, into: &client.output.tail)
         return false
     }

@@ -222,7 +222,7 @@ final class AccountProbe {
     }
 
     /// Adds the sizes and the line endings to an operation.
-    private static func operation(_ text: [UInt8]) -> [UInt8] {
+    static func operation(_ text: [UInt8]) -> [UInt8] {
         guard let end = text.firstIndex(of: UInt8(ascii: "\n")) else { return text + "\r\n".utf8 }
         let body = text[(end + 1)...]
         let headersEnd = body.firstRange(of: Array("\r\n\r\n".utf8))?.upperBound ?? body.startIndex

@@ -8,6 +8,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
     case node
     case snapshot
     case accounts
+    case leaf
 
     /// Passes an input to the target's probe, and traps if a property fails.
     package func check(_ bytes: UnsafeRawBufferPointer) {
@@ -20,6 +21,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
         case .node: NodeProbe.check(bytes)
         case .snapshot: SnapshotProbe.check(bytes)
         case .accounts: AccountProbe.check(bytes)
+        case .leaf: LeafProbe.check(bytes)
         }
     }
 }

@@ -13,11 +13,13 @@ final class FuzzedNode {
     /// Gets the bytes that the node writes to a connection.
     var output: (ConnectionID, [UInt8]) -> Void = { _, _ in }
 
+    /// The last connection that the node has opened to a hub.
+    private(set) var hubConnection: ConnectionID?
     private let disk = SimDisk(seed: 1)
     private let access: AccessPolicy
     private var time = ShardTime(now: Instant(nanoseconds: 1 << 30), wall: Timestamp(1 << 60))
 
-    init(access: AccessPolicy = AccessPolicy()) throws(LogError) {
+    init(access: AccessPolicy = AccessPolicy(), leaves: LeafSettings? = nil) throws(LogError) {
         let address = NodeAddress(
             name: "n1",
             host: "n1",
@@ -27,7 +29,7 @@ final class FuzzedNode {
             listen: "n1"
         )
         var configuration = NodeConfiguration(cluster: "fuzz", nodeName: "n1", nodes: [address])
-        configuration.access = access
+        (configuration.access, configuration.leaves) = (access, leaves)
         self.access = access
         let id = UniqueID(high: 1, low: 1)
         var (options, limits) = (LogOptions(), NodeLimits())
@@ -56,8 +58,8 @@ final class FuzzedNode {
         )
     }
 
-    func open(_ connection: ConnectionID) {
-        core.handle(.clientOpened(connection, address: "fuzzer"), at: time)
+    func open(_ connection: ConnectionID, port: ClientPort = .standard) {
+        core.handle(.clientOpened(connection, address: "fuzzer", port: port), at: time)
     }
 
     func send(_ input: [UInt8], on connection: ConnectionID) {
@@ -110,6 +112,12 @@ final class FuzzedNode {
                 return .authenticated(connection, .rejected)
             }
             return .authenticated(connection, .accepted(user))
+        case .dialHub(let connection, _, _):
+            hubConnection = connection
+            let info = Array(
+                #"{"server_name":"hub","client_id":1,"headers":true,"info_on_connect":true}"#.utf8
+            )
+            return .hubDialed(connection, HubGreeting(address: "hub", info: info, login: Login()))
         case .abort, .dial, .setReading, .stopListening,
             .runRecovery, .runArchive, .readRemote, .resolve, .adminDone, .trace, .stopped:
             break

@@ -11,7 +11,7 @@ extension NodeHarness {
     /// Connects a client to a node.
     ///
     /// If the node is down, the client is closed immediately.
-    func connect(to nodeIndex: Int) -> TestClient {
+    func connect(to nodeIndex: Int, port: ClientPort = .standard) -> TestClient {
         let client = TestClient(name: "c\(nextClient())", node: nodeIndex)
         let machine = machines[nodeIndex]
         guard machine.core != nil else {
@@ -25,7 +25,7 @@ extension NodeHarness {
         )
         client.link = link
         add(link)
-        handle(nodeIndex, .clientOpened(connection, address: client.name))
+        handle(nodeIndex, .clientOpened(connection, address: client.name, port: port))
         return client
     }
 

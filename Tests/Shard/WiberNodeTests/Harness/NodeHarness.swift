@@ -35,6 +35,8 @@ final class NodeHarness {
         var cleanup = CleanupSettings()
         /// Whether the nodes have an archive.
         var hasArchive = false
+        var leaves: LeafSettings?
+        var jetStream = JetStreamSettings()
         /// The release that the initial nodes start with.
         var release = Release.current
         /// The maximum duration of a log job, in milliseconds.
@@ -80,6 +82,8 @@ final class NodeHarness {
     var slowReads: Instant.Span?
     /// Observes the frames that one machine sends to another.
     var onPeerWrite: ((_ from: Int, _ to: Int, [UInt8]) -> Void)?
+    /// Answers the attempts to connect to a hub.
+    var onHubDial: ((_ nodeIndex: Int, ConnectionID, LeafSettings.URL) -> Void)?
     private var events = EventQueue<Action>()
     private var clients = 0
 
@@ -228,6 +232,7 @@ final class NodeHarness {
         configuration.memory = options.memory
         configuration.cleanup = options.cleanup
         configuration.hasArchive = options.hasArchive
+        (configuration.leaves, configuration.jetStream) = (options.leaves, options.jetStream)
         configuration.levels = machines[nodeIndex].release.levels
         configuration.releaseLevels = machines[nodeIndex].release.levels
         configuration.wire = machines[nodeIndex].release.wire
@@ -364,6 +369,10 @@ final class NodeHarness {
             close(nodeIndex, connection)
         case .abort(let connection): note(nodeIndex, "abort \(connection)")
         case .dial(let connection, _, _, let port): dial(nodeIndex, connection, port)
+        case .dialHub(let connection, _, let url):
+            onMachine(nodeIndex, after: .milliseconds(1)) { harness, _ in
+                harness.onHubDial?(nodeIndex, connection, url)
+            }
         case .adminDone(_, let outcome): machine.outcomes.append(outcome)
         case .setReading(let connection, let isReading):
             note(nodeIndex, "reading \(connection) \(isReading)")

@@ -11,6 +11,7 @@ final class MQTTSpace {
     let store: MQTTStore
     let consumers: SessionConsumers
     let leases = LeaseTable()
+    let pendingFilters = PendingFilters()
     private(set) lazy var monitor = SessionMonitor(self)
 
     private var tagSeed: UInt32?

@@ -79,6 +79,7 @@ final class SubscriptionSet {
             )
         }
         isBusy = true
+        peer.space.pendingFilters.add(filters.flatMap { $0?.subjects ?? [] }, of: self)
         let isAdding = requests.contains {
             $0.qos > .atMostOnce && lease.record.subscriptions[$0.filter]?.usesConsumer != true
         }
@@ -300,6 +301,7 @@ final class SubscriptionSet {
     /// Ends an operation; after an error, the client must connect and try again.
     private func finish(_ error: MQTTError?, _ answer: () -> Void) {
         isBusy = false
+        peer.space.pendingFilters.remove(of: self)
         if let error { peer.fail(error) } else { answer() }
         window.advance()
         peer.didFinishWork()

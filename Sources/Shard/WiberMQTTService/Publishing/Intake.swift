@@ -148,7 +148,16 @@ final class Intake {
 
     // MARK: Bursts
 
-    private func startBurst() {
+    private func startBurst(waitsLeft: Int = 100) {
+        let (context, pending) = (peer.space.context, peer.space.pendingFilters)
+        if waitsLeft > 0, !pending.isEmpty,
+            waiting.prefix(16).contains(where: { $0.subject.map(pending.matches) == true })
+        {
+            context.steps.add(after: .milliseconds(2), for: peer.space.account) {
+                self.startBurst(waitsLeft: waitsLeft - 1)
+            }
+            return
+        }
         let messages = waiting
         (burstBytes, waiting, waitingBytes) = (waitingBytes, [], 0)
         peer.client.resume()

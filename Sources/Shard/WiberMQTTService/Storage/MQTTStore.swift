@@ -88,22 +88,29 @@ final class MQTTStore {
             creationWaiters = []
             for waiter in waiters { waiter(error) }
         }
-        guard let topic = MQTTTopic.allCases.first(where: { slot(of: $0) == nil }) else {
-            return finish(nil)
-        }
+        let missing = MQTTTopic.allCases.filter { slot(of: $0) == nil }
+        guard !missing.isEmpty else { return finish(nil) }
         let replicas = context.settings.replicas ?? context.meta.defaultReplicas
-        call(
-            "STREAM.CREATE.\(topic.name)",
-            topic.configuration(replicas: replicas),
-            until: deadline
-        ) { [self] result in
-            if slot(of: topic) != nil { return createMissing(until: deadline) }
-            if case .failure(let error) = result {
-                return finish(
-                    MQTTError(error.reason, "Cannot create the topic \(topic.name): \(error.text)")
-                )
+        var (pendingCount, failure): (Int, MQTTError?) = (missing.count, nil)
+        for topic in missing {
+            call(
+                "STREAM.CREATE.\(topic.name)",
+                topic.configuration(replicas: replicas),
+                until: deadline
+            ) { [self] result in
+                if let error = result.failure, slot(of: topic) == nil {
+                    failure = MQTTError(
+                        error.reason,
+                        "Cannot create the topic \(topic.name): \(error.text)"
+                    )
+                }
+                pendingCount -= 1
+                guard pendingCount == 0 else { return }
+                guard failure == nil, missing.contains(where: { slot(of: $0) == nil }) else {
+                    return finish(failure)
+                }
+                retry(until: deadline, { self.createMissing(until: deadline) }, else: finish)
             }
-            retry(until: deadline, { self.createMissing(until: deadline) }, else: finish)
         }
     }
 

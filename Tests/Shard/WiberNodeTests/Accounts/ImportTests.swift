@@ -19,6 +19,19 @@ struct ImportTests {
         accounts["B"]?.imports.append(Import(kind, subject, from: .tenant("A"), as: local))
     }
 
+    @Test func `a flood of requests to a service is spread over turns`() {
+        let harness = NodeHarness.tenants(nodes: 1) { Self.share(.service, "svc", in: &$0) }
+        let (service, client) = (harness.tenant("A", subscribing: "svc"), harness.tenant("B"))
+        harness.run(for: .seconds(2))
+        harness.receive(
+            0,
+            client.connection,
+            Array(String(repeating: "PUB svc r 0\r\n\r\n", count: 2_000).utf8)
+        )
+        #expect(harness.counter("imported_messages", 0) < 1_500)
+        #expect(harness.run { service.deliveries.count == 2_000 })
+    }
+
     @Test func `a stream reaches the importer on all nodes, and is not passed on`() {
         let harness = NodeHarness.tenants {
             Self.share(.stream, "ev.>", as: "a.ev.>", in: &$0)

@@ -26,6 +26,7 @@ final class NodeHarness {
         var seed: UInt64 = 1
         var topics: [TopicConfiguration] = []
         var autoCreateTopics = true
+        var mqtt: MQTTSettings?
         var limits = NodeLimits()
         var log = NodeHarness.smallLog
         /// The tags of the initial machines, by node index.
@@ -227,6 +228,7 @@ final class NodeHarness {
             configuration.tls.peers = TLSSettings.Port(certificateFile: "", keyFile: "")
         }
         configuration.forcesBootstrap = machines[nodeIndex].forcesBootstrap
+        configuration.mqtt = options.mqtt
         configuration.tags = machines[nodeIndex].tags
         configuration.diskQuota = options.diskQuota
         configuration.memory = options.memory
@@ -418,7 +420,7 @@ final class NodeHarness {
             let facts = event.metadata.map { "\($0.0)=\($0.1)" }.joined(separator: " ")
             note(nodeIndex, "\(event.message) \(facts)")
         case .authenticate(let connection, let login): authenticate(nodeIndex, connection, login)
-        case .stopListening, .resolve: break
+        case .stopListening, .resolve, .dialHub: break
         case .fatal(let reason): failed(nodeIndex, reason)
         case .stopped:
             note(nodeIndex, "stopped")

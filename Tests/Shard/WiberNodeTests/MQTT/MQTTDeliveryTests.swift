@@ -1,0 +1,177 @@
+import Testing
+import WiberAuth
+import WiberBase
+import WiberLog
+import WiberShardContext
+
+@Suite("MQTT: subscriptions and deliveries")
+struct MQTTDeliveryTests {
+    @Test func `no more messages are in flight than the receive maximum`() {
+        let harness = NodeHarness.mqtt()
+        let reader = Device("reader", harness)
+        (reader.receiveMax, reader.ignored) = (2, [3])
+        reader.connect(to: 1).subscribe("a")
+        harness.device("writer").publish("a", "1", "2", "3", "4")
+        // The consumer repeats its deliveries after the ack wait, which must not reach the client.
+        harness.run(for: .seconds(70))
+        #expect(reader.payloads == ["1", "2"])
+        reader.acknowledge(reader.messages[1])
+        harness.run(for: .milliseconds(100))
+        #expect(reader.payloads == ["1", "2", "3"])
+    }
+
+    @Test func `a new filter brings no older messages, and an old one none after UNSUBSCRIBE`() {
+        let harness = NodeHarness.mqtt()
+        Device("keeps all", harness).connect(to: 0).subscribe("#").disconnect()
+        let reader = Device("reader", harness)
+        (reader.receiveMax, reader.ignored) = (1, [3])
+        reader.connect(to: 1).subscribe("a").subscribe("c")
+        let writer = harness.device("writer")
+        writer.publish("a", "1")
+        for _ in 0..<300 { writer.beginPublishing("c", "dropped") }
+        writer.publish("b", "early")
+        reader.subscribe("b").unsubscribe("c")
+        writer.publish("b", "late")
+        reader.ignored = []
+        reader.acknowledge(reader.messages[0])
+        harness.run(for: .seconds(1))
+        #expect(reader.payloads == ["1", "late"])
+    }
+
+    @Test func `a publish does not overtake a SUBSCRIBE that the node has read before it`() {
+        let harness = NodeHarness.mqtt()
+        let (reader, writer) = (harness.device("reader"), harness.device("writer"))
+        reader.beginSubscribing("a")
+        harness.run(for: .milliseconds(1))
+        writer.publish("a", "1")
+        #expect(reader.payloads == ["1"])
+    }
+
+    @Test func `overlapping filters bring a stored message once, with the highest QoS`() {
+        let harness = NodeHarness.mqtt(nodes: 1)
+        let reader = harness.device("reader").subscribe("a/#", 1).subscribe("a/+", 2).subscribe(
+            "+/b"
+        ).subscribe("#")
+        reader.publish("a/b", "1", qos: 2)
+        reader.publish("$x/b", "hidden")
+        #expect(reader.payloads == ["1"] && reader.messages.map(\.qos) == [2])
+    }
+
+    @Test func `a message is dropped once it has expired, and No Local skips the own ones`() {
+        let harness = NodeHarness.mqtt(nodes: 1)
+        let reader = Device("reader", harness).connect(to: 0).subscribe("a", 1 | 4)
+        for qos: UInt8 in 0...1 { reader.publish("a", "own", qos: qos) }
+        reader.disconnect()
+        let writer = harness.device("writer")
+        writer.publish("a", "short", expiry: 2)
+        writer.publish("a", "long", expiry: 20)
+        harness.run(for: .seconds(3))
+        reader.connect(to: 0)
+        #expect(harness.mqttBacklog().messages == 0 && reader.payloads == ["long"])
+    }
+
+    @Test func `a message of the largest size follows small ones`() {
+        let harness = NodeHarness.mqtt { $0.log = .init() }
+        let reader = harness.device("reader", at: 1).subscribe("a")
+        let large = String(repeating: "x", count: 1 << 20)
+        harness.device("writer", at: 2).publish("a", "1", large, "2")
+        #expect(harness.run { reader.messages.count == 3 })
+        #expect(reader.payloads.map(\.utf8.count) == [1, 1 << 20, 1])
+    }
+
+    @Test func `retained messages are replaced, deleted and read in pages`() {
+        let harness = NodeHarness.mqtt()
+        let writer = harness.device("writer")
+        for number in 0..<600 { writer.beginPublishing("r/\(number)", "old", qos: 0, retain: true) }
+        writer.publish("r", "parent", retain: true)
+        writer.publish("r/1", "new", qos: 2, retain: true)
+        writer.publish("r/2", "", retain: true)
+        writer.publish("r/3", "short", retain: true, expiry: 1)
+        harness.run(for: .seconds(2))
+
+        let reader = harness.device("reader", at: 1).subscribe("r/#", 2)
+        harness.run(for: .seconds(1))
+        #expect(reader.messages.count == 599 && reader.messages.allSatisfy(\.isRetained))
+        #expect(
+            reader.messages.filter { $0.payload != "old" }.map { "\($0.payload) \($0.qos)" } == [
+                "parent 1", "new 2",
+            ]
+        )
+        // Retain handling 1 and 2 send nothing here, and a live message loses its flag.
+        reader.subscribe("r/#", 2 | 16).subscribe("r/1", 32)
+        writer.publish("r/5", "live", retain: true)
+        #expect(reader.messages.count == 600 && reader.messages.last?.isRetained == false)
+    }
+
+    @Test func `a retained message that was not acknowledged comes again after a reconnect`() {
+        let harness = NodeHarness.mqtt()
+        harness.device("writer").publish("r", "kept", retain: true)
+        let reader = Device("reader", harness)
+        reader.ignored = [3]
+        reader.connect(to: 0).subscribe("r")
+        #expect(harness.run { reader.messages.count == 1 })
+        for nodeIndex in 1...2 {
+            reader.drop()
+            reader.ignored = []
+            reader.connect(to: nodeIndex)
+            harness.run(for: .seconds(1))
+        }
+        #expect(reader.messages.map(\.isDuplicate) == [false, true])
+    }
+
+    @Test func `the members of a shared subscription divide its messages`() {
+        let harness = NodeHarness.mqtt()
+        let members = (0..<3).map { Device("m\($0)", harness, sessionExpiry: $0 == 0 ? 0 : 100) }
+        for (nodeIndex, member) in members.enumerated() {
+            member.connect(to: nodeIndex).subscribe("$share/g/jobs/+", 2)
+        }
+        let other = harness.device("other").subscribe("$share/h/jobs/+")
+        members[0].ignored = [3]
+        let writer = harness.device("writer", at: 1)
+        for number in 0..<30 { writer.beginPublishing("jobs/a", "\(number)") }
+        writer.publish("jobs/a", "core", qos: 0)
+        #expect(
+            members.allSatisfy { $0.granted == [1] && $0.messages.count >= 5 }
+                && other.messages.count == 31
+        )
+        #expect(members.flatMap(\.payloads).count == 31)
+
+        // The messages of a member that leaves go to the others at once.
+        members[0].drop()
+        harness.run(for: .seconds(1))
+        #expect(members[1...].flatMap(\.messages).filter { $0.qos == 1 }.count == 30)
+
+        members[1].unsubscribe("$share/g/jobs/+")
+        members[2].disconnect()
+        writer.publish("jobs/b", "offline")
+        members[2].connect(to: 0)
+        #expect(harness.run { members[2].payloads.last == "offline" })
+        members[2].unsubscribe("$share/g/jobs/+")
+        #expect(harness.mqttBacklog() == (1, 0))
+    }
+
+    @Test func `a NATS client that watches all subjects sees no request or delivery of MQTT`() {
+        let harness = NodeHarness.mqtt()
+        let spies = (0..<3).map { harness.connect(to: $0) }
+        for spy in spies {
+            harness.say(spy, "CONNECT {\"verbose\":false}\r\nSUB > 1\r\nSUB _W_.> 2")
+        }
+        let reader = harness.device("reader", at: 1).subscribe("a")
+        harness.device("writer", at: 2).publish("a", "1")
+        #expect(reader.payloads == ["1"])
+        for spy in spies {
+            #expect(spy.deliveries.filter { !$0.hasPrefix("MSG $JS.EVENT.") } == ["MSG a 1 1"])
+        }
+    }
+
+    @Test func `a topic that refuses a message makes its PUBACK negative`() {
+        let harness = NodeHarness.mqtt(nodes: 1)
+        let admin = harness.connect(to: 0)
+        harness.say(admin, "CONNECT {\"verbose\":false}\r\nSUB _INBOX.x 1")
+        harness.tenantStream(admin, "S", #""subjects":["s.*"],"max_msgs":1,"discard":"new""#)
+        let writer = harness.device("writer")
+        writer.publish("s/a", "1", "2")
+        writer.publish("$MQTT/msgs/a", "forged", qos: 2)
+        #expect(writer.publishCodes == [0, 0x97, 0x87] && writer.isConnected)
+    }
+}

@@ -212,7 +212,8 @@ final class SessionLease {
             number: will.number,
             in: space
         )
-        message.isUnique = true
+        // Nothing checks any longer whether the client may ask for replies there.
+        (message.isUnique, message.hasReplySubject) = (true, false)
         space.context.counters.wills += 1
         PublishBurst([message], in: space, from: nil) { [self] in
             guard let error = message.failure else { return completion(nil) }

@@ -64,13 +64,15 @@ final class SessionOpening {
 
     private func takeOver(_ found: SessionRecord) {
         lease.adopt(found)
-        // A session does not expire while the node settles it, only to be discarded half-way.
         let isResumed = !connect.isCleanStart && lease.record.expiresAt > space.context.time
         let (isWillDue, wasInterrupted) = (
             lease.record.willTime <= space.context.time, found.endedAt == nil
         )
-        lease.record.expiry = isResumed ? max(found.expiry, connect.sessionExpiry, 60) : 0
         if isResumed, !isWillDue { lease.record.will = nil }
+        lease.record.will?.delay = 0
+        // A session that continues must not expire while its will is being published.
+        lease.record.endedAt = space.context.time
+        lease.record.expiry = isResumed ? max(found.expiry, 60) : 0
         guard lease.needsSettling else {
             return claim(isResumed: isResumed, wasInterrupted: wasInterrupted)
         }

@@ -226,28 +226,37 @@ final class MQTTStore {
             payload,
             id: nil,
             to: slot(of: .sessions),
+            isPrivileged: true,
             completion
         )
     }
 
     /// Stores a message, and reports its sequence once a majority has synced it.
+    ///
+    /// A write that `isPrivileged` may exceed the storage limit of the account. Otherwise the clients
+    /// whose messages have filled an account could not connect to take them.
     func write(
         _ subject: [UInt8],
         _ headers: [UInt8],
         _ payload: [UInt8],
         id: [UInt8]?,
         to slot: GroupSlot?,
+        isPrivileged: Bool = false,
         _ completion: @escaping (Result<UInt64, Failure>) -> Void
     ) {
         guard let slot else { return completion(.failure(.temporary(Self.unavailable))) }
         context.shard.work.charge(bytes: 1_024 + 2 * (headers.count + payload.count))
+        // An internal ID gives a message that privilege.
+        let isInternal = isPrivileged && context.shard.tenancy.isEnabled
+        let id = isInternal ? Array("mqtt-\(context.node)-\(context.shard.token())".utf8) : id
         (subject + headers + (id ?? [])).withUnsafeBytes { parts in
             payload.withUnsafeBytes { payload in
                 var body = MessageBody(payload: payload)
                 let own = UnsafeRawBufferPointer(rebasing: parts.prefix(subject.count))
                 if context.groups[slot].stores(own) { body.subject = own }
                 body.headers = .init(rebasing: parts.dropFirst(subject.count).prefix(headers.count))
-                body.id = id.map { .init(rebasing: parts.suffix($0.count)) }
+                let ownID = id.map { UnsafeRawBufferPointer(rebasing: parts.suffix($0.count)) }
+                if isInternal { body.internalID = ownID } else { body.id = ownID }
                 context.publisher.publish(body, slot) { outcome in
                     switch outcome {
                     case .stored(let sequence): completion(.success(sequence.rawValue))

@@ -15,6 +15,7 @@ struct MQTTSessionTests {
         writer.publish("b", "other")
 
         reader.connect(to: 2)
+        #expect(harness.run { reader.messages.count == 2 })
         writer.publish("a/b", "live", qos: 0)
         #expect(reader.connack?.isSessionPresent == true)
         #expect(
@@ -167,6 +168,24 @@ struct MQTTSessionTests {
         harness.resetLinks(between: 0, 1)
         harness.heal()
         #expect(harness.run { old.isClosed })
+    }
+
+    @Test func `a client can connect to take the messages that have filled its account`() {
+        let harness = NodeHarness.mqtt(nodes: 1)
+        harness.reloadTenants { $0["A"]?.jetStream?.all.diskBytes = 20_000 }
+        let (reader, writer) = (Device("reader", harness), Device("writer", harness))
+        (reader.user, writer.user) = ("A", "A")
+        reader.connect(to: 0).subscribe("a").disconnect()
+        writer.connect(to: 0)
+        for size in [4_000, 400, 1] {
+            for _ in 0..<10 { writer.publish("a", String(repeating: "x", count: size)) }
+        }
+        #expect(writer.publishCodes.last == 0x97)
+        let other = Device("other", harness)
+        other.user = "A"
+        other.connect(to: 0)
+        reader.connect(to: 0)
+        #expect(harness.run { reader.messages.count == writer.publishCodes.count { $0 == 0 } })
     }
 
     @Test func `a user cannot take another user's session`() {

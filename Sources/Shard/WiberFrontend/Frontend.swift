@@ -111,6 +111,11 @@ package final class Frontend {
         (callouts, resolver) = (CalloutRelay(lower, router), ResolverRelay(lower, router))
         gate = Gatekeeper(lower, sessions, quotas, callouts)
         review = AccessReview(lower, router, gate)
+        connectComponents()
+    }
+
+    /// Gives the components their calls to later ones, and their first settings.
+    private func connectComponents() {
         gate.admit = { [unowned self] session, input, hasEnded in
             let connection = session.connection
             session.adapter?.open(session)

@@ -168,14 +168,8 @@ package final class NATSRouter {
         }
         if isRemote {
             routing.hasReceiver = true
-            routing.hitCongestedLink = send(
-                run,
-                by: target,
-                in: space.name,
-                from: sender,
-                origin,
-                trace
-            )
+            let isCongested = send(run, by: target, in: space.name, from: sender, origin, trace)
+            routing.hitCongestedLink = isCongested
         }
         // Links and handlers route messages themselves, so they wait until `hub.routes` is clear.
         guard hasOthers, trace?.isTraceOnly != true else { return routing }

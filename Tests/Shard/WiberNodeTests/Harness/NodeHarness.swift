@@ -371,10 +371,7 @@ final class NodeHarness {
             close(nodeIndex, connection)
         case .abort(let connection): note(nodeIndex, "abort \(connection)")
         case .dial(let connection, _, _, let port): dial(nodeIndex, connection, port)
-        case .dialHub(let connection, _, let url):
-            onMachine(nodeIndex, after: .milliseconds(1)) { harness, _ in
-                harness.onHubDial?(nodeIndex, connection, url)
-            }
+        case .dialHub(let connection, _, let url): onHubDial?(nodeIndex, connection, url)
         case .adminDone(_, let outcome): machine.outcomes.append(outcome)
         case .setReading(let connection, let isReading):
             note(nodeIndex, "reading \(connection) \(isReading)")

@@ -23,7 +23,11 @@ final class LeafLab {
         options.leaves?.port = LeafSettings.defaultPort
         configure(&options)
         harness = NodeHarness(options)
-        harness.onHubDial = { [unowned self] in answer($0, $1, $2) }
+        harness.onHubDial = { [unowned self] node, connection, url in
+            harness.onMachine(node, after: .milliseconds(1)) { [unowned self] _, _ in
+                answer(node, connection, url)
+            }
+        }
     }
 
     static var remote: LeafSettings.Remote { .init(urls: [.init(HostPort(host: "hub", port: 1))]) }

@@ -68,15 +68,15 @@ enum RequestInfo {
         json.field("host", String(decoding: host.filter { !"[]".utf8.contains($0) }, as: UTF8.self))
         json.field("id", client.connection.rawValue)
         if let user = client.session.identity?.user { json.field("user", user.name) }
-        let options = client.options
+        let (options, port) = (client.options, client.session.port)
         for (key, value) in [
             ("name", options.name), ("lang", options.language), ("ver", options.version),
-        ] where !value.isEmpty {
+        ] where !value.isEmpty && !port.isMQTT {
             json.key(key)
             json.string(value)
         }
         json.field("server", shard.configuration.serverName)
         json.field("kind", "Client")
-        json.field("client_type", client.session.port == .webSocket ? "websocket" : "nats")
+        json.field("client_type", "\(port.clientType ?? "nats")")
     }
 }

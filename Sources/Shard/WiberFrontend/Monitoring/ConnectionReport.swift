@@ -8,7 +8,7 @@ import WiberShardContext
 struct ConnectionReport {
     var id: ConnectionID
     var address: String
-    /// `websocket`, or else the protocol: `nats`, or `lines` for the text protocol.
+    /// `mqtt`, `websocket`, `nats`, or `lines` for the text protocol.
     var kind: StaticString
     var start: Timestamp
     var lastActivity: Timestamp
@@ -30,6 +30,8 @@ struct ConnectionReport {
     /// `nil` until the client has authenticated.
     var account: AccountName?
     var tlsVersion: String?
+    /// The client ID of an MQTT client, which has no name.
+    var mqttClient: ByteString?
     /// When and why the connection closed; `nil` while it is open.
     var end: (at: Timestamp, reason: CloseReason)?
 
@@ -63,6 +65,7 @@ struct ConnectionReport {
         if let tlsVersion { json.field("tls_version", tlsVersion) }
         if let user { json.field("authorized_user", user) }
         if let account, !account.isGlobal { json.field("account", account.description) }
+        if let mqttClient { json.field("mqtt_client", mqttClient) }
     }
 
     /// Writes the fields of the `client` object of a `$SYS` event.
@@ -80,6 +83,7 @@ struct ConnectionReport {
         if let end { json.field("stop", end.at) }
         json.field("kind", "Client")
         json.field("client_type", "\(kind)")
+        if let mqttClient { json.field("client_id", mqttClient) }
     }
 
     /// Splits an address such as `127.0.0.1:4222` or `[::1]:4222` into host and port.
@@ -129,7 +133,7 @@ extension ConnectionReport {
         self.init(
             id: session.connection,
             address: session.address,
-            kind: session.port == .webSocket ? "websocket" : "lines",
+            kind: session.port.clientType ?? "lines",
             start: time.wall(at: session.since),
             lastActivity: time.wall(at: session.lastHeard),
             uptime: time.now.since(session.since),
@@ -143,12 +147,12 @@ extension ConnectionReport {
         )
     }
 
-    /// Describes a NATS client.
+    /// Describes a NATS or MQTT client.
     init(_ client: NATSClient, at time: ShardTime) {
         self.init(
             id: client.connection,
             address: client.address,
-            kind: client.session.port == .webSocket ? "websocket" : "nats",
+            kind: client.session.port.clientType ?? "nats",
             start: time.wall(at: client.since),
             lastActivity: time.wall(at: max(client.lastHeard, client.lastSent)),
             uptime: time.now.since(client.since),
@@ -167,5 +171,11 @@ extension ConnectionReport {
             user: client.session.identity?.user?.name,
             tlsVersion: client.session.identity?.tlsVersion
         )
+        if client.session.port.isMQTT, !name.isEmpty { (mqttClient, name) = (ByteString(name), "") }
     }
+}
+
+extension ClientPort {
+    /// The type of a client in nats-server's reports; `nil` if the port does not decide it.
+    var clientType: StaticString? { isMQTT ? "mqtt" : self == .webSocket ? "websocket" : nil }
 }

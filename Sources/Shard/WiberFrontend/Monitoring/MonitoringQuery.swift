@@ -48,6 +48,8 @@ public struct MonitoringQuery: Sendable {
     var includesUnused = false
     /// If set, only the connections of this user are listed.
     var user: ByteString?
+    /// If set, only the MQTT connections with this client ID are listed.
+    var mqttClient: ByteString?
     /// If set, only connections with a subscription that this pattern covers are listed.
     var filterSubject: [UInt8]?
 
@@ -69,6 +71,7 @@ public struct MonitoringQuery: Sendable {
             case "accounts" where !value.isEmpty: accounts.insert(try Self.accountName(value))
             case "unused": includesUnused = ["1", "t", "true"].contains(value.lowercased())
             case "user" where !value.isEmpty: user = ByteString(value)
+            case "mqtt_client" where !value.isEmpty: mqttClient = ByteString(value)
             case "filter_subject" where !value.isEmpty:
                 guard Array(value.utf8).withUnsafeBytes(Subject.isValid) else {
                     throw Problem(

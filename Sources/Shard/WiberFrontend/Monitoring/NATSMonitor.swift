@@ -77,7 +77,8 @@ package final class NATSMonitor {
 
     private func isSelected(_ report: ConnectionReport, by query: MonitoringQuery) -> Bool {
         guard query.account ?? report.account == report.account,
-            query.user ?? report.user == report.user
+            query.user ?? report.user == report.user,
+            query.mqttClient ?? report.mqttClient == report.mqttClient
         else { return false }
         guard let filter = query.filterSubject else { return true }
         return filter.withUnsafeBytes { filter in
@@ -311,7 +312,7 @@ package final class NATSMonitor {
         }
     }
 
-    /// Writes the time limits, the tags, and empty blocks for the features that Wiber lacks.
+    /// Writes the time limits, the tags, and the blocks of optional features.
     private func writeOtherSettings(into json: inout JSONWriter) {
         let (tls, tags) = (shard.configuration.tls, shard.configuration.tags)
         json.field("auth_timeout", thousandths: sessions.policy.timeout.nanoseconds / 1_000_000)
@@ -319,7 +320,8 @@ package final class NATSMonitor {
         if tls.clients?.requiresCertificate == true { json.field("tls_verify", true) }
         json.field("http_base_path", "")
         if !tags.isEmpty { json.array("tags", tags) { $0.string($1) } }
-        for name in ["gateway", "mqtt"] { json.object(name) { _ in } }
+        json.object("gateway") { _ in }
+        json.object("mqtt") { shard.configuration.mqtt?.write(shard, sessions.policy, into: &$0) }
         json.object("leaf") { router.leaves?.writeSettings(into: &$0) }
     }
 

@@ -5,7 +5,11 @@ import WiberSubject
 extension NATSRouter {
     var metrics: [Metric] {
         [
-            .gauge("wiber_nats_connections", "Open NATS client connections.", hub.clients.count),
+            .gauge(
+                "wiber_nats_connections",
+                "Open NATS client connections.",
+                hub.clients.values.count { $0.codec == nil }
+            ),
             .gauge(
                 "wiber_nats_subscriptions",
                 "NATS subscriptions, including those registered by other nodes.",

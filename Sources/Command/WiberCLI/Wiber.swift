@@ -41,6 +41,7 @@ struct Wiber: AsyncParsableCommand {
                     ConfigCommand.self, UpgradeCommand.self,
                 ]
             ),
+            CommandGroup(name: "Edge", subcommands: [MQTTSessionCommand.self, LeafCommand.self]),
             CommandGroup(
                 name: "Security",
                 subcommands: [

@@ -118,7 +118,7 @@ package final class AdminService {
             commands.begin(token, .restored(topic))
         case .readMessage(let name, let query): messages.begin(token, name, in: account, query)
         case .confirmState: shard.finishCommand(token, .done)
-        case .jetStream, .restricted: invariant(false, "CommandGuard takes this command")
+        case .jetStream, .mqtt, .restricted: invariant(false, "CommandGuard takes this command")
         case .drain(let node, let isDrained):
             guard let nodes = nodeIDs([node], token) else { return }
             commands.begin(token, .drain(nodes[0], isDrained))

@@ -15,7 +15,7 @@ package import WiberShardContext
 package final class MQTTService: RoutedAdapter {
     package let routing: SubjectRouting
 
-    private let context: MQTTContext
+    let context: MQTTContext
     private var connections: [ConnectionID: MQTTConnection] = [:]
     /// The accounts that have had a client on this node, or have a topic for sessions.
     private var spaces: [AccountName: MQTTSpace] = [:]
@@ -43,6 +43,7 @@ package final class MQTTService: RoutedAdapter {
             routing
         )
         frontend.install(mqtt: self)
+        jetStream.commands.mqtt = self
     }
 
     // MARK: Connections
@@ -114,7 +115,7 @@ package final class MQTTService: RoutedAdapter {
         connections[session.connection] = nil
     }
 
-    private func space(of account: AccountName) -> MQTTSpace {
+    func space(of account: AccountName) -> MQTTSpace {
         if let space = spaces[account] { return space }
         let space = MQTTSpace(account, context)
         spaces[account] = space
@@ -157,6 +158,11 @@ package final class MQTTService: RoutedAdapter {
                 "wiber_mqtt_sessions",
                 "MQTT sessions in the cluster, with or without a connection.",
                 spaces.values.reduce(0) { $0 + $1.monitor.sessionCount }
+            ),
+            .gauge(
+                "wiber_mqtt_sessions_offline",
+                "MQTT sessions in the cluster that have no connection.",
+                spaces.values.reduce(0) { $0 + $1.monitor.offlineCount }
             ),
         ] + context.counters.metrics
     }

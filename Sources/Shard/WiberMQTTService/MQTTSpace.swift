@@ -22,9 +22,9 @@ final class MQTTSpace {
         inbox = ReplyInbox(account, context)
         store = MQTTStore(inbox)
         consumers = SessionConsumers(store)
-        inbox.evict = { [unowned leases] number, completion in
+        inbox.evict = { [unowned leases] number, reason, completion in
             guard let lease = leases[number] else { return completion() }
-            lease.evict(then: completion)
+            lease.evict(because: reason, then: completion)
         }
     }
 

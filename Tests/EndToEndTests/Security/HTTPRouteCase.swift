@@ -32,7 +32,7 @@ struct HTTPRouteCase {
         guard parts.first == "api" else { return "cluster" }
         return switch parts[1] {
         case "routes", "console": "shared"
-        case "topics", "consumers", "buckets", "kv", "objects": "account"
+        case "topics", "consumers", "buckets", "kv", "objects", "mqtt": "account"
         case "cluster": parts.count == 2 ? "account" : "cluster"
         case "accounts", "nodes", "stats", "logs", "guides", "sandboxes": "cluster"
         default: nil
@@ -77,6 +77,8 @@ struct HTTPRouteCase {
         Self("GET /api/nodes/{name}/logs", name: "n1"),
         Self("GET /api/nodes/{name}/connz", name: "n1"),
         Self("GET /api/nodes/{name}/timez", name: "n1"),
+        Self("GET /api/nodes/{name}/leafz", name: "n1"),
+        Self("GET /api/mqtt/sessions", status: 404),
         Self("GET /api/topics"), Self("GET /api/topics/{name}"),
         Self("GET /api/topics/{name}/history", isDenied: true),
         Self("GET /api/topics/{name}/messages", query: "?last=orders.private", isDenied: true),
@@ -114,6 +116,7 @@ struct HTTPRouteCase {
         Self("DELETE /api/topics/{name}/messages/{sequence}"),
         Self("POST /api/topics/{name}/delayed/{sequence}", body: #"{"delay":"1h"}"#, status: 400),
         Self("DELETE /api/topics/{name}/delayed/{sequence}", status: 400),
+        Self("DELETE /api/mqtt/sessions/{id}", status: 400),
         Self("POST /api/topics/{name}/purge"),
         Self("POST /api/topics", body: #"{"name":"extra"}"#),
         Self("PATCH /api/topics/{name}", name: "extra", body: #"{"description":"x"}"#),

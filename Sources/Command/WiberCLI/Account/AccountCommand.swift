@@ -9,7 +9,7 @@ struct AccountCommand: ParsableCommand {
         discussion: """
             An account has its own subjects, topics, buckets and users. A command acts in the \
             account of its user. A user who oversees the cluster can choose another account with \
-            --account, in `backup`, `restore`, `cluster status`, `cluster transfer`, and all \
+            --account, in `backup`, `restore`, `cluster status`, `cluster transfer`, `mqtt`, and all \
             `topic` commands but `view` and `promote`.
 
             Examples:

@@ -104,6 +104,10 @@ public struct ClusterStatus: Sendable {
     public var nodes: [Node]
     /// The only account whose topics the nodes' figures count; `nil` if they count all.
     public var account: AccountName?
+    /// Whether the answering node accepts MQTT clients.
+    public var hasMQTT = false
+    /// Whether the answering node accepts leaf nodes, or connects to a hub.
+    public var hasLeaves = false
 
     /// Creates a cluster's status.
     public init(
@@ -135,6 +139,8 @@ public struct ClusterStatus: Sendable {
             json.field("meta_leader", metaLeader)
             json.field("feature_level", UInt64(level.rawValue))
             json.field("feature_level_waits_for", levelWaitsFor)
+            if hasMQTT { json.field("mqtt", true) }
+            if hasLeaves { json.field("leafnodes", true) }
             json.array("nodes", nodes) { json, node in
                 json.object { json in
                     json.field("id", node.id)

@@ -56,6 +56,7 @@ struct RouteRule: Sendable {
         "GET /api/console", "GET /api/login", "GET /api/routes",
         "GET /metrics", "GET /timez", "GET /api/stats", "GET /api/cluster",
         "GET /api/nodes/{name}/stats", "GET /api/nodes/{name}/connz", "GET /api/nodes/{name}/timez",
+        "GET /api/nodes/{name}/leafz", "GET /api/mqtt/sessions",
         "GET /api/accounts", "GET /api/topics", "GET /api/topics/{name}",
         "GET /api/consumers", "GET /api/topics/{name}/consumers",
         "GET /api/topics/{name}/consumers/{consumer}",
@@ -71,6 +72,7 @@ struct RouteRule: Sendable {
         "GET /metrics", "GET /timez", "GET /api/stats", "GET /api/logs", "GET /api/accounts",
         "GET /api/nodes/{name}/stats", "GET /api/nodes/{name}/logs",
         "GET /api/nodes/{name}/connz", "GET /api/nodes/{name}/timez",
+        "GET /api/nodes/{name}/leafz",
         "GET /api/guides", "GET /api/guides/{id}",
         "POST /api/sandboxes", "POST /api/sandboxes/{name}", "DELETE /api/sandboxes/{name}",
     ])
@@ -87,6 +89,7 @@ struct RouteRule: Sendable {
         "GET /api/topics/{name}/consumers/{consumer}",
         "GET /api/buckets", "GET /api/objects/{name}", "GET /api/kv/{name}",
         "GET /api/kv/{name}/{key}", "GET /api/kv/{name}/{key}/history",
+        "GET /api/mqtt/sessions",
     ]
 
     /// The routes that write messages in one account.
@@ -95,7 +98,7 @@ struct RouteRule: Sendable {
         "POST /api/kv/{name}/{key}", "DELETE /api/kv/{name}/{key}",
     ]
 
-    /// The routes that manage the topics and consumers of one account.
+    /// The routes that manage the topics, consumers and sessions of one account.
     private static let managing: Set = [
         "POST /api/topics", "PATCH /api/topics/{name}", "DELETE /api/topics/{name}",
         "POST /api/topics/{name}/transfer", "POST /api/topics/{name}/move",
@@ -109,5 +112,6 @@ struct RouteRule: Sendable {
         "POST /api/topics/{name}/consumers/{consumer}/pause",
         "POST /api/topics/{name}/consumers/{consumer}/resume",
         "POST /api/topics/{name}/consumers/{consumer}/redrive",
+        "DELETE /api/mqtt/sessions/{id}",
     ]
 }

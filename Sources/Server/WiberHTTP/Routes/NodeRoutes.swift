@@ -87,6 +87,7 @@ package struct NodeRoutes: Sendable {
         TopicDataRoutes(host: host).add(to: router)
         BucketRoutes(host: host).add(to: router)
         DelayedRoutes(host: host).add(to: router)
+        MQTTRoutes(host: host).add(to: router)
         addStatus(to: router)
         remote.add(to: router)
         addIndex(to: router)

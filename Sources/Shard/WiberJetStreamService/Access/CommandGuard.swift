@@ -4,6 +4,12 @@ import WiberCluster
 import WiberReplica
 package import WiberShardContext
 
+/// The layer above this one that keeps MQTT sessions.
+package protocol MQTTCommandPerformer: AnyObject {
+    /// Starts a command, which ends with one outcome for `token`.
+    func perform(_ token: UInt64, _ command: MQTTCommand, in account: AccountName)
+}
+
 /// Checks the permissions that come with an admin command, and passes it to its performer.
 package final class CommandGuard {
     private let shard: ShardContext
@@ -11,6 +17,8 @@ package final class CommandGuard {
     private let lookups: TopicLookups
     private let admin: AdminService
     private let router: RequestRouter
+    /// `nil` while MQTT is off.
+    package unowned var mqtt: (any MQTTCommandPerformer)?
 
     init(_ lower: JetStreamDependencies, _ router: RequestRouter) {
         shard = lower.shard
@@ -29,6 +37,11 @@ package final class CommandGuard {
     ) {
         if case .jetStream(let subject, let payload) = command {
             return router.submit(token, subject: subject, payload: payload, in: account)
+        }
+        if case .mqtt(let request) = command {
+            if let mqtt { return mqtt.perform(token, request, in: account) }
+            let text = "MQTT is off on this node. Send the request to a node that has an MQTT port."
+            return shard.finishCommand(token, .missing(text))
         }
         guard case .restricted(let permissions, let inner) = command else {
             return admin.submit(token, command, in: account)

@@ -86,9 +86,10 @@ extension TopicAccess {
             let subject = query.subject.map { ByteString(bytes: $0) }
             try checkSubscription(to: ByteString(name), subject: subject)
         case .jetStream(let subject, let payload): try check("$JS.API.\(subject)", payload)
+        case .mqtt(.removeSession): try require(.messageDelete, "$MQTT_sessions")
         case .restricted(_, let inner): try check(inner)
         case .balance, .balanceLeaders, .drain, .addNode, .removeNode, .replaceNode, .readBackup,
-            .endBackup, .confirmState:
+            .endBackup, .confirmState, .mqtt(.listSessions):
             break  // The user's role decides.
         }
     }

@@ -104,7 +104,7 @@ final class MQTTConnection: ClientCodec {
         case 3: return isSubscribing || parts.intake.isFull  // PUBLISH
         case 6: return parts.intake.hasManyReleases  // PUBREL
         // SUBSCRIBE, UNSUBSCRIBE and PINGREQ
-case 8, 10, 12: return isSubscribing || !parts.intake.isIdle  
+        case 8, 10, 12: return isSubscribing || !parts.intake.isIdle
         case _: return false
         }
     }
@@ -314,7 +314,7 @@ case 8, 10, 12: return isSubscribing || !parts.intake.isIdle
         self.error = error
         if error.reason == .sessionTakenOver {
             context.counters.takeovers += 1
-        } else if error.reason != .keepAliveTimeout {
+        } else if error.reason != .keepAliveTimeout, error.reason != .administrativeAction {
             context.counters.failures += 1
             context.warn(
                 "MQTT client disconnected",

@@ -37,7 +37,7 @@ extension MQTTError {
             .malformedPacket: .parseError, .unsupportedVersion: .clientProtocol,
             .packetTooLarge: .payload,
             .notAuthorized: .authentication, .badAuthenticationMethod: .authentication,
-            .keepAliveTimeout: .stale,
+            .keepAliveTimeout: .stale, .administrativeAction: .kicked,
             .sessionTakenOver: .takenOver, .serverUnavailable: .unavailable,
             .serverBusy: .unavailable, .quotaExceeded: .unavailable,
         ]

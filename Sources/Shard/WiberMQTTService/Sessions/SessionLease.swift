@@ -145,10 +145,10 @@ final class SessionLease {
     }
 
     /// Asks the user of the lease to end, and calls `completion` once it has.
-    func evict(then completion: @escaping () -> Void) {
+    func evict(because reason: MQTTError, then completion: @escaping () -> Void) {
         // A waiter that is left out runs into its timeout.
         if endWaiters.count < 16 { endWaiters.append(completion) }
-        interrupt?(Self.takenOver)
+        interrupt?(reason)
     }
 
     /// Does what is due after the end of a connection, writes the record for the last time, and ends.

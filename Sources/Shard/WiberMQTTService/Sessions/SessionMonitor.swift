@@ -50,6 +50,7 @@ final class SessionMonitor {
     }
 
     var sessionCount: Int { sessions.count }
+    var offlineCount: Int { sessions.values.count { $0.holder == nil } }
 
     func sweep() {
         let slot = space.store.slot(of: .sessions)

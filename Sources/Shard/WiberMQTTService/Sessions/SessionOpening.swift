@@ -13,6 +13,7 @@ final class SessionOpening {
     }
 
     private let connect: Connect
+    private let user: [UInt8]
     private let subject: [UInt8]
     private let space: MQTTSpace
     private let deadline: Instant
@@ -31,6 +32,7 @@ final class SessionOpening {
         completion: @escaping MQTTStore.Completion<Outcome>
     ) {
         self.connect = connect
+        self.user = user?.utf8 ?? []
         self.space = space
         self.isWanted = isWanted
         self.completion = completion
@@ -94,6 +96,9 @@ final class SessionOpening {
             (record.id, record.clientID) = (space.context.shard.random.next(), connect.clientID)
         }
         (record.holder, record.endedAt, record.expiry) = (lease.holder, nil, connect.sessionExpiry)
+        (record.user, record.nodeName) = (
+            user, Array(space.context.shard.configuration.nodeName.utf8)
+        )
         record.will = connect.will.map {
             SessionRecord.Will(
                 publish: $0,

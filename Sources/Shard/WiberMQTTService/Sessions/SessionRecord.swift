@@ -49,6 +49,10 @@ struct SessionRecord {
     var expiry: UInt32 = 0
     var will: Will?
     var clientID: [UInt8] = []
+    /// The name of the client's user, which is empty without authentication.
+    var user: [UInt8] = []
+    /// The name of the node that has the connection, or had the last one.
+    var nodeName: [UInt8] = []
     /// Whether the session may have a consumer of its own.
     var hasConsumer = false
     /// The topic for messages, to which the sequences refer.
@@ -97,7 +101,7 @@ struct SessionRecord {
         bytes.appendInteger(expiry)
         bytes.append(will == nil ? 0 : 1)
         if let will { Self.encode(will, into: &bytes) }
-        bytes.appendBlob(clientID)
+        for name in [clientID, user, nodeName] { bytes.appendBlob(name) }
         bytes.append(hasConsumer ? 1 : 0)
         bytes.appendInteger(topic.rawValue)
         bytes.appendInteger(sentThrough)
@@ -125,7 +129,7 @@ struct SessionRecord {
         (headers.qos, headers.properties) = (will.publish.qos, will.publish.properties)
         headers.retainedSequence = will.publish.isRetained ? 0 : nil
         // The lifetime of a will starts only when it is published.
-headers.expiresAt = will.publish.properties.expiry.map { UInt64($0) }  
+        headers.expiresAt = will.publish.properties.expiry.map { UInt64($0) }
         for part in [will.publish.topic, headers.block(), will.publish.payload] {
             bytes.appendBlob(part)
         }
@@ -185,7 +189,7 @@ headers.expiresAt = will.publish.properties.expiry.map { UInt64($0) }
     }
 
     private mutating func readRest(_ reader: inout ByteReader) throws(CodecError) {
-        clientID = try reader.blob()
+        (clientID, user, nodeName) = (try reader.blob(), try reader.blob(), try reader.blob())
         hasConsumer = try reader.integer(UInt8.self) == 1
         topic = try reader.identifier()
         sentThrough = try reader.integer()

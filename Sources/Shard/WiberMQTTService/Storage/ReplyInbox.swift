@@ -2,6 +2,7 @@ import WiberBase
 import WiberClientProtocols
 import WiberFrontend
 import WiberJetStreamService
+import WiberMQTT
 import WiberShardContext
 
 /// Sends the requests of one account, and passes on their replies.
@@ -27,7 +28,7 @@ final class ReplyInbox: NodeInbox {
     let account: AccountName
     let context: MQTTContext
     /// Ends the connection that holds a lease of this node, and then calls the closure.
-    var evict: (_ lease: UInt64, @escaping () -> Void) -> Void = { $1() }
+    var evict: (_ lease: UInt64, MQTTError, @escaping () -> Void) -> Void = { $2() }
 
     private let prefix: [UInt8]
     private var listeners: [UInt64: Listener] = [:]
@@ -66,10 +67,15 @@ final class ReplyInbox: NodeInbox {
         if let listener = listeners[number] { return listener(message) }
         guard let reply = message.reply.map({ Array($0) }) else { return }
         if number == 0,
-            let lease = UInt64(String(decoding: message.payload.prefix(20), as: UTF8.self))
+            let lease = UInt64(
+                String(decoding: message.payload.dropFirst().prefix(20), as: UTF8.self)
+            )
         {
+            let reason =
+                message.payload.first == UInt8(ascii: "R")
+                ? SessionRemoval.notice : SessionLease.takenOver
             context.steps.add(for: account) { [self] in
-                evict(lease) { _ = self.send([], to: reply, replyingTo: nil) }
+                evict(lease, reason) { _ = self.send([], to: reply, replyingTo: nil) }
             }
         } else if reply.starts(with: SessionConsumers.sharedAckPrefix) {
             // The member has left, and another one should not wait for the message.
@@ -117,9 +123,16 @@ final class ReplyInbox: NodeInbox {
     }
 
     /// Asks a node to end the connection that holds a session, and waits briefly for that.
-    func evict(_ holder: SessionRecord.Holder, then completion: @escaping () -> Void) {
+    ///
+    /// The request is `T` for a takeover or `R` for a removal, followed by the lease's number.
+    func evict(
+        _ holder: SessionRecord.Holder,
+        isRemoval: Bool = false,
+        then completion: @escaping () -> Void
+    ) {
         let (subject, payload) = (
-            Self.prefix(of: holder.node) + "0".utf8, Array("\(holder.lease)".utf8)
+            Self.prefix(of: holder.node) + "0".utf8,
+            Array("\(isRemoval ? "R" : "T")\(holder.lease)".utf8)
         )
         collect(isBatch: false) { _ in
             completion()

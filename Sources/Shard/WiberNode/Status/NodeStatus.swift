@@ -140,6 +140,8 @@ final class NodeStatus {
             nodes: nodes
         )
         status.account = account
+        status.hasMQTT = shard.configuration.mqtt != nil
+        status.hasLeaves = account == nil && shard.configuration.leaves != nil
         return status.json
     }
 

@@ -65,6 +65,8 @@ public enum AdminCommand: Equatable, Sendable {
     ///
     /// The outcome is the JSON response, which may describe an error.
     case jetStream(subject: String, payload: [UInt8])
+    /// Lists or removes MQTT sessions.
+    case mqtt(MQTTCommand)
     /// Performs a command if a user's permissions allow it, and otherwise ends as `.forbidden`.
     indirect case restricted(Permissions, AdminCommand)
 
@@ -78,7 +80,7 @@ public enum AdminCommand: Equatable, Sendable {
             .finishRestore(let name), .readMessage(let name, _):
             name
         case .balance, .balanceLeaders, .createTopic, .drain, .addNode, .removeNode, .replaceNode,
-            .readBackup, .endBackup, .confirmState, .jetStream, .restricted:
+            .readBackup, .endBackup, .confirmState, .jetStream, .mqtt, .restricted:
             nil
         }
     }

@@ -1,0 +1,141 @@
+import ArgumentParser
+import Foundation
+import WiberAdminClient
+
+/// The command `wiber mqtt`.
+struct MQTTSessionCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "mqtt",
+        abstract: "List and remove MQTT sessions.",
+        discussion: """
+            A persistent session collects messages while its client is away, until it expires or \
+            is removed. These commands need a node that has an MQTT port.
+
+            Examples:
+              wiber mqtt sessions --offline
+              wiber mqtt remove sensor-17
+            """,
+        subcommands: [Sessions.self, Remove.self]
+    )
+
+    struct Sessions: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List the MQTT sessions of the cluster, with or without a connection.",
+            discussion: """
+                To see how many messages wait for a session, pass its consumer to \
+                `wiber consumer info '$MQTT_msgs'`.
+
+                Examples:
+                  wiber mqtt sessions
+                  wiber mqtt sessions sensor- --offline --json
+                """,
+            aliases: ["ls", "list"]
+        )
+
+        @Argument(help: "List only the client IDs that start with this text.") var prefix: String?
+        @Flag(help: "List only the sessions without a connection.") var offline = false
+        @OptionGroup var client: ClientOptions
+
+        func run() async throws {
+            try await client.guarded {
+                let line = try LineClient(servers: client.serverWithAccount)
+                let sessions = try await line.mqttSessions(prefix: prefix ?? "").filter {
+                    !offline || !$0.connected
+                }
+                guard client.output == .text else {
+                    return Terminal.say(
+                        encodeJSON(
+                            try JSONSerialization.jsonObject(with: JSONEncoder().encode(sessions))
+                        )
+                    )
+                }
+                guard !sessions.isEmpty else { return Terminal.say("No MQTT sessions found.") }
+                let heading = ["CLIENT ID", "USER", "NODE", "SUBS", "WILL", "EXPIRES", "CONSUMER"]
+                Table(
+                    columns: [.text, .text, .text, .number, .label, .label, .label],
+                    rows: [heading] + sessions.map(Self.row)
+                ).print()
+            }
+        }
+
+        private static func row(_ session: MQTTSession) -> [String] {
+            [
+                session.clientID, session.user ?? "-", session.connected ? session.node : "offline",
+                session.subscriptions.map { Units.count($0) } ?? "-", session.will ? "yes" : "no",
+                expiry(of: session), session.consumer ?? "-",
+            ]
+        }
+
+        private static func expiry(of session: MQTTSession) -> String {
+            if let time = session.expiresAt { return time.prefix(19) + "Z" }
+            guard let seconds = session.expirySeconds else { return "never" }
+            return seconds == 0 ? "at disconnect" : "after \(seconds)s offline"
+        }
+    }
+
+    struct Remove: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Remove an MQTT session, with its subscriptions and its queued messages.",
+            discussion: """
+                A connected client is disconnected, and may connect again with a new session. If the \
+                session has a will, the will is published.
+
+                Examples:
+                  wiber mqtt remove sensor-17
+                  wiber mqtt remove sensor-17 --owner factory --yes
+                """,
+            aliases: ["rm"]
+        )
+
+        @Argument(help: ArgumentHelp("The session's client ID.", valueName: "client-id")) var name:
+            String
+        @Option(
+            help: ArgumentHelp(
+                "The session's user, if several users have this client ID.",
+                valueName: "user"
+            )
+        ) var owner: String?
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var client: ClientOptions
+
+        func run() async throws {
+            try await client.guarded {
+                let session = try await find()
+                let label = "MQTT session \(Terminal.safe(name))"
+                try confirmation.require(
+                    to: "remove \(label) and its queued messages",
+                    output: client.output
+                )
+                try await LineClient(servers: client.serverWithAccount).post(
+                    "/api/mqtt/sessions/\(session.id)",
+                    method: "DELETE"
+                )
+                client.report("Removed \(label).", ["client_id": name, "id": session.id])
+            }
+        }
+
+        private func find() async throws -> MQTTSession {
+            let found = try await LineClient(servers: client.serverWithAccount).mqttSessions(
+                prefix: name
+            ).filter {
+                $0.clientID.utf8.elementsEqual(name.utf8)
+                    && (owner == nil || owner == ($0.user ?? ""))
+            }
+            guard let session = found.first else {
+                throw ClientError.refused(
+                    "MQTT session '\(name)'\(owner.map { " of user \($0)" } ?? "") does not exist."
+                        + " Run `wiber mqtt sessions` to list the sessions."
+                )
+            }
+            guard found.count == 1 else {
+                let users = found.map { "'\(Terminal.safe($0.user ?? ""))'" }.joined(
+                    separator: ", "
+                )
+                throw ClientError.refused(
+                    "Several users have the client ID '\(name)'. Add --owner with one of \(users)."
+                )
+            }
+            return session
+        }
+    }
+}

@@ -98,9 +98,13 @@ extension EndToEnd {
             let encrypted = try TLSFixture()
             try encrypted.start()
             try promtool("check", "metrics", input: try metrics(of: encrypted.node))
+            let leaf = try Cluster.started(
+                nodes: 1,
+                more: "leafnodes: { remotes: [{ urls: ['nats-leaf://127.0.0.1:1'] }] }\n"
+            )
             // Clock offsets appear only after the first measurements.
             try? eventually("all metrics have appeared") {
-                for node in cluster.nodes + [encrypted.node] {
+                for node in cluster.nodes + leaf.nodes + [encrypted.node] {
                     for line in try metrics(of: node).split(separator: "\n") {
                         missing.remove(String(line.prefix { $0 != "{" && $0 != " " }))
                     }

@@ -75,6 +75,14 @@ groups:
           summary: "{{ $labels.instance }} disconnected a slow consumer."
           description: "The client did not read its messages in time. See `/connz?state=closed` on the node."
 
+      - alert: WiberHubDisconnected
+        expr: wiber_leaf_hubs_disconnected > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has no connection to one of its hubs."
+          description: "The node keeps trying to connect. Its log gives the reason for each failure."
+
   - name: wiber-consumers
     rules:
       - alert: WiberConsumerBacklogGrowing

@@ -174,6 +174,23 @@ tests:
               summary: "a:8222 disconnected a slow consumer."
               description: "The client did not read its messages in time. See `/connz?state=closed` on the node."
 
+  - name: a lost hub alerts after five minutes
+    interval: 1m
+    input_series:
+      - series: 'wiber_leaf_hubs_disconnected{job="wiber",instance="a:8222"}'
+        values: 0 1x10
+      - series: 'wiber_leaf_hubs_disconnected{job="wiber",instance="b:8222"}'
+        values: 0 1 1 0x8
+    alert_rule_test:
+      - { eval_time: 5m, alertname: WiberHubDisconnected, exp_alerts: [] }
+      - eval_time: 7m
+        alertname: WiberHubDisconnected
+        exp_alerts:
+          - exp_labels: { severity: warning, job: wiber, instance: "a:8222" }
+            exp_annotations:
+              summary: "a:8222 has no connection to one of its hubs."
+              description: "The node keeps trying to connect. Its log gives the reason for each failure."
+
   - name: only the node with a slow disk alerts
     interval: 1m
     input_series:

@@ -87,7 +87,7 @@ extension EndToEnd {
 
     @Suite("The console and the guides in a browser")
     struct BrowserTests {
-        @Test(arguments: ["accounts.py", "console.py", "guides.py", "login.py"])
+        @Test(arguments: ["accounts.py", "console.py", "edge.py", "guides.py", "login.py"])
         func `a user's path works in Chromium`(script: String) throws {
             let root = Settings.projectRoot
             let program = [

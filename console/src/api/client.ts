@@ -16,7 +16,7 @@ export class ApiError extends Error {
 export const apiEvents = new EventTarget();
 
 /** The first segments of the routes that act in an account. */
-const inAccount: unknown[] = ["topics", "consumers", "buckets", "kv", "objects"];
+const inAccount: unknown[] = ["topics", "consumers", "buckets", "kv", "objects", "mqtt"];
 
 export type Query = Record<string, string | number | undefined>;
 

@@ -61,6 +61,10 @@ export interface Cluster {
   cluster: string;
   node: string;
   meta_leader: string | null;
+  /** Whether the answering node has an MQTT port. */
+  mqtt?: boolean;
+  /** Whether the answering node is a hub or a leaf. Absent for a user who is confined to one account. */
+  leafnodes?: boolean;
   nodes: ClusterNode[];
 }
 
@@ -220,6 +224,44 @@ export interface Connection {
   subscriptions: number;
   slow?: boolean;
   reason?: string;
+  mqtt_client?: string;
+}
+
+export interface MqttSession {
+  id: string;
+  client_id: string;
+  user?: string;
+  connected: boolean;
+  node: string;
+  persistent: boolean;
+  subscriptions?: number;
+  /** Absent if the session never expires. */
+  expiry_seconds?: number;
+  disconnected_at?: string;
+  expires_at?: string;
+  will: boolean;
+  consumer?: string;
+}
+
+export interface MqttSessionPage {
+  sessions: MqttSession[];
+  total: number;
+  next?: number;
+}
+
+export interface LeafLink {
+  id: number;
+  name: string;
+  /** Whether the remote server is the hub. */
+  is_spoke: boolean;
+  is_standby?: boolean;
+  account: string;
+  ip: string;
+  port: number;
+  rtt?: string;
+  in_msgs: number;
+  out_msgs: number;
+  subscriptions: number;
 }
 
 export interface PeerClock {

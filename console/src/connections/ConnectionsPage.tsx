@@ -77,8 +77,11 @@ export function ConnectionsPage() {
 const columns: Column<Connection>[] = [
   {
     title: "Client",
-    cell: ({ name, cid, ip, port }) => (
-      <><span className="clipped strong">{name || `Connection ${cid}`}</span><small>{ip}:{port}</small></>
+    cell: ({ name, mqtt_client, cid, ip, port }) => (
+      <>
+        <span className="clipped strong">{mqtt_client || name || `Connection ${cid}`}</span>
+        <small>{ip}:{port}</small>
+      </>
     ),
   },
   { title: "State", cell: (connection) => <ConnectionState connection={connection} /> },
@@ -87,7 +90,7 @@ const columns: Column<Connection>[] = [
     isSecondary: true,
     cell: ({ type, lang, version }) => (
       <>
-        {type === "lines" ? "Text" : "NATS"}
+        {type === "lines" ? "Text" : type === "mqtt" ? "MQTT" : "NATS"}
         <small className="clipped">{[lang, version].filter(Boolean).join(" ")}</small>
       </>
     ),

@@ -12,6 +12,7 @@ import { Toasts } from "../components/Toasts";
 import { ConnectionsPage } from "../connections/ConnectionsPage";
 import { ConsumerPage } from "../consumers/ConsumerPage";
 import { ConsumersPage } from "../consumers/ConsumersPage";
+import { EdgePage } from "../edge/EdgePage";
 import { Guides } from "../guides";
 import { describeHealth } from "../overview/health";
 import { OverviewPage } from "../overview/OverviewPage";
@@ -34,12 +35,13 @@ const sections = [
   { id: "consumers", title: "Consumers" },
   { id: "buckets", title: "Buckets" },
   { id: "connections", title: "Connections" },
+  { id: "edge", title: "Edge" },
   { id: "time", title: "Time" },
   guides,
 ];
 
 /** The sections for a user who is confined to one account. */
-const accountSections = ["topics", "consumers", "buckets"];
+const accountSections = ["topics", "consumers", "buckets", "edge"];
 
 export function App() {
   const [needsLogin, setNeedsLogin] = useState(false);
@@ -86,8 +88,9 @@ function Console({ info, route }: { info: ConsoleInfo; route: string[] }) {
       {session.login?.user && <UserMenu login={session.login} />}
     </>
   );
-  const hidden = [!info.guides && guides.id, info.monitoring_only && "buckets"];
-  const isRefused = info.monitoring_only && hidden.includes(path[0]);
+  const refused = [!info.guides && guides.id, info.monitoring_only && "buckets"];
+  const isRefused = info.monitoring_only && refused.includes(path[0]);
+  const hidden = [...refused, !session.cluster.data?.mqtt && !session.cluster.data?.leafnodes && "edge"];
   return (
     <SessionContext.Provider value={session}>
       <Frame sections={sections.filter(({ id }) => isVisible(id) && !hidden.includes(id))} path={path} status={status}>
@@ -118,6 +121,8 @@ function Page({ path: [section, ...rest] }: { path: string[] }) {
       return <KeyPage key={rest.join("/")} bucket={rest[0]} name={rest[2]} />;
     case "connections":
       return <ConnectionsPage />;
+    case "edge":
+      return <EdgePage />;
     case "time":
       return <TimePage />;
     case "guides":

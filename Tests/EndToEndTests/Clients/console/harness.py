@@ -69,17 +69,18 @@ class Cluster:
     """Runs `wiber cluster up` on free ports, in a temporary directory.
 
     `console` is the launcher's URL. `http` and `ports` map each node to its HTTP URL and its
-    client port. `config` is appended to the configuration file.
+    client port. `config` is appended to the configuration file. Each node also gets a free port
+    for each key in `port_keys`, which `more_ports[node][key]` holds.
     """
 
-    def __init__(self, nodes=3, config=""):
+    def __init__(self, nodes=3, config="", port_keys=(), name="demo"):
         self.nodes = [f"n{number}" for number in range(1, nodes + 1)]
-        self._config = config
+        self._config, self._port_keys, self._name = config, port_keys, name
 
     def __enter__(self):
         self._directory = tempfile.TemporaryDirectory(prefix="wiber-console-")
         root = pathlib.Path(self._directory.name)
-        ports = free_ports(3 * len(self.nodes) + 1)
+        ports = free_ports((3 + len(self._port_keys)) * len(self.nodes) + 1)
         self._write_config(root / "cluster.yaml", ports)
         self._log = root / "launcher.log"
         command = [os.environ["WIBER_BINARY"], "cluster", "up", "--config", root / "cluster.yaml"]
@@ -120,13 +121,16 @@ class Cluster:
             return False
 
     def _write_config(self, path, ports):
-        self.ports, self.http, lines = {}, {}, ["cluster: demo", "nodes:"]
+        self.ports, self.http, lines = {}, {}, [f"cluster: {self._name}", "nodes:"]
+        self.more_ports = {}
         for node in self.nodes:
             port, rpc_port, http_port = ports.pop(), ports.pop(), ports.pop()
             self.ports[node], self.http[node] = port, f"http://127.0.0.1:{http_port}"
+            self.more_ports[node] = {key: ports.pop() for key in self._port_keys}
+            more = "".join(f", {key}: {value}" for key, value in self.more_ports[node].items())
             lines.append(
                 f"  - {{ id: {node}, host: 127.0.0.1, port: {port}, rpc_port: {rpc_port},"
-                f" http_port: {http_port} }}"
+                f" http_port: {http_port}{more} }}"
             )
         path.write_text("\n".join(lines) + "\n" + self._config)
 

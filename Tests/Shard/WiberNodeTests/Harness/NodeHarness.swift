@@ -417,7 +417,7 @@ final class NodeHarness {
             let facts = event.metadata.map { "\($0.0)=\($0.1)" }.joined(separator: " ")
             note(nodeIndex, "\(event.message) \(facts)")
         case .authenticate(let connection, let login): authenticate(nodeIndex, connection, login)
-        case .stopListening, .resolve, .dialHub: break
+        case .stopListening, .resolve: break
         case .fatal(let reason): failed(nodeIndex, reason)
         case .stopped:
             note(nodeIndex, "stopped")

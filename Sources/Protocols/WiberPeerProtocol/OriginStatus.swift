@@ -22,7 +22,7 @@ public struct OriginStatus: Sendable, Equatable {
         case kept
         /// The origin removes acknowledged messages, and refuses a consumer for the copy.
         case consumerRefused
-        /// The configuration of the copy's leader has no remote of the origin's name.
+        /// No remote has the name that the origin gives, and no JetStream domain of that name answers.
         case unknownRemote
         /// The remote cannot be reached, or its stream has no leader.
         case unreachable
@@ -63,8 +63,8 @@ public struct OriginStatus: Sendable, Equatable {
                 "The origin refuses a consumer for this topic. Check its max_consumers, and"
                     + " in a work queue remove the consumers with overlapping filters."
             case .unknownRemote:
-                "The origin's remote is not configured. Add it to `remotes` on every node, with"
-                    + " the topic's `account`."
+                "The origin's domain is not connected, or its remote is not configured. Check the leaf"
+                    + " connection, or add the remote to `remotes` on every node, with the topic's `account`."
             case .notImported:
                 "The account does not import the origin. Import its CONSUMER.CREATE subject as a"
                     + " service with this API prefix, and a stream from the same account."

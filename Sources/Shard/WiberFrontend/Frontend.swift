@@ -36,6 +36,7 @@ package final class Frontend {
     package let routing: SubjectRouting
     /// `nil` unless the node accepts leaves or is one.
     package let leaves: LeafService?
+    package let domains: DomainRelay
     private let nats: NATSFrontend
     private let outlet: NATSOutlet
     private let bridge: AccountBridge
@@ -83,6 +84,7 @@ package final class Frontend {
         router.bridge = bridge
         outlet = NATSOutlet(sessions, router)
         consumers.output.outlet = outlet
+        domains = DomainRelay(lower, router, outlet)
         announcer = InfoAnnouncer(lower, router)
         nats = NATSFrontend(lower, sessions, router, announcer)
         subscriptions = TopicSubscriptions(lower, sessions, router)
@@ -293,6 +295,7 @@ package final class Frontend {
     package func sweepSessions() {
         gate.sweep()
         leaves?.advance()
+        domains.sweep()
         guard nextSweep <= shard.now else { return }
         nextSweep = shard.now + shard.limits.clients.sweepInterval
         for session in sessions.large.overdue {

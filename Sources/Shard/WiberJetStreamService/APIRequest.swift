@@ -20,6 +20,9 @@ struct APIRequest {
     /// Messages from this sequence on were published after the request.
     var horizon = Sequence.zero
 
+    /// The header block of a successful response, if it has one.
+    var responseHeaders: [UInt8]?
+
     /// The identity of the stream in the subject.
     var topic: TopicName { TopicName(stream, in: account) }
 

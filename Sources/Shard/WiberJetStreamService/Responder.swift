@@ -48,7 +48,7 @@ final class Responder {
         guard json.count <= RoutedMessage.bodyBytesMax else {
             return fail(request, .responseTooLarge(json.count))
         }
-        send(json, to: request.reply, in: request.account)
+        send(json, headers: request.responseHeaders, to: request.reply, in: request.account)
     }
 
     /// Returns whether `client_memory` can take a message of `length` bytes in base64.
@@ -134,10 +134,15 @@ final class Responder {
         output[account].publish(json, to: Array(subject.utf8))
     }
 
-    private func send(_ json: [UInt8], to reply: [UInt8]?, in account: AccountName) {
+    private func send(
+        _ json: [UInt8],
+        headers: [UInt8]? = nil,
+        to reply: [UInt8]?,
+        in account: AccountName
+    ) {
         counts[account, default: (0, 0)].total += 1
         guard let reply, !gateway.takeResponse(json, to: reply) else { return }
-        output[account].send(payload: json, to: reply)
+        output[account].send(headers: headers, payload: json, to: reply)
     }
 }
 

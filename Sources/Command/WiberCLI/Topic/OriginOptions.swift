@@ -14,6 +14,9 @@ struct OriginOptions: ParsableArguments {
     var source: [String] = []
     @Option(help: ArgumentHelp("Copy from this remote cluster.", valueName: "name"))
     var remote: String?
+
+    @Option(help: ArgumentHelp("Copy from this JetStream domain. (repeatable)", valueName: "name"))
+    var domain: [String] = []
     @Option(help: ArgumentHelp("Copy only the messages that match.", valueName: "subject"))
     var filter: String?
 
@@ -21,7 +24,15 @@ struct OriginOptions: ParsableArguments {
         guard mirror == nil || source.isEmpty else {
             throw ValidationError("Use either --mirror or --source.")
         }
-        for (option, value) in [("--filter", filter), ("--remote", remote)]
+        guard remote == nil || domain.isEmpty else {
+            throw ValidationError("Use either --remote or --domain.")
+        }
+        guard mirror == nil || domain.count <= 1 else {
+            throw ValidationError("A mirror has one origin. Give one --domain, or use --source.")
+        }
+        for (option, value) in [
+            ("--filter", filter), ("--remote", remote), ("--domain", domain.first),
+        ]
         where value != nil && note == nil {
             throw ValidationError("\(option) needs --mirror or --source.")
         }
@@ -29,11 +40,12 @@ struct OriginOptions: ParsableArguments {
 
     /// The fields for `POST /api/topics`.
     var body: [String: Any] {
-        func origin(_ name: String) -> [String: String] {
-            ["name": name, "remote": remote, "filter": filter].compactMapValues { $0 }
+        func origins(_ name: String) -> [[String: String]] {
+            let origin = ["name": name, "remote": remote, "filter": filter].compactMapValues { $0 }
+            return domain.isEmpty ? [origin] : domain.map { origin.merging(["domain": $0]) { $1 } }
         }
-        if let mirror { return ["mirror": origin(mirror)] }
-        return source.isEmpty ? [:] : ["sources": source.map(origin)]
+        if let mirror { return ["mirror": origins(mirror)[0]] }
+        return source.isEmpty ? [:] : ["sources": source.flatMap(origins)]
     }
 
     /// The settings with which the mirror of a bucket deletes old values as its origin does.
@@ -46,7 +58,9 @@ struct OriginOptions: ParsableArguments {
 
     /// A sentence that names the origins, or `nil` if there are none.
     var note: String? {
-        let end = remote.map { " of the remote \($0). Check it with `wiber topic info`." } ?? "."
+        let domains = domain.isEmpty ? nil : "in the domain \(domain.joined(separator: " and "))"
+        let place = remote.map { "of the remote \($0)" } ?? domains
+        let end = place.map { " \($0). Check it with `wiber topic info`." } ?? "."
         if let mirror { return " It mirrors \(mirror)\(end)" }
         return source.isEmpty ? nil : " It copies from \(source.joined(separator: ", "))\(end)"
     }

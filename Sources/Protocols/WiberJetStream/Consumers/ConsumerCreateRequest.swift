@@ -20,6 +20,7 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         var action = Action.createOrUpdate
         var isPedantic = false
         var start: UInt64 = 0
+        var identity: ByteString = ""
 
         static let table = FieldTable(
             Envelope(),
@@ -33,6 +34,7 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
                 ),
                 Field("pedantic", \.isPedantic, .flag),
                 Field("wiber_start_seq", \.start, .unsigned),
+                Field(Sourcing.identityField, \.identity, .text),
             ]
         )
     }
@@ -46,6 +48,9 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
     public var action: Action
     /// The sequence at which a new consumer starts whatever its settings say, as in a migration.
     public var start: Sequence?
+
+    /// `nil` unless the request comes from a mirror or a source on nats-server.
+    public var sourcing: Sourcing?
 
     /// Parses and checks a request.
     ///
@@ -68,8 +73,12 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         try Self.checkName(consumer, of: fields, endpoint: endpoint)
         try Self.checkFilter(filter, of: fields.plain)
         if !consumer.isEmpty { fields.plain.name = consumer }
-        // Clients may omit the durable name from an update, which must not make the consumer expire.
-        if envelope.action != .create, fields.durableName.isEmpty, isDurable(fields.plain.name) {
+        if fields.isDirect {
+            sourcing = try Sourcing(&fields, identity: envelope.identity, on: topic.stream)
+        } else if envelope.action != .create, fields.durableName.isEmpty,
+            isDurable(fields.plain.name)
+        {
+            // Clients may omit the durable name from an update, which must not make the consumer expire.
             fields.durableName = fields.plain.name
         }
         if envelope.isPedantic, let refusal = fields.pedanticRefusal(limits: topic.stream) {
@@ -77,6 +86,7 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         }
         let (isDefault, most) = (fields.ackPendingMax == 0, Int64(ackPendingMax ?? 0))
         fields.applyDefaults(limits: topic.stream)
+        if fields.isDirect, fields.plain.ackPolicy == .none { fields.ackPendingMax = 0 }
         if most > 0, fields.ackPendingMax > most {
             guard isDefault else { throw .ackPendingLimit(UInt64(most)) }
             fields.ackPendingMax = most

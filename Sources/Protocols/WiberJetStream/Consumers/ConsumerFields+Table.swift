@@ -4,7 +4,7 @@ import WiberJSON
 
 extension ConsumerFields {
     /// The fields of `config`, with the fixed ones in the order in which nats-server checks them.
-    static let table = FieldTable(ConsumerFields(), identity + fixed + updatable + unsupported)
+    static let table = FieldTable(ConsumerFields(), identity + fixed + updatable + sourcing)
 
     private static let identity: [Field<ConsumerFields>] = [
         Field("durable_name", \.durableName, .text, update: fixed("durable name")),
@@ -68,9 +68,8 @@ extension ConsumerFields {
         Field("priority_timeout", \.priorityTimeout, .signed),
     ]
 
-    private static let unsupported: [Field<ConsumerFields>] = [
-        .unsupported("direct", "direct consumers"),
-        .unsupported("sourcing", "consumers for mirrors and sources"),
+    private static let sourcing: [Field<ConsumerFields>] = [
+        Field("direct", \.isDirect, .flag), Field("sourcing", \.isSourcing, .flag),
     ]
 
     private static let deliverPolicy = FieldKind<ConsumerConfiguration.DeliverPolicy>.choice([

@@ -18,6 +18,9 @@ struct ConsumerFields: Equatable {
     var inactiveThreshold: Int64 = 0
     var replicas: Int64 = 0
     var priorityTimeout: Int64 = 0
+    /// The flags of a request from nats-server's mirrors and sources, which are not stored.
+    var isDirect = false
+    var isSourcing = false
 
     init() {}
 

@@ -30,7 +30,7 @@ extension ConfigurationParser {
     }
 
     private mutating func parseOrigin(_ node: Node) -> TopicConfiguration.Origin? {
-        let known = ["name", "remote", "api", "filter", "start_sequence"]
+        let known = ["name", "remote", "domain", "api", "filter", "start_sequence"]
         guard let fields = reader.fields(node, "an origin", known: known) else { return nil }
         guard let name = reader.text(fields["name"], "name"),
             TopicConfiguration.isValidName(name.utf8)
@@ -39,11 +39,13 @@ extension ConfigurationParser {
             return nil
         }
         var origin = TopicConfiguration.Origin(name: ByteString(name))
-        origin.remote = ByteString(remoteName(fields["remote"]) ?? "")
+        let places = ["remote", "domain", "api"].compactMap { fields[$0] }
+        if places.count > 1 {
+            reader.error(places.last, "Give an origin only one of `remote`, `domain` and `api`.")
+        }
+        origin.remote = ByteString(remoteName(fields["remote"] ?? fields["domain"]) ?? "")
         if let prefix = reader.text(fields["api"], "api") {
-            if fields["remote"] != nil {
-                reader.error(fields["api"], "Give an origin only one of `remote` and `api`.")
-            } else if !SubjectPattern.isLiteral(prefix) {
+            if !SubjectPattern.isLiteral(prefix) {
                 let text =
                     "Invalid api: use the prefix of an imported JetStream API, such as JS.shop.API."
                 reader.error(fields["api"], text)

@@ -24,12 +24,24 @@ extension ShardHost {
         _ command: AdminCommand,
         in account: AccountName
     ) async throws -> AdminOutcome {
+        try await outcome { .admin($0, command, in: account) }
+    }
+
+    /// Lets the shard send requests to a JetStream domain, and waits for the responses.
+    public func relay(_ request: DomainRequest) async throws -> AdminOutcome {
+        try await outcome { .domainRequest($0, request) }
+    }
+
+    /// Passes an event with a new token to the shard, and waits for the outcome with that token.
+    private func outcome(
+        of event: @escaping @Sendable (UInt64) -> ShardEvent
+    ) async throws -> AdminOutcome {
         let promise = loop.makePromise(of: AdminOutcome.self)
         loop.execute {
             guard !self.isEnding else {
                 return promise.succeed(.refused("The node is shutting down. Try another node."))
             }
-            self.handle(.admin(self.commands.add(promise), command, in: account))
+            self.handle(event(self.commands.add(promise)))
         }
         return try await promise.futureResult.get()
     }

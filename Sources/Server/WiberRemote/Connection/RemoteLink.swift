@@ -10,23 +10,21 @@ import WiberShardContext
 actor RemoteLink {
     nonisolated let settings: RemoteSettings
     private let clientName: String
-    private let logger: Logger
+    private nonisolated let log: FailureLog
 
     /// The shortest time between two attempts to connect.
     private static let retryPause = Duration.seconds(1)
     /// The time for which the client tries discovered servers, before the link starts again.
     private static let reconnectTimeout = Duration.seconds(30)
-    private static let logPause = Duration.seconds(10)
 
     private var attempt: (task: Task<JetStream, any Error>, number: Int)?
     /// The time at which the attempt was found to have failed.
     private var failedAt: ContinuousClock.Instant?
-    private var loggedAt: ContinuousClock.Instant?
 
     init(_ settings: RemoteSettings, clientName: String, logger: Logger) {
         self.settings = settings
         self.clientName = clientName
-        self.logger = logger
+        log = FailureLog(logger)
     }
 
     /// Performs a read, and turns any failure into the reply's problem.
@@ -34,11 +32,9 @@ actor RemoteLink {
         var answer = RemoteReply(to: read)
         do {
             let stream = RemoteStream(read.stream, on: try await connection())
-            try await stream.answer(read, in: &answer)
+            try await stream.answer(read, in: stream.state(), into: &answer)
         } catch {
-            let problem = Self.problem(for: error)
-            answer.reply = OriginReply(request: read.request.request, problem: problem)
-            if problem != .missing { await log(error, stream: read.stream) }
+            answer.reply = log.reply(to: read, after: error)
         }
         return answer
     }
@@ -56,23 +52,5 @@ actor RemoteLink {
             failedAt = failedAt ?? .now
         }
         return try result.get()
-    }
-
-    private func log(_ error: any Error, stream: String) {
-        guard loggedAt.map({ $0 + Self.logPause <= .now }) != false else { return }
-        loggedAt = .now
-        logger.warning(
-            "cannot read from a remote",
-            metadata: ["remote": "\(settings.name)", "stream": "\(stream)", "why": "\(error)"]
-        )
-    }
-
-    private static func problem(for error: any Error) -> OriginStatus.Problem {
-        switch (error as? WiberError)?.code {
-        case .topicNotFound?: .missing
-        case .authenticationFailed?, .tlsFailed?, .permissionDenied?, .invalidArgument?: .denied
-        case .tooLarge?: .tooLarge
-        case _: .unreachable
-        }
     }
 }

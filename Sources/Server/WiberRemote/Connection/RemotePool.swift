@@ -7,12 +7,22 @@ package import WiberShardContext
 
 /// Answers a shard's reads of streams in other clusters (decision 66).
 ///
-/// A remote that no topic copies from has no connection and no task.
+/// A remote that no topic copies from has no connection and no task. A name that no remote of the
+/// account has is that of a JetStream domain (decision 80).
 package final class RemotePool: Sendable {
+    /// Passes requests to the shard, and returns `nil` if that has ended.
+    package typealias Relay = @Sendable (DomainRequest) async throws -> AdminOutcome?
+
+    private struct Domains {
+        var relay: Relay?
+        var readers: [AccountName: DomainReader] = [:]
+    }
+
     private let clientName: String
     private let logger: Logger
     /// The links by the name of their remote; `nil` once the pool is closed.
     private let links = Mutex<[String: RemoteLink]?>([:])
+    private let domains = Mutex(Domains())
 
     /// Creates a pool, whose clients the remotes show as `clientName`.
     package init(_ remotes: [RemoteSettings], clientName: String, logger: Logger) {
@@ -21,15 +31,32 @@ package final class RemotePool: Sendable {
         _ = reload(remotes)
     }
 
+    /// Sets the way to JetStream domains, before the first read.
+    package func reachDomains(through relay: @escaping Relay) {
+        domains.withLock { $0.relay = relay }
+    }
+
     /// Calls `completion` once on any thread, unless the pool is closed first.
     package func read(_ read: RemoteRead, completion: @escaping @Sendable (RemoteReply) -> Void) {
         // An account must not learn that another one has a remote of this name.
         let link = links.withLock { $0?[read.remote] }.flatMap {
             $0.settings.account == read.account ? $0 : nil
         }
+        let domains = link == nil ? domainReader(of: read.account) : nil
         Task {
-            let reply = await link?.perform(read) ?? RemoteReply(to: read, problem: .unknownRemote)
-            links.withLock { if $0 != nil { completion(reply) } }
+            var reply = await link?.perform(read)
+            if let domains { reply = await domains.perform(read) }
+            let answer = reply ?? RemoteReply(to: read, problem: .unknownRemote)
+            links.withLock { if $0 != nil { completion(answer) } }
+        }
+    }
+
+    private func domainReader(of account: AccountName) -> DomainReader? {
+        domains.withLock { domains in
+            if domains.readers[account] == nil, let relay = domains.relay {
+                domains.readers[account] = DomainReader(relay: relay, logger: logger)
+            }
+            return domains.readers[account]
         }
     }
 

@@ -6,13 +6,13 @@ import WiberSubject
 /// Answers the requests of a mirror or a source, as the leader of a local origin would.
 extension RemoteStream {
     /// Fills in the answer to a read; its pace changes even if the read fails.
-    func answer(_ read: RemoteRead, in answer: inout RemoteReply) async throws {
-        let (request, state) = (read.request, try await state())
+    func answer(_ read: RemoteRead, in state: State, into answer: inout RemoteReply) async throws {
+        let request = read.request
         guard state.created == read.created else {
             answer.change = .created(state.created)
             return
         }
-        let (stream, start) = (filtered(by: request.filters), request.from.rawValue)
+        let (stream, start) = (filtered(by: request.filters, in: state), request.from.rawValue)
         guard start > 0 else {
             answer.reply.next = Sequence(try await stream.firstSequence(for: request, in: state))
             return
@@ -29,9 +29,10 @@ extension RemoteStream {
         }
     }
 
-    /// Lets the server apply a single filter, except that Wiber scans all subjects for a wildcard.
-    private func filtered(by filters: [ByteString]) -> RemoteStream {
-        guard filters.count == 1, !isWiber || !filters[0].utf8.contains(where: "*>".utf8.contains)
+    /// Lets the server apply a single filter, unless Wiber would scan many subjects for a wildcard.
+    private func filtered(by filters: [ByteString], in state: State) -> RemoteStream {
+        let mayScan = !channel.mayBeWiber || (1...1_000).contains(state.subjects)
+        guard filters.count == 1, mayScan || !filters[0].utf8.contains(where: "*>".utf8.contains)
         else { return self }
         var stream = self
         stream.filter = filters[0]

@@ -18,6 +18,9 @@ package struct RemoteStream: Sendable {
         /// The sequence of the next message.
         package let end: UInt64
         let lastTime: Timestamp
+
+        /// The number of subjects with messages; 0 if it is unknown.
+        let subjects: UInt64
         let leader: String?
     }
 
@@ -31,31 +34,32 @@ package struct RemoteStream: Sendable {
     private static let roundsMax = 8
     /// The size of the messages that one round should return, and after which a batch ends.
     private static let batchBytes = 1 << 20
-    /// Answers beyond this limit are dropped, and the next read asks for fewer.
-    private static let buffer = Subscription.Buffer(messages: windowMax, bytes: 4 << 20)
+
     private static let patiences = 2...32
 
     private let name: String
-    private let jetStream: JetStream
+    let channel: any StreamChannel
     /// The pattern of the subjects to read.
     var filter: ByteString = ">"
 
     /// Creates a reader of all subjects.
     package init(_ name: String, on jetStream: JetStream) {
-        self.name = name
-        self.jetStream = jetStream
+        self.init(name, on: ClientChannel(stream: name, jetStream: jetStream))
     }
 
-    var isWiber: Bool { jetStream.client.server.isWiber }
+    init(_ name: String, on channel: any StreamChannel) {
+        self.name = name
+        self.channel = channel
+    }
 
     /// Returns the state that the stream's leader reports.
     package func state() async throws -> State {
         let endpoint = "STREAM.INFO.\(name)"
-        let response = try await jetStream.client.request(jetStream.subject(for: endpoint))
-        guard let info = EncodedObject(response.payload.bytes), let state = info.object("state"),
+        let response = try await channel.request("STREAM.INFO", [], patience: nil)
+        guard let info = EncodedObject(response), let state = info.object("state"),
             let created = info.text("created").flatMap(Timestamp.init(clampingRFC3339:)),
             let last = state.number("last_seq"), last < RemoteMessage.numberMax
-        else { throw WiberError(response: response.payload.bytes, to: endpoint) }
+        else { throw WiberError(response: response, to: endpoint) }
         let leader = info.object("cluster").map { $0.text("leader") ?? "" }
         guard leader != "" else { throw WiberError(.unavailable, "Stream \(name) has no leader.") }
         let messages = state.number("messages") ?? 0
@@ -66,18 +70,19 @@ package struct RemoteStream: Sendable {
             first: messages == 0 ? last + 1 : min(max(1, state.number("first_seq") ?? 1), last + 1),
             end: last + 1,
             lastTime: state.text("last_ts").flatMap(Timestamp.init(clampingRFC3339:)) ?? .zero,
+            subjects: state.number("num_subjects") ?? 0,
             leader: leader
         )
     }
 
     /// Returns the first message from a sequence on, if there is one.
     package func message(from start: UInt64, patience: Int = 8) async throws -> RemoteMessage? {
-        let response = try await jetStream.client.request(
-            jetStream.subject(for: "STREAM.MSG.GET.\(name)"),
+        let response = try await channel.request(
+            "STREAM.MSG.GET",
             query(from: start),
-            within: .seconds(patience)
+            patience: patience
         )
-        let message = try RemoteMessage(response: response.payload.bytes)
+        let message = try RemoteMessage(response: response)
         guard message?.sequence ?? start >= start else {
             throw WiberError(.protocolViolation, "The server returned an earlier message.")
         }
@@ -149,31 +154,27 @@ package struct RemoteStream: Sendable {
         let span = min(pace.stride, (end - start) / UInt64(window) + 1) * UInt64(window)
         var survey = SequenceSurvey(start..<min(start + span, end))
         guard start < end else { return Batch(messages: [first], end: end) }
-        let inbox = jetStream.client.makeInbox()
-        let answers = try await jetStream.client.subscribe("\(inbox).*", buffer: Self.buffer)
-        defer { answers.unsubscribe() }
         var (found, bytes, isIntact) = ([first], first.size, true)
         for _ in 0..<Self.roundsMax where bytes < Self.batchBytes && isIntact {
             let lanes = survey.lanes(window)
-            try await ask(for: lanes, inbox: inbox)
+            guard !lanes.isEmpty else { break }
             var isAtEnd = false
-            for _ in lanes {
-                guard bytes < 4 * Self.batchBytes,
-                    let answer = try? await answers.next(within: .seconds(pace.patience)),
-                    let index = Int(answer.subject.dropFirst(inbox.count + 1)),
-                    lanes.indices.contains(index)
-                else {
-                    isIntact = false
-                    break
-                }
+            isIntact = try await channel.request(
+                "STREAM.MSG.GET",
+                each: lanes.map { query(from: $0.lowerBound) },
+                patience: pace.patience
+            ) { index, response in
+                guard bytes < 4 * Self.batchBytes else { return false }
                 // The next read starts at a lane that has failed or is empty, and finds out why.
-                guard let message = try? RemoteMessage(response: answer.payload.bytes) else {
+                guard let message = try? RemoteMessage(response: response) else {
                     isAtEnd = true
-                    continue
+                    return true
                 }
-                guard survey.record(message.sequence, firstIn: lanes[index]) else { continue }
-                found.append(message)
-                bytes += message.size
+                if survey.record(message.sequence, firstIn: lanes[index]) {
+                    found.append(message)
+                    bytes += message.size
+                }
+                return true
             }
             if isAtEnd { break }
         }
@@ -183,20 +184,12 @@ package struct RemoteStream: Sendable {
         return Batch(messages: complete.sorted { $0.sequence < $1.sequence }, end: survey.knownEnd)
     }
 
-    private func ask(for lanes: [Range<UInt64>], inbox: String) async throws {
-        let subject = try jetStream.subject(for: "STREAM.MSG.GET.\(name)")
-        for (index, lane) in lanes.enumerated() {
-            let query = query(from: lane.lowerBound)
-            try await jetStream.client.publish(subject, query, replyTo: "\(inbox).\(index)")
-        }
-    }
-
-    private func query(from start: UInt64) -> Payload {
+    private func query(from start: UInt64) -> [UInt8] {
         var json = JSONWriter()
         json.object { json in
             json.field("seq", start)
             json.field("next_by_subj", filter)
         }
-        return Payload(json.bytes)
+        return json.bytes
     }
 }

@@ -321,6 +321,7 @@ package struct NodeRunner: Sendable {
             callbacks: callbacks
         )
         if let resolver { host.use(resolver, isMesh: configuration.isMesh) }
+        remotes.reachDomains { [weak host] in try await host?.relay($0) }
         return RunningNode(
             address: address,
             peerHost: configuration.routes?.listen ?? address.listen,

@@ -12,10 +12,11 @@ final class RemoteClient {
 
     /// The copiers that wait for a reply, by the ID of their request.
     private var copiers: [UInt64: Copier] = [:]
-    /// The reads that have not started, by remote.
-    private var waiting: [ByteString: [RemoteRead]] = [:]
+    /// The reads that have not started, by the account and the name of their remote.
+    private var waiting: [TopicName: [RemoteRead]] = [:]
     /// The remote of each read that the host performs, even if it was cancelled.
-    private var running: [UInt64: ByteString] = [:]
+    private var running: [UInt64: TopicName] = [:]
+    private var runningCounts: [TopicName: Int] = [:]
     private var readCount: UInt64 = 0
     private var failureCount: UInt64 = 0
 
@@ -24,31 +25,35 @@ final class RemoteClient {
     /// Starts a read, or queues it; the copier gets one reply unless it cancels the request.
     func send(_ read: RemoteRead, for copier: Copier) {
         copiers[read.request.request] = copier
-        waiting[copier.origin.remote, default: []].append(read)
-        startNext(at: copier.origin.remote)
+        let remote = TopicName(copier.origin.remote, in: copier.owner)
+        waiting[remote, default: []].append(read)
+        startNext(at: remote)
     }
 
     func cancel(_ request: UInt64) {
         guard !copiers.isEmpty, let copier = copiers.removeValue(forKey: request) else { return }
-        let remote = copier.origin.remote
+        let remote = TopicName(copier.origin.remote, in: copier.owner)
         waiting[remote]?.removeAll { $0.request.request == request }
         startNext(at: remote)
     }
 
     func receive(_ answer: RemoteReply) {
         guard let remote = running.removeValue(forKey: answer.reply.request) else { return }
+        runningCounts[remote, default: 1] -= 1
+        if runningCounts[remote] == 0 { runningCounts[remote] = nil }
         readCount += 1
         if answer.reply.problem != nil { failureCount += 1 }
         startNext(at: remote)
         copiers.removeValue(forKey: answer.reply.request)?.receive(answer)
     }
 
-    private func startNext(at remote: ByteString) {
+    private func startNext(at remote: TopicName) {
         if waiting[remote]?.isEmpty == false,
-            running.values.count(where: { $0 == remote }) < Self.runningMax,
+            runningCounts[remote, default: 0] < Self.runningMax,
             let read = waiting[remote]?.removeFirst()
         {
             running[read.request.request] = remote
+            runningCounts[remote, default: 0] += 1
             shard.emit(.readRemote(read))
         }
         if waiting[remote]?.isEmpty == true { waiting[remote] = nil }

@@ -127,9 +127,13 @@ package final class ConsumerRunner: Job {
         context.scheduler.wake(self)
     }
 
-    /// Handles the reply to a flow control request.
-    package func confirmFlow(_ number: UInt64) {
+    /// Handles the reply to a flow control request, which may name the last message that is stored.
+    package func confirmFlow(_ number: UInt64, storedThrough last: Sequence?) {
         dispatcher.confirmFlow(number)
+        if let last {
+            dispatcher.acknowledgeFlow(through: last, host)
+            topic.reaper?.collect(from: self)
+        }
         context.scheduler.wake(self)
     }
 

@@ -146,8 +146,15 @@ package final class TopicConsumers {
     }
 
     /// Replaces a consumer with one that starts at `start`, and has delivered nothing.
-    package func reset(_ old: ConsumerRunner, to start: Sequence) -> ConsumerRunner {
+    ///
+    /// New `settings` may differ only in ways that an update allows.
+    package func reset(
+        _ old: ConsumerRunner,
+        to start: Sequence,
+        settings: ConsumerConfiguration? = nil
+    ) -> ConsumerRunner {
         var definition = old.definition
+        if let settings { definition.configuration = settings }
         (definition.id, definition.start) = (nextID, start)
         discard(old, isDeleted: false)
         let consumer = insert(StoredConsumer(definition), origin: .created)

@@ -21,10 +21,14 @@ final class ConsumerAPI {
     private let quotas: AccountQuotas
     private let responder: Responder
     private let describer: StreamDescriber
+    private let identities: StreamIdentities
 
     private static let pageLimits = (names: 1_024, infos: 256)
     /// The size at which a page is cut, well below the 4 MiB of a frame.
     private static let pageBytes = 2 << 20
+
+    /// The longest name that still has space for a random suffix, in bytes.
+    private static let renamedLengthMax = 240
 
     init(_ lower: JetStreamDependencies, _ responder: Responder) {
         shard = lower.shard
@@ -34,6 +38,7 @@ final class ConsumerAPI {
         quotas = lower.cluster.quotas
         self.responder = responder
         describer = StreamDescriber(lower)
+        identities = StreamIdentities(lower)
     }
 
     /// Performs a request for which a majority has confirmed this node's leadership.
@@ -102,7 +107,14 @@ final class ConsumerAPI {
         // Validation has compared each filter with all others.
         let filters = wanted.configuration.filters
         shard.work.charge(bytes: filters.count * filters.reduce(0) { $0 + $1.utf8.count } / 2)
-        if wanted.configuration.name.isEmpty { wanted.configuration.name = unusedName(in: topic) }
+        try identities.check(wanted, horizon: request.horizon, slot)
+        let request = wanted.sourcing == nil ? request : identities.identifying(request, slot)
+        let name = wanted.configuration.name
+        if wanted.sourcing?.kind == .renamed, name.utf8.count <= Self.renamedLengthMax {
+            wanted.configuration.name = "\(name)-\(unusedName(in: topic))"
+        } else if name.isEmpty || wanted.sourcing?.kind == .renamed {
+            wanted.configuration.name = unusedName(in: topic)
+        }
         guard let time = wanted.configuration.startTime, topic[wanted.configuration.name] == nil
         else { return try create(wanted, foundStart: nil, request, topic, slot) }
         messages.find(.since(time), slot) { [unowned self, wanted] result in
@@ -128,7 +140,15 @@ final class ConsumerAPI {
         _ topic: TopicConsumers,
         _ slot: GroupSlot
     ) throws(APIError) {
-        let configuration = wanted.configuration
+        var configuration = wanted.configuration
+        if wanted.sourcing?.kind == .durable {
+            // The start applies once, and a work queue allows no other deliver policy.
+            configuration.deliverPolicy = .all
+            (configuration.startSequence, configuration.startTime) = (0, nil)
+            if let existing = topic[configuration.name] {
+                return try resume(existing, as: configuration, request, topic, slot)
+            }
+        }
         if let existing = topic[configuration.name] {
             try update(existing, wanted, topic, slot)
             return describe(existing, topic, slot, request)
@@ -144,7 +164,7 @@ final class ConsumerAPI {
         guard topic.hasMemory else { throw .consumerMemoryFull }
         let (start, latestBefore) =
             (wanted.start ?? foundStart).map { ($0, .zero) }
-            ?? start(of: configuration, horizon: request.horizon, slot)
+            ?? start(of: wanted.configuration, horizon: request.horizon, slot)
         let consumer = topic.create(configuration, start: start, latestBefore: latestBefore)
         describe(consumer, topic, slot, request) { isCommitted in
             consumer.start()
@@ -170,6 +190,25 @@ final class ConsumerAPI {
         }
         if new.filters != old.filters { try checkWorkQueue(new, topic, slot) }
         topic.update(consumer, to: new)
+    }
+
+    /// Gives the durable consumer of a mirror or a source a new deliver subject, and lets it repeat
+    /// the messages that are not acknowledged.
+    private func resume(
+        _ old: ConsumerRunner,
+        as wanted: ConsumerConfiguration,
+        _ request: APIRequest,
+        _ topic: TopicConsumers,
+        _ slot: GroupSlot
+    ) throws(APIError) {
+        var settings = old.definition.configuration
+        guard settings.ackPolicy == .flowControl else { throw .consumerExists }
+        if wanted.filters != settings.filters { try checkWorkQueue(wanted, topic, slot) }
+        settings.push.subject = wanted.push.subject
+        settings.filterSubject = wanted.filterSubject
+        settings.filterSubjects = wanted.filterSubjects
+        let consumer = topic.reset(old, to: old.progress.ackFloor.stream.next, settings: settings)
+        describe(consumer, topic, slot, request) { _ in consumer.start() }
     }
 
     private func checkWorkQueue(
@@ -252,6 +291,8 @@ final class ConsumerAPI {
         }
         let start = requested > 0 ? Sequence(requested) : old.progress.ackFloor.stream.next
         let consumer = topic.reset(old, to: start)
+        let isCopied = old.definition.configuration.ackPolicy == .flowControl
+        let request = isCopied ? identities.identifying(request, slot) : request
         describe(consumer, topic, slot, request, resetTo: start) { _ in consumer.start() }
     }
 

@@ -302,7 +302,8 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
                 reply: reply
             )
         } else if subject.endpoint == .flowControl {
-            if let number = FlowControlSubject.parse(subject.rest) { consumer.confirmFlow(number) }
+            guard let number = FlowControlSubject.parse(subject.rest) else { return }
+            consumer.confirmFlow(number, storedThrough: Sourcing.lastStored(in: message.payload))
         } else if let reply {
             switch PullRequest.parse(message.payload) {
             case .success(let request): consumer.pull(request, inbox: reply)

@@ -74,6 +74,24 @@ package final class RequestRouter {
         guard let subject = JetStreamSubject(message.subject),
             subject.domain.isEmpty || domain.isEqual(to: subject.domain)
         else { return nil }
+        guard let payload = Sourcing.payload(of: message, to: subject.endpoint) else {
+            return route(message, subject, in: account, with: permissions, inbox, isPrivate)
+        }
+        return payload.withUnsafeBytes { payload in
+            var plain = message
+            (plain.headers, plain.payload) = (nil, payload)
+            return route(plain, subject, in: account, with: permissions, inbox, isPrivate)
+        }
+    }
+
+    private func route(
+        _ message: NATSPublish,
+        _ subject: JetStreamSubject,
+        in account: AccountName,
+        with permissions: Permissions?,
+        _ inbox: () -> UInt64?,
+        _ isPrivate: (UnsafeRawBufferPointer) -> Bool
+    ) -> Endpoint {
         let endpoint = subject.endpoint
         if let headers = message.headers, APILevel.isRequiredAbove(headers) {
             responder.refuse(

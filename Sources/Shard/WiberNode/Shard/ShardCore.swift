@@ -181,6 +181,7 @@ public final class ShardCore {
         case .idsCompleted(let token, let result): replicas.ids.jobCompleted(token, result)
         case .archiveCompleted(let token, let result): broker.archiveCompleted(token, result)
         case .remoteRead(let reply): copies.receive(reply)
+        case .domainRequest(let token, let request): frontend.domains.send(request, token)
         case .admin(let token, let command, let account):
             jetStream.commands.submit(token, command, in: account)
         case .lameDuck: shutdown.beginLameDuck()

@@ -82,6 +82,11 @@ public enum ShardEvent: Sendable {
     indirect case archiveCompleted(token: UInt64, Result<ArchiveAnswer, ArchiveError>)
     /// A `.readRemote` has finished.
     indirect case remoteRead(RemoteReply)
+
+    /// A `.readRemote` needs responses from a JetStream domain.
+    ///
+    /// The shard answers with `.adminDone` and the same token.
+    indirect case domainRequest(UInt64, DomainRequest)
     /// An operator's command, which can name only the topics of one account.
     ///
     /// The shard answers with `.adminDone` and the same token.

@@ -48,9 +48,7 @@ extension Dispatcher {
             deadline = min(ackDeadline, pulls.deadline)
             return
         }
-        // A mirror or a source reads the topic itself, so its consumer binds to no subscriber.
-        if definition.configuration.ackPolicy != .flowControl { push?.checkInterest(host) }
-        push?.sendHeartbeatIfDue(host, last: last)
+        if push != nil { tendSubscriber(host) }
         let pauseEnd = pauseEnd(host)
         stop = pauseEnd == nil ? deliver(host) : .paused
         if stop == .ackPendingFull, repeatInherited(at: now) { stop = deliver(host) }
@@ -71,7 +69,7 @@ extension Dispatcher {
     }
 
     /// The last delivery, whose stream sequence includes skipped messages as in nats-server.
-    private var heartbeatPosition: ConsumerPosition {
+    var heartbeatPosition: ConsumerPosition {
         var position = tracker.progress.marks.delivered
         position.stream = max(position.stream, tracker.progress.marks.cursor.previous)
         return position
@@ -348,6 +346,7 @@ extension Dispatcher {
             pulls.didDeliver(size: size, at: pass.now, host)
         } else {
             push?.didDeliver(size: size, number: delivery.consumerSequence, at: pass.now, host)
+            requestFlowAcknowledgement(isIdle: false, host)
         }
     }
 

@@ -12,7 +12,7 @@ extension Dispatcher {
     /// Returns the consumer's settings and state, as of the last run.
     public mutating func info(_ host: any DispatchHost) -> ConsumerInfo {
         pulls.dropAbandoned(host)
-        push?.checkInterest(host)
+        findSubscriber(host)
         var info = ConsumerInfo(configuration: configuration, created: definition.created)
         info.delivered = tracker.progress.marks.delivered
         info.ackFloor = tracker.progress.marks.ackFloor

@@ -56,7 +56,7 @@ public struct Dispatcher {
     ///
     /// The copy may be behind or ahead of the client. An ordered client sees the jump as a gap,
     /// and creates a new consumer.
-    private static let copyJump: UInt64 = 1 << 32
+    static let copyJump: UInt64 = 1 << 32
 
     /// The consumer's settings and start.
     public private(set) var definition: ConsumerDefinition
@@ -118,6 +118,9 @@ public struct Dispatcher {
         inheritDeliveries(isHandover: origin == .handover, host)
         releaseDeadLetters()
         // Even after a handover, a leader may have delivered more than it has logged.
+        if origin != .created, configuration.ackPolicy == .flowControl {
+            push?.announcesItself = true
+        }
         guard origin != .created, configuration.isVolatile else { return }
         push?.announcesItself = true
         if Mutant.copyWithoutJump.isOn { return }

@@ -47,7 +47,12 @@ struct PushTarget {
         nextHeartbeat = now.adding(limit: settings.heartbeat)
         guard settings.hasFlowControl else { return }
         unconfirmedBytes += size
-        guard request == nil, unconfirmedBytes > window / 2 else { return }
+        if unconfirmedBytes > window / 2 { requestConfirmation(number, host) }
+    }
+
+    /// Sends a flow control request, unless one is waiting for its reply.
+    mutating func requestConfirmation(_ number: UInt64, _ host: any DispatchHost) {
+        guard request == nil else { return }
         request = (number, unconfirmedBytes)
         host.send(.flowControl(number), to: subject)
     }

@@ -153,6 +153,9 @@ public struct ConsumerConfiguration: Equatable, Sendable {
     /// The start of the names of the consumers that a node keeps for mirrors and sources.
     public static let copyPrefix = "JS_COPY_"
 
+    /// The time after which a delivery with the ack policy `flow_control` is repeated: one day.
+    private static let flowControlAckWait: UInt64 = 86_400_000_000_000
+
     /// Creates the settings of an empty request, without defaults.
     public init() {}
 
@@ -175,6 +178,8 @@ public struct ConsumerConfiguration: Equatable, Sendable {
 
     /// Returns how long the delivery with this count waits for its acknowledgement.
     func ackWait(afterDelivery count: UInt64) -> UInt64 {
+        // A mirror or a source ignores redeliveries, and resets its consumer instead.
+        guard ackPolicy != .flowControl else { return Self.flowControlAckWait }
         guard let last = backoff.last else { return ackWait }
         return max(1, count < backoff.count ? backoff[Int(max(1, count)) - 1] : last)
     }

@@ -1,4 +1,5 @@
 import Logging
+import WiberBase
 import WiberPeerProtocol
 import WiberShardContext
 

@@ -54,9 +54,9 @@ struct ConsumerRequestTests {
         #expect(code(#""unknown":"\#(letters(256 << 10))""#) == 10_003)
     }
 
-    @Test func `unknown fields are ignored, and missing features are refused`() {
+    @Test func `unknown fields are ignored, and settings that need a push consumer are refused`() {
         #expect(code(#""unknown":{"a":[1]}"#) == 0)
-        #expect(throws: APIError.unsupported("direct consumers")) { try create(#""direct":true"#) }
+        #expect(code(#""direct":true"#) == 10_090)
         #expect(code(#""ack_policy":"flow_control""#) == 10_218)
     }
 

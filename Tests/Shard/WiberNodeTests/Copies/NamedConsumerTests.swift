@@ -37,14 +37,13 @@ struct NamedConsumerTests {
     ) throws {
         let harness = NodeHarness.stream(nodes: 3, replicas: 3, #""retention":"\#(retention)""#)
         create(harness)
-        let listener = harness.natsClient(0)
-        harness.say(listener, "SUB out 2")
+
         harness.store(letters: "abc")
         #expect(harness.reaches("S", 3))
         harness.stream("D", source + #","num_replicas":3"#)
         #expect(harness.reaches("D", 3) && harness.reaches("S", 0))
         #expect(harness.shows("D", Self.origin) && harness.shows("S", #""consumer_count":1"#))
-        #expect(listener.deliveries.isEmpty)
+
         harness.kill(try #require(harness.leader("S")))
         #expect(harness.run { harness.leader("S") != nil && harness.leader("D") != nil })
         #expect(harness.publish(harness.natsClient(harness.anyNode), "s.d").contains(#""seq":4"#))

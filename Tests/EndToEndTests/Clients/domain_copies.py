@@ -1,0 +1,221 @@
+"""Mirrors and sources across leaf connections that a proxy cuts. The last argument is the part."""
+
+import asyncio
+import base64
+import collections
+import ctypes
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+
+from remote_setup import BINARY, NODES, PORTS, WIBER, api, connect, create, messages
+from remote_setup import start_server, until
+
+
+class Link:
+    """A TCP proxy to the first of several ports that accepts a connection."""
+
+    def __init__(self, port, targets):
+        self.port, self.targets, self.writers = port, targets, []
+        self.is_up, self.is_losing = True, False
+
+    async def start(self):
+        self.server = await asyncio.start_server(self.serve, "127.0.0.1", self.port)
+        return self
+
+    async def serve(self, reader, writer):
+        for port in self.targets if self.is_up else []:
+            try:
+                far_reader, far_writer = await asyncio.open_connection("127.0.0.1", port)
+            except OSError:
+                continue
+            self.writers += [writer, far_writer]
+            await asyncio.gather(self.pump(reader, far_writer), self.pump(far_reader, writer))
+            break
+        writer.close()
+
+    async def pump(self, reader, writer):
+        try:
+            while data := await reader.read(65536):
+                if not self.is_losing:
+                    writer.write(data)
+                    await writer.drain()
+        except OSError:
+            pass
+        writer.close()
+
+    def lose(self):
+        """Drops all bytes until the cut, without telling either end."""
+        self.is_losing = True
+
+    def cut(self):
+        self.is_up = self.is_losing = False
+        while self.writers:
+            self.writers.pop().transport.abort()
+
+
+class Origin:
+    """A stream whose messages are numbered from 1."""
+
+    def __init__(self, client, name, subject):
+        self.client, self.name, self.subject, self.count = client, name, subject, 0
+
+    async def create(self, **settings):
+        await create(self.client, self.name, subjects=[self.subject], **settings)
+        return self
+
+    async def publish(self, count):
+        for self.count in range(self.count + 1, self.count + count + 1):
+            body, headers = b"%d" % self.count, {"Nats-Msg-Id": f"{self.subject}{self.count}"}
+            send = self.client.jetstream().publish
+            await until("a publish", lambda: send(self.subject, body, headers=headers))
+
+
+def origin(name, domain):
+    return {"name": name, "external": {"api": f"$JS.{domain}.API"}}
+
+
+async def has(client, stream, count):
+    async def probe():
+        info = await api(client, f"STREAM.INFO.{stream}")
+        assert info["state"]["messages"] == count, info
+        return True
+
+    await until(f"{count} messages in {stream}", probe)
+
+
+async def has_all(client, stream, *origins):
+    """Waits for a copy, and checks that it has each message once and in order."""
+    await has(client, stream, sum(each.count for each in origins))
+    found = collections.defaultdict(list)
+    for message in await until(f"reading {stream}", lambda: messages(client, stream)):
+        found[message["subject"]].append(int(base64.b64decode(message["data"])))
+    assert found == {each.subject: list(range(1, each.count + 1)) for each in origins}, found
+
+
+async def reaches(client, domain):
+    await until(f"the link to {domain}", lambda: client.request(f"$JS.{domain}.API.INFO", b""))
+
+
+async def lose_links(links, origins):
+    """Publishes while the links lose their bytes, and while they are down."""
+    for step in Link.lose, Link.cut:
+        for link in links:
+            step(link)
+        await asyncio.gather(*(each.publish(50) for each in origins))
+
+
+async def wiber_hub():
+    leaf_ports, (to_east, to_west, east_port, west_port, http_port) = PORTS[:3], PORTS[3:]
+    # The links end on different nodes, so at least one does not end on a copy's leader.
+    links = [await Link(to_east, leaf_ports).start(), await Link(to_west, leaf_ports[::-1]).start()]
+    start_server(
+        "east",
+        f"""listen: 127.0.0.1:{east_port}
+        jetstream {{ store_dir: east, domain: east }}
+        leafnodes {{ remotes [{{ url: "nats-leaf://127.0.0.1:{to_east}" }}] }}""",
+    )
+    pathlib.Path("west.yaml").write_text(
+        f"""
+nodes: [{{ id: west, host: 127.0.0.1, port: {west_port}, http_port: {http_port} }}]
+jetstream: {{ domain: west }}
+leafnodes: {{ remotes: [{{ urls: ["nats-leaf://127.0.0.1:{to_west}"] }}] }}
+"""
+    )
+    with open("west.log", "w") as log:
+        subprocess.Popen(
+            [BINARY, "serve", "--config", "west.yaml", "--data", "west"],
+            stdout=log,
+            stderr=log,
+            preexec_fn=lambda: ctypes.CDLL(None).prctl(1, signal.SIGKILL),
+        )
+    hub = await connect(WIBER)
+    east, west = [await connect(f"nats://127.0.0.1:{port}") for port in (east_port, west_port)]
+    for client, domain in (east, "hub"), (west, "hub"), (hub, "east"), (hub, "west"):
+        await reaches(client, domain)
+    readings = [
+        await Origin(client, "S", f"s.{domain}").create(num_replicas=replicas)
+        for client, domain, replicas in [(east, "east", 1), (west, "west", 1), (hub, "hub", 3)]
+    ]
+    prices = await Origin(hub, "PRICES", "prices").create(num_replicas=3)
+    jobs = await Origin(hub, "JOBS", "jobs").create(num_replicas=3, retention="workqueue")
+    sources = [origin("S", domain) for domain in ("east", "west", "hub")]
+    await create(hub, "ALL", sources=sources, num_replicas=3)
+    await create(east, "JOBS", sources=[origin("JOBS", "hub")])
+    for edge in east, west:
+        await create(edge, "PRICES", mirror=origin("PRICES", "hub"))
+    origins = [*readings, prices, jobs]
+
+    async def check():
+        await has_all(hub, "ALL", *readings)
+        await has_all(west, "PRICES", prices)
+        await has_all(east, "PRICES", prices)
+        await has_all(east, "JOBS", jobs)
+        await has(hub, "JOBS", 0)
+
+    await asyncio.gather(*(each.publish(20) for each in origins))
+    await check()
+    await lose_links(links, origins)
+
+    async def reports_links():
+        sources = (await api(hub, "STREAM.INFO.ALL"))["sources"][:2]
+        return all("not connected" in s.get("error", {}).get("description", "") for s in sources)
+
+    await until("the errors of the sources", reports_links)
+    await has(hub, "JOBS", 100)
+    leader = (await api(hub, "STREAM.INFO.ALL"))["cluster"]["leader"]
+    for link in links:
+        link.is_up = True
+    await reaches(hub, "west")
+    os.kill(NODES[leader]["pid"], signal.SIGKILL)
+    await asyncio.gather(*(each.publish(20) for each in origins))
+    await check()
+
+
+async def wiber_edge():
+    link = await Link(PORTS[0], [PORTS[1]]).start()
+    start_server(
+        "hub",
+        f"""listen: 127.0.0.1:{PORTS[2]}
+        jetstream {{ store_dir: hub, domain: hub }}
+        leafnodes {{ listen: "127.0.0.1:{PORTS[1]}", no_advertise: true }}""",
+    )
+    hub, edge = await connect(f"nats://127.0.0.1:{PORTS[2]}"), await connect(WIBER)
+    await reaches(hub, "edge")
+    await reaches(edge, "hub")
+    readings = await Origin(edge, "S", "s.edge").create()
+    events = await Origin(edge, "EVENTS", "events").create(retention="interest")
+    prices = await Origin(hub, "PRICES", "prices").create()
+    sources = [origin("S", "edge") | {"filter_subject": "s.*"}, origin("EVENTS", "edge")]
+    await create(hub, "ALL", sources=sources)
+    await create(edge, "PRICES", mirror=origin("PRICES", "hub"))
+    await until("the consumer of EVENTS", lambda: edge.jetstream().consumers_info("EVENTS"))
+    origins = [readings, events, prices]
+
+    async def check():
+        await has_all(hub, "ALL", readings, events)
+        await has_all(edge, "PRICES", prices)
+        await has(edge, "EVENTS", 0)
+
+    await asyncio.gather(*(each.publish(20) for each in origins))
+    await check()
+    await lose_links([link], origins)
+    await has(edge, "EVENTS", 100)
+    link.is_up = True
+    await check()
+
+    # The response with the largest value exceeds max_payload, because it is in base64.
+    bucket, large = await hub.jetstream().create_key_value(bucket="config"), os.urandom(1_000_000)
+    for key, value in ("a", b"1"), ("large", large), ("a", b"2"):
+        await bucket.put(key, value)
+    settings = {"max_msgs_per_subject": 1, "allow_direct": True, "mirror_direct": True}
+    await create(edge, "KV_config", mirror=origin("KV_config", "hub"), **settings)
+    await has(edge, "KV_config", 2)
+    link.cut()
+    copy = await edge.jetstream().key_value("config")
+    assert [(await copy.get(key)).value for key in ("a", "large")] == [b"2", large]
+
+
+asyncio.run({"hub": wiber_hub, "edge": wiber_edge}[sys.argv[4]]())

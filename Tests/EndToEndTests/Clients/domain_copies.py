@@ -173,6 +173,11 @@ leafnodes: {{ remotes: [{{ urls: ["nats-leaf://127.0.0.1:{to_west}"] }}] }}
     await asyncio.gather(*(each.publish(20) for each in origins))
     await check()
 
+    large = os.urandom(1_000_000)
+    await west.jetstream().publish("s.west", large)
+    await has(hub, "ALL", sum(each.count for each in readings) + 1)
+    assert (await hub.jetstream().get_last_msg("ALL", "s.west")).data == large
+
 
 async def wiber_edge():
     link = await Link(PORTS[0], [PORTS[1]]).start()

@@ -24,6 +24,8 @@ public struct LeafGreeting: Equatable, Sendable {
     public var hasJetStream = false
     /// The `max_payload` of the sender, in bytes; 0 in the CONNECT of nats-server, which omits it.
     public var payloadMax = 0
+    /// Whether the greeting is the INFO of a Wiber node.
+    public private(set) var isWiber = false
 
     // MARK: INFO
 
@@ -80,6 +82,7 @@ public struct LeafGreeting: Equatable, Sendable {
         case "version": version = try Self.name(&reader)
         case "headers": hasHeaders = try reader.flag() ?? false
         case "jetstream": hasJetStream = try reader.flag() ?? false
+        case "wiber_version": isWiber = try Self.value(&reader) != nil
         case "client_id": clientID = try reader.unsigned() ?? 0
         case "leafnode_urls": urls = try Self.texts(&reader) ?? []
         case "max_payload": payloadMax = Int(clamping: max(0, try reader.integer() ?? 0))

@@ -116,10 +116,21 @@ extension LeafLink: ClientCodec {
     private static let slackBytes = 64 << 10
 
     private func scan(_ bytes: UnsafeRawBufferPointer) -> LeafStep {
-        LeafScanner.next(
-            in: bytes,
-            payloadMax: isEstablished ? routed.payloadMax + Self.slackBytes : 0
-        )
+        var most = isEstablished ? routed.payloadMax + Self.slackBytes : 0
+        if most > 0, Self.isForCopy(bytes.dropFirst("LMSG ".utf8.count)) {
+            most = Self.encodedMax(routed.payloadMax)
+        }
+        return LeafScanner.next(in: bytes, payloadMax: most)
+    }
+
+    /// Whether a subject is that of a response to a mirror or a source (decision 80).
+    private static func isForCopy(_ subject: Slice<UnsafeRawBufferPointer>) -> Bool {
+        subject.first == UInt8(ascii: "$") && subject.starts(with: DomainRelay.replyStart.utf8)
+    }
+
+    /// The size of such a response with the largest message, which it has in base64.
+    private static func encodedMax(_ payloadMax: Int) -> Int {
+        (min(payloadMax, .max / 2) + slackBytes) / 3 * 4
     }
 
     func perform(_ bytes: UnsafeRawBufferPointer) -> Int {
@@ -163,7 +174,11 @@ extension LeafLink: ClientCodec {
         if sent.reply.map(NATSReserved.isPrivate) == true { sent.reply = nil }
         // The other server would close the connection.
         let size = sent.payload.count + (sent.headers?.count ?? 0)
-        guard peer.payloadMax == 0 || size <= peer.payloadMax else { return false }
+        guard
+            peer.payloadMax == 0 || size <= peer.payloadMax
+                || peer.isWiber && Self.isForCopy(target[...])
+                    && size <= Self.encodedMax(peer.payloadMax)
+        else { return false }
         LeafWriter.head(of: sent, by: target, queues: markedQueues, into: &output)
         return true
     }

@@ -17,6 +17,9 @@ package final class DomainRelay: MessageHandler {
     private let router: NATSRouter
     private let outlet: NATSOutlet
 
+    /// The start of all reply subjects.
+    static let replyStart = "$JSC.R."
+
     /// The size of the responses at which a request ends early, in bytes.
     private static let responseBytesMax = 4 << 20
 
@@ -147,7 +150,7 @@ package final class DomainRelay: MessageHandler {
     /// Subscribes to the replies in an account, when the first request is sent there.
     private func replyPrefix(in account: AccountName) -> [UInt8] {
         if let prefix = prefixes[account] { return prefix }
-        let prefix = Array("$JSC.R.\(String(shard.random.next(), radix: 36)).".utf8)
+        let prefix = Array("\(Self.replyStart)\(String(shard.random.next(), radix: 36)).".utf8)
         prefixes[account] = prefix
         let interest = Interest(subject: prefix + ">".utf8, queue: nil, account: account)
         _ = router.hub.add(.handler(self), interest)

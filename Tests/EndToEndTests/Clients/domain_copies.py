@@ -3,6 +3,7 @@
 import asyncio
 import base64
 import collections
+import contextlib
 import ctypes
 import os
 import pathlib
@@ -32,7 +33,8 @@ class Link:
             except OSError:
                 continue
             self.writers += [writer, far_writer]
-            await asyncio.gather(self.pump(reader, far_writer), self.pump(far_reader, writer))
+            with contextlib.suppress(asyncio.CancelledError):  # The script has ended.
+                await asyncio.gather(self.pump(reader, far_writer), self.pump(far_reader, writer))
             break
         writer.close()
 
@@ -104,7 +106,16 @@ async def lose_links(links, origins):
     for step in Link.lose, Link.cut:
         for link in links:
             step(link)
-        await asyncio.gather(*(each.publish(50) for each in origins))
+        await asyncio.gather(*(each.publish(20) for each in origins))
+
+
+async def reports_links(client, stream, count):
+    async def probe():
+        info = await api(client, f"STREAM.INFO.{stream}")
+        assert str(info).count("domain is not connected") == count, info
+        return True
+
+    await until(f"the errors of {stream}", probe)
 
 
 async def wiber_hub():
@@ -158,13 +169,8 @@ leafnodes: {{ remotes: [{{ urls: ["nats-leaf://127.0.0.1:{to_west}"] }}] }}
     await asyncio.gather(*(each.publish(20) for each in origins))
     await check()
     await lose_links(links, origins)
-
-    async def reports_links():
-        sources = (await api(hub, "STREAM.INFO.ALL"))["sources"][:2]
-        return all("not connected" in s.get("error", {}).get("description", "") for s in sources)
-
-    await until("the errors of the sources", reports_links)
-    await has(hub, "JOBS", 100)
+    await reports_links(hub, "ALL", 2)
+    await has(hub, "JOBS", 40)
     leader = (await api(hub, "STREAM.INFO.ALL"))["cluster"]["leader"]
     for link in links:
         link.is_up = True
@@ -185,7 +191,7 @@ async def wiber_edge():
         "hub",
         f"""listen: 127.0.0.1:{PORTS[2]}
         jetstream {{ store_dir: hub, domain: hub }}
-        leafnodes {{ listen: "127.0.0.1:{PORTS[1]}", no_advertise: true }}""",
+        leafnodes {{ listen: "127.0.0.1:{PORTS[1]}", advertise: "127.0.0.1:{PORTS[0]}" }}""",
     )
     hub, edge = await connect(f"nats://127.0.0.1:{PORTS[2]}"), await connect(WIBER)
     await reaches(hub, "edge")
@@ -207,7 +213,8 @@ async def wiber_edge():
     await asyncio.gather(*(each.publish(20) for each in origins))
     await check()
     await lose_links([link], origins)
-    await has(edge, "EVENTS", 100)
+    await reports_links(edge, "PRICES", 1)
+    await has(edge, "EVENTS", 40)
     link.is_up = True
     await check()
 

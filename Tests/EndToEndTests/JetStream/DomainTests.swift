@@ -33,12 +33,14 @@ extension EndToEnd {
         {
             let hub = try Cluster(
                 nodes: 3,
-                more: "jetstream: { domain: hub }\nleafnodes: { no_advertise: true }\n"
+                more: "jetstream: { domain: hub }\n"
             )
             let ports = try ports(8, besides: hub)
             var yaml = try String(contentsOf: hub.configuration, encoding: .utf8)
             for (node, port) in zip(hub.nodes, ports) {
-                yaml.replace("id: \(node.id),", with: "id: \(node.id), leafnode_port: \(port),")
+                // A leaf must not learn an address that leads around the proxies.
+                let keys = "leafnode_port: \(port), leafnode_advertise: '127.0.0.1:\(ports[3])'"
+                yaml.replace("id: \(node.id),", with: "id: \(node.id), \(keys),")
             }
             try Data(yaml.utf8).write(to: hub.configuration)
             try run("hub", on: hub, ports: ports)

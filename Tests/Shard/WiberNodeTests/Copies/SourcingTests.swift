@@ -22,9 +22,10 @@ private struct Source {
             "ack_policy":"none","ack_wait":79200000000000,"max_deliver":1,"flow_control":true,\
             "idle_heartbeat":1000000000,"inactive_threshold":10000000000,\(flags)
             """
+        let level = identity.isEmpty ? "4" : "5\r\nNats-Stream-Identity: \(identity)"
         return send(
             "$JS.API.CONSUMER.CREATE.S \(worker.inbox)",
-            "Nats-Required-Api-Level: 5\r\nNats-Stream-Identity: \(identity)",
+            "Nats-Required-Api-Level: \(level)",
             #"{"stream_name":"S","config":{\#(config)}}"#
         )
     }

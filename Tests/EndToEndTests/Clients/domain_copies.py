@@ -179,8 +179,10 @@ leafnodes: {{ remotes: [{{ urls: ["nats-leaf://127.0.0.1:{to_west}"] }}] }}
     await asyncio.gather(*(each.publish(20) for each in origins))
     await check()
 
-    large = os.urandom(1_000_000)
-    await west.jetstream().publish("s.west", large)
+    large, once = os.urandom(1_000_000), {"Nats-Msg-Id": "large"}
+    await until("a large publish", lambda: west.jetstream().publish("s.west", large, headers=once))
+    await until("a large publish", lambda: hub.jetstream().publish("prices", large, headers=once))
+    await has(west, "PRICES", prices.count + 1)
     await has(hub, "ALL", sum(each.count for each in readings) + 1)
     assert (await hub.jetstream().get_last_msg("ALL", "s.west")).data == large
 

@@ -24,7 +24,7 @@ public struct LeafGreeting: Equatable, Sendable {
     public var hasJetStream = false
     /// The `max_payload` of the sender, in bytes; 0 in the CONNECT of nats-server, which omits it.
     public var payloadMax = 0
-    /// Whether the greeting is the INFO of a Wiber node.
+    /// Whether the sender is a Wiber node.
     public private(set) var isWiber = false
 
     // MARK: INFO
@@ -82,6 +82,7 @@ public struct LeafGreeting: Equatable, Sendable {
         case "version": version = try Self.name(&reader)
         case "headers": hasHeaders = try reader.flag() ?? false
         case "jetstream": hasJetStream = try reader.flag() ?? false
+        case "wiber": isWiber = try reader.flag() ?? false
         case "wiber_version": isWiber = try Self.value(&reader) != nil
         case "client_id": clientID = try reader.unsigned() ?? 0
         case "leafnode_urls": urls = try Self.texts(&reader) ?? []
@@ -171,6 +172,7 @@ public struct LeafGreeting: Equatable, Sendable {
         write("CONNECT ", into: &bytes) { json in
             json.field("name", serverName)
             json.field("protocol", UInt64(1))
+            json.field("wiber", true)
             if isHub { json.field("is_hub", true) }
             if !denied.isEmpty { json.array("deny_pub", denied) { $0.string($1.description) } }
             let credentials: [(String, String?)] = [

@@ -32,6 +32,9 @@ package struct RemoteStream: Sendable {
 
     private static let windowMax = 256
     private static let roundsMax = 8
+
+    /// The most surveys in one read, each of which takes one round if there are no gaps.
+    private static let surveysMax = 16
     /// The size of the messages that one round should return, and after which a batch ends.
     private static let batchBytes = 1 << 20
 
@@ -102,8 +105,22 @@ package struct RemoteStream: Sendable {
             if let first = try await message(from: start, patience: pace.patience),
                 first.sequence < state.end
             {
-                batch = try await read(after: first, before: state.end, pace: &pace)
-                pace.stride = max(1, (batch.end - start) / UInt64(batch.messages.count))
+                batch = Batch(messages: [first], end: first.sequence + 1)
+                var (last, bytes) = (first, first.size)
+                for _ in 0..<Self.surveysMax where batch.end < state.end && bytes < Self.batchBytes
+                {
+                    let (more, isComplete) = try await read(
+                        after: last,
+                        before: state.end,
+                        pace: &pace
+                    )
+                    batch.messages += more.messages
+                    batch.end = max(batch.end, more.end)
+                    bytes = more.messages.reduce(bytes) { $0 + $1.size }
+                    pace.stride = max(1, (batch.end - start) / UInt64(batch.messages.count))
+                    guard isComplete, let newest = more.messages.last else { break }
+                    last = newest
+                }
             }
             try await confirm(state)
             pace.patience = max(pace.patience - 1, Self.patiences.lowerBound)
@@ -144,16 +161,17 @@ package struct RemoteStream: Sendable {
         else { throw WiberError(.unavailable, "Stream \(name) or its leader has changed.") }
     }
 
+    /// Surveys a range after a message, and returns whether the batch covers all of that range.
     private func read(
         after first: RemoteMessage,
         before end: UInt64,
         pace: inout RemoteRead.Pace
-    ) async throws -> Batch {
+    ) async throws -> (Batch, isComplete: Bool) {
         let start = first.sequence + 1
         let window = max(1, min(pace.window, Self.batchBytes / first.size))
         let span = min(pace.stride, (end - start) / UInt64(window) + 1) * UInt64(window)
         var survey = SequenceSurvey(start..<min(start + span, end))
-        guard start < end else { return Batch(messages: [first], end: end) }
+
         var (found, bytes, isIntact) = ([first], first.size, true)
         for _ in 0..<Self.roundsMax where bytes < Self.batchBytes && isIntact {
             let lanes = survey.lanes(window)
@@ -180,8 +198,9 @@ package struct RemoteStream: Sendable {
         }
         let fitting = min(Self.batchBytes / (bytes / found.count), 2 * window, Self.windowMax)
         pace.window = max(1, isIntact ? fitting : window / 4)
-        let complete = found.filter { $0.sequence < survey.knownEnd }
-        return Batch(messages: complete.sorted { $0.sequence < $1.sequence }, end: survey.knownEnd)
+        let known = found.dropFirst().filter { $0.sequence < survey.knownEnd }
+        let messages = known.sorted { $0.sequence < $1.sequence }
+        return (Batch(messages: messages, end: survey.knownEnd), survey.lanes(1).isEmpty)
     }
 
     private func query(from start: UInt64) -> [UInt8] {

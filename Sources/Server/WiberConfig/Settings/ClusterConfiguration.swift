@@ -259,8 +259,8 @@ package struct ClusterConfiguration: Sendable {
         node.tags = tags[name] ?? []
         node.advertisesNodes = advertisesNodes
         node.onlyJoins = onlyJoins
-        node.releaseLevels = Version.levels
-        node.levels = Version.levels.held(to: levelMax)
+        node.formats.releaseLevels = Version.levels
+        node.formats.levels = Version.levels.held(to: levelMax)
         return node
     }
 }

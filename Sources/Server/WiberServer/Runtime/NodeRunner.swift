@@ -395,8 +395,8 @@ package struct NodeRunner: Sendable {
             newStoreID: UniqueID(high: random.next(), low: random.next() | 1),
             bootID: BootID.current
         )
-        identity.levels = configuration.levels
-        identity.releaseLevels = configuration.releaseLevels
+        identity.levels = configuration.formats.levels
+        identity.releaseLevels = configuration.formats.releaseLevels
         identity.software = configuration.version
         return identity
     }

@@ -71,7 +71,7 @@ package final class FeatureLevels {
     /// This is `nil` if nothing blocks the level, or if this release has no higher one.
     package var obstacle: String? {
         let next = FeatureLevel(rawValue: meta.state.level.rawValue &+ 1)
-        guard meta.state.isFormed, shard.configuration.releaseLevels.contains(next) else {
+        guard meta.state.isFormed, shard.configuration.formats.releaseLevels.contains(next) else {
             return nil
         }
         return obstacle(to: next)
@@ -80,12 +80,12 @@ package final class FeatureLevels {
     /// The reason why this node cannot run at `level`, or `nil` if it can.
     func ownConflict(with level: FeatureLevel) -> LevelConflict? {
         let isHeld =
-            shard.configuration.levels.max < level
-            && shard.configuration.releaseLevels.contains(level)
+            shard.configuration.formats.levels.max < level
+            && shard.configuration.formats.releaseLevels.contains(level)
         return LevelConflict(
             node: shard.configuration.nodeName,
             software: shard.configuration.version,
-            levels: shard.configuration.levels,
+            levels: shard.configuration.formats.levels,
             at: level,
             isHeld: isHeld
         )
@@ -108,8 +108,8 @@ package final class FeatureLevels {
     /// Raises the level to the highest one that all nodes support, if all of them are up.
     func raiseLevel() {
         guard meta.mayDecide, meta.state.isFormed else { return }
-        if Mutant.levelRaisedEarly.isOn, shard.configuration.levels.max > meta.state.level {
-            return meta.propose(.raise(shard.configuration.levels.max))
+        if Mutant.levelRaisedEarly.isOn, shard.configuration.formats.levels.max > meta.state.level {
+            return meta.propose(.raise(shard.configuration.formats.levels.max))
         }
         if meta.state.level >= .test, !meta.state.isTestLevelMarked {
             return meta.propose(.markTestLevel)
@@ -121,7 +121,7 @@ package final class FeatureLevels {
 
     private func announced(by node: NodeRecord) -> (levels: LevelRange, software: String?)? {
         if node.id == shard.selfID {
-            return (shard.configuration.levels, Self.validName(shard.configuration.version))
+            return (shard.configuration.formats.levels, Self.validName(shard.configuration.version))
         }
         guard let peerIndex = peers.index(of: node.id), peers[peerIndex].storeID == node.storeID,
             let levels = peers[peerIndex].levels
@@ -139,7 +139,7 @@ package final class FeatureLevels {
             let peerIndex = peers.index(of: node.id)
             let levels =
                 node.id == shard.selfID
-                ? shard.configuration.levels : peerIndex.flatMap { peers[$0].levels }
+                ? shard.configuration.formats.levels : peerIndex.flatMap { peers[$0].levels }
             let isDown = peerIndex.map { peers[$0].health != .alive } ?? (node.id != shard.selfID)
             if node.isLeaving {
                 // A leaving node still replicates, so it must support the level unless it is down.
@@ -169,7 +169,7 @@ package final class FeatureLevels {
             .gauge(
                 "wiber_feature_level_max",
                 "Highest feature level that this node supports.",
-                shard.configuration.levels.max.rawValue
+                shard.configuration.formats.levels.max.rawValue
             ),
         ]
     }

@@ -104,8 +104,8 @@ package final class Handshake {
             incarnation: code == nil ? own.incarnation : 0,
             nodes: code == nil ? membership.nodeList(for: hello) : []
         )
-        body.wire = shard.configuration.wire
-        body.levels = shard.configuration.levels
+        body.wire = shard.configuration.formats.wire
+        body.levels = shard.configuration.formats.levels
         body.level = meta.level
         body.software = shard.configuration.version
         var bytes: [UInt8] = []
@@ -318,8 +318,8 @@ package final class Handshake {
             wantsNodes: membership.isBehind || known.isEmpty
         )
         if log.superblock.clusterID != .zero { hello.number = shard.selfID }
-        hello.wire = shard.configuration.wire
-        hello.levels = shard.configuration.levels
+        hello.wire = shard.configuration.formats.wire
+        hello.levels = shard.configuration.formats.levels
         hello.level = meta.level
         hello.software = shard.configuration.version
         hello.advertised = shard.ownAddress?.advertised ?? AdvertisedAddresses()
@@ -453,12 +453,12 @@ package final class Handshake {
 
     /// The reason why this node cannot talk to `node`, or `nil` if they share a protocol version.
     private func wireRefusal(of wire: WireVersions, _ node: String) -> String? {
-        shard.configuration.wire.common(with: wire) == nil
+        shard.configuration.formats.wire.common(with: wire) == nil
             ? WireVersions.conflict(
                 node,
                 wire,
                 shard.configuration.nodeName,
-                shard.configuration.wire
+                shard.configuration.formats.wire
             ) : nil
     }
 

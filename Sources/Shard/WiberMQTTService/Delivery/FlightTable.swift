@@ -60,7 +60,7 @@ struct FlightTable {
             flights[packetID] = newValue
             count += (newValue?.isCounted == true ? 1 : 0) - (old?.isCounted == true ? 1 : 0)
             // An idle connection gives the memory of a burst back.
-            if flights.isEmpty, flights.capacity > 16 { flights = [:] }
+            if flights.isEmpty { flights = [:] }
         }
     }
 

@@ -83,15 +83,7 @@ public final class ShardCore {
         broker = Broker(shard, storage, transport, replicas, repair, cluster)
         consumers = ConsumerService(shard, storage, transport, replicas, cluster, broker)
         copies = CopyService(consumers)
-        jetStream = JetStreamService(
-            shard,
-            storage,
-            transport,
-            replicas,
-            cluster,
-            broker,
-            consumers
-        )
+        jetStream = .init(shard, storage, transport, replicas, cluster, broker, consumers)
         frontend = Frontend(
             shard,
             storage,

@@ -114,9 +114,9 @@ final class NodeStatus {
                 since: peer.healthSince,
                 roundTrip: peer.id == shard.selfID ? nil : peer.roundTrip,
                 levels: peer.id == shard.selfID
-                    ? shard.configuration.levels
+                    ? shard.configuration.formats.levels
                     : peer.levels ?? cluster.meta.state.node(peer.id)?.levels,
-                wire: peer.id == shard.selfID ? shard.configuration.wire : peer.wire,
+                wire: peer.id == shard.selfID ? shard.configuration.formats.wire : peer.wire,
                 software: software(of: peer)
             )
             let status = shard.clock.status(of: peer.id, named: node.id)

@@ -74,12 +74,8 @@ public struct NodeConfiguration: Sendable {
     }
     /// The node's tags for replica placement, in the syntax of `NodeTag`.
     public var tags: [String] = []
-    /// The feature levels at which the node works, which the configuration may cap.
-    public var levels = LevelRange.supported
-    /// The levels that the release supports, before the configuration caps them.
-    public var releaseLevels = LevelRange.supported
-    /// The versions of the peer protocol that the node supports.
-    public var wire = WireVersions.supported
+    /// The formats that the node can read and write.
+    public var formats = SupportedFormats()
 
     /// Creates a configuration with defaults for all other settings.
     ///

@@ -111,7 +111,7 @@ package final class Peer {
         self.id = id
         self.address = address
         healthSince = shard.time.wall
-        wireVersion = shard.configuration.wire.lowest
+        wireVersion = shard.configuration.formats.wire.lowest
         large = LargeFrames(shard)
     }
 

@@ -84,7 +84,7 @@ extension PeerTable {
         of peer: Peer
     ) {
         peer.wire = wire
-        peer.wireVersion = shard.configuration.wire.common(with: wire) ?? peer.wireVersion
+        peer.wireVersion = shard.configuration.formats.wire.common(with: wire) ?? peer.wireVersion
         peer.levels = levels
         peer.software = SoftwareName.isValid(software) ? software : ""
     }

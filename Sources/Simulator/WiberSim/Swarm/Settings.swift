@@ -279,8 +279,8 @@ package struct Settings {
         configuration.onlyJoins = machine.index >= nodes && sparesOnlyJoin
         configuration.forcesBootstrap = forcesBootstrap && machine.index < nodes
         configuration.tags = tags(of: machine)
-        configuration.levels = machine.levels
-        configuration.releaseLevels = machine.levels
+        configuration.formats.levels = machine.levels
+        configuration.formats.releaseLevels = machine.levels
         configuration.clock.driftMax = clock.driftMax
         configuration.hasArchive = archives
         configuration.cleanup = cleanup

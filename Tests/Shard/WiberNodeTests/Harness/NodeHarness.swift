@@ -235,9 +235,9 @@ final class NodeHarness {
         configuration.cleanup = options.cleanup
         configuration.hasArchive = options.hasArchive
         (configuration.leaves, configuration.jetStream) = (options.leaves, options.jetStream)
-        configuration.levels = machines[nodeIndex].release.levels
-        configuration.releaseLevels = machines[nodeIndex].release.levels
-        configuration.wire = machines[nodeIndex].release.wire
+        configuration.formats.levels = machines[nodeIndex].release.levels
+        configuration.formats.releaseLevels = machines[nodeIndex].release.levels
+        configuration.formats.wire = machines[nodeIndex].release.wire
         return configuration
     }
 

@@ -60,6 +60,11 @@ struct MQTTFailoverTests {
                     $0.unfinished.isEmpty && $0.publishCodes.allSatisfy { $0 == 0 }
                 }
         )
+        checkMessages(harness, readers, qos: qos)
+    }
+
+    /// Checks the messages of each reader and of the topic that captures them.
+    private func checkMessages(_ harness: NodeHarness, _ readers: [Device], qos: UInt8) {
         #expect(harness.run { harness.leader("S") != nil })
         let stored = zip(harness.kept("S"), harness.messages("S", harness.leader("S") ?? 0)).map {
             (topic: $0.subject.replacing(".", with: "/"), payload: $1.text)

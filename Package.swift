@@ -175,6 +175,7 @@ targets += folder(
             ]
         ),
         pure("WiberMQTT", ["WiberBase"]),
+        tests("WiberMQTTTests", ["WiberMQTT"]),
         library("WiberNATSProtocol", settings: librarySettings),
         tests(
             "WiberPeerProtocolTests",
@@ -494,6 +495,7 @@ targets += folder(
             [
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberConfig",
                 "WiberConsumer", "WiberDedup", "WiberJSON", "WiberJetStream", "WiberLog",
+                "WiberMQTT",
                 "WiberNATSProtocol", "WiberNode", "WiberPeerProtocol", "WiberReplica",
                 "WiberShardContext", "WiberSim", "WiberSnapshot",
                 "WiberSubject", "WiberTopic",

@@ -1,6 +1,6 @@
 /// A topic filter (MQTT 5 §4.7, §4.8.2), as subjects.
 public struct TopicFilter: Equatable, Sendable {
-    /// The name of the shared subscription in `$share/<name>/<filter>`, if the filter is one.
+    /// The queue group for the name in `$share/<name>/<filter>`, if the filter is shared.
     public private(set) var share: [UInt8]?
     /// The patterns that match its topics: two for `a/#`, which also matches `a`, and else one.
     public private(set) var subjects: [[UInt8]] = []
@@ -22,7 +22,7 @@ public struct TopicFilter: Equatable, Sendable {
                     "The name of a shared subscription must not be empty, or contain + or #."
                 )
             }
-            share = Array(levels[1])
+            share = TopicMapping.queue(ofShare: levels[1])
             levels.removeFirst(2)
         }
         guard let first = levels.first, levels.count > 1 || !first.isEmpty else {
@@ -45,7 +45,9 @@ public struct TopicFilter: Equatable, Sendable {
                 TopicMapping.append(level: level, to: &subject)
             }
         }
-        guard subject.count <= TopicMapping.subjectLengthMax else { throw Self.tooLong }
+        guard subject.count + (share?.count ?? 0) <= TopicMapping.subjectLengthMax else {
+            throw Self.tooLong
+        }
         subjects.append(subject)
     }
 

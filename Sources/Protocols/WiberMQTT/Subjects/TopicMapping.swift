@@ -28,11 +28,13 @@ public enum TopicMapping {
         return subject.count <= subjectLengthMax ? subject : nil
     }
 
-    /// Returns the topic name for a subject; `nil` if MQTT does not allow that name.
+    /// Returns the topic name whose subject this is; `nil` if there is none.
+    ///
+    /// A subject such as `a/b` has no topic name. Otherwise it would evade a rule for `a.b`.
     public static func topic(of subject: UnsafeRawBufferPointer) -> [UInt8]? {
         var topic: [UInt8] = []
         topic.reserveCapacity(subject.count)
-        var index = 0
+        var (index, hasSlash) = (0, false)
         while index < subject.count {
             let byte = subject[index]
             index += 1
@@ -41,6 +43,7 @@ public enum TopicMapping {
                 topic.append(byte == dot ? slash : byte)
                 continue
             }
+            hasSlash = true
             let next = index < subject.count ? subject[index] : dot
             if next == slash {
                 topic.append(dot)
@@ -49,9 +52,10 @@ public enum TopicMapping {
             {
                 topic.append(escaped)
                 index += 3
-            } else if next != dot || index > 1 && subject[index - 2] != dot {
-                topic.append(slash)
             }
+        }
+        guard !hasSlash || self.subject(of: topic)?.elementsEqual(subject) == true else {
+            return nil
         }
         return !topic.isEmpty && topic.withUnsafeBytes(FieldReader.isText) ? topic : nil
     }
@@ -72,6 +76,13 @@ public enum TopicMapping {
             } else {
                 subject.append(byte)
             }
+        }
+    }
+
+    /// Returns the queue group of a shared subscription, in which a blank would end a NATS argument.
+    static func queue(ofShare name: ArraySlice<UInt8>) -> [UInt8] {
+        name.reduce(into: []) { queue, byte in
+            if isBlank(byte) { append(level: [byte], to: &queue) } else { queue.append(byte) }
         }
     }
 

@@ -34,6 +34,24 @@ extension EndToEnd {
             #expect(command.isSuccess, "\(command.errors)")
         }
 
+        @Test func `the MQTT benchmark measures the rate and the memory`() throws {
+            let files = FileManager.default
+            let folder = files.temporaryDirectory.appending(path: "wiber-comparison-\(UUID())")
+            defer { try? files.removeItem(at: folder) }
+            let options =
+                "--servers wiber --nodes 1 --seconds 0.05 --rounds 1 --sessions 20 --directory"
+            let command = try Command.run(
+                TLSFixture.python("comparison/mqtt.py")
+                    + options.split(separator: " ").map(String.init) + [folder.path],
+                environment: ["WIBER_BINARY": try Settings.binary()],
+                within: .seconds(180)
+            )
+            #expect(
+                command.isSuccess && command.output.contains("KiB"),
+                "\(command.output)\(command.errors)"
+            )
+        }
+
         @Test(arguments: [
             (["--rows", "("], "not a regular expression"),
             (["--rows", "follower"], "none of these rows runs with --nodes 1"),

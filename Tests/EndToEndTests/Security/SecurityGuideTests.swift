@@ -17,6 +17,13 @@ extension EndToEnd {
             )
         }
 
+        @Test func `MQTT sensors reach a NATS worker through a failover as printed`() throws {
+            let cluster = try Cluster(nodes: 3)
+            var launcher: ChildProcess?
+            defer { _ = try? launcher?.end(SIGTERM) }
+            try follow("how-to/connect-mqtt-devices", on: cluster, &launcher)
+        }
+
         @Test func `the guide secures three nodes as printed`() throws {
             let cluster = try Cluster(nodes: 3)
             var launcher: ChildProcess?
@@ -37,7 +44,7 @@ extension EndToEnd {
             #expect(leaks.exit == .code(1), "\(leaks.output)")
         }
 
-        /// Runs the `sh` blocks in order, with free ports and with timeouts for a busy machine.
+        /// Runs the `sh` and `python` blocks in order, with free ports and with long timeouts.
         ///
         /// A block must succeed, unless a `text` block follows it with the output to expect.
         private func follow(
@@ -49,7 +56,7 @@ extension EndToEnd {
             let blocks = try page(name, for: cluster).matches(of: /(?s)```(\w+)\n(.*?)```/)
                 .map { (String($0.1), String($0.2)) }
             for ((language, script), next) in zip(blocks, blocks.dropFirst() + [("", "")])
-            where language == "sh" {
+            where ["sh", "python"].contains(language) {
                 if script.hasPrefix("wiber cluster up") {
                     let words = script.split(whereSeparator: \.isWhitespace).map(String.init)
                     launcher = try ChildProcess(
@@ -61,9 +68,10 @@ extension EndToEnd {
                     try waitUntilHealthy(cluster)
                     continue
                 }
-                let command = try run(script, on: cluster)
+                let command =
+                    try language == "sh" ? run(script, on: cluster) : cluster.python(script)
                 let isRight = next.0 == "text" ? command.output == next.1 : command.isSuccess
-                #expect(isRight, "\(script)\(command.output)")
+                #expect(isRight, "\(script)\(command.output)\(command.errors)")
                 for node in cluster.nodes where script.contains("kill -HUP") {
                     let path = "wiber-data/\(node.id)/logs/console.log"
                     try wait(
@@ -82,6 +90,9 @@ extension EndToEnd {
                 text.replace(" \(port) }", with: " \(ports) }")
                 text.replace(":\(port)", with: ":\(node.port)")
             }
+            let taken = cluster.nodes.flatMap { [$0.port, $0.rpcPort, $0.httpPort] }
+            let mqttPorts = try FreePorts.take(taken.count + 3).filter { !taken.contains($0) }
+            text.replace(/[ ]188([1-3])(?![0-9])/) { " \(mqttPorts[(Int($0.1) ?? 1) - 1])" }
             // A reader waits a second for a service, and the test waits until the service is there.
             text.replace("sleep 1", with: "until grep -q . service.log; do sleep 0.05; done")
             text.replace("\nauthorization:\n", with: "\nauth_timeout: 1m\nauthorization:\n")

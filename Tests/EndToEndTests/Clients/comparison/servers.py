@@ -111,10 +111,10 @@ class Cluster(contextlib.AbstractContextManager):
     """The nodes of `server`, which is "wiber", "nats" or "nats-sync".
 
     A secure cluster has users, and TLS for its clients. Each of the `accounts` gets a user of the same name, and
-    requests are sent as `user`.
+    requests are sent as `user`. With `has_mqtt`, each node listens on its port in `mqtt_ports`.
     """
 
-    def __init__(self, server, nodes, directory, is_secure=False, max_payload=None, accounts=None):
+    def __init__(self, server, nodes, directory, is_secure=False, max_payload=None, accounts=None, has_mqtt=False):
         self.nodes, self.is_secure = nodes, is_secure
         self.user = next(iter(accounts)) if accounts else None
         self.folder = Path(tempfile.mkdtemp(prefix=f"{server}-", dir=directory))
@@ -123,6 +123,7 @@ class Cluster(contextlib.AbstractContextManager):
         ports = free_ports()
         self.ports = {f"n{index + 1}": next(ports) for index in range(nodes)}
         self.port = self.ports["n1"]
+        self.mqtt_ports = {name: next(ports) for name in self.ports} if has_mqtt else {}
         try:
             shared = self.secure_settings() if is_secure else {}
             if max_payload:
@@ -173,6 +174,7 @@ class Cluster(contextlib.AbstractContextManager):
             settings["tls"] |= {"peers": False, "http": False}
         nodes = [
             {"id": name, "host": "127.0.0.1", "port": port, "rpc_port": next(ports), "http_port": next(ports)}
+            | ({"mqtt_port": self.mqtt_ports[name]} if self.mqtt_ports else {})
             for name, port in self.ports.items()
         ]
         (self.folder / "wiber.yaml").write_text(json.dumps(settings | {"nodes": nodes}))
@@ -183,6 +185,8 @@ class Cluster(contextlib.AbstractContextManager):
         peers = {name: f"127.0.0.1:{next(ports)}" for name in self.ports}
         for name, port in self.ports.items():
             settings = {"server_name": name, "listen": f"127.0.0.1:{port}", "jetstream": {"store_dir": name}}
+            if self.mqtt_ports:
+                settings["mqtt"] = {"listen": f"127.0.0.1:{self.mqtt_ports[name]}", "stream_replicas": self.nodes}
             if syncs:
                 settings["jetstream"]["sync_interval"] = "always"
             if self.nodes > 1:

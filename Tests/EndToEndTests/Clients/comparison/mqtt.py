@@ -1,0 +1,125 @@
+"""Compare the MQTT rate and the memory per session of Wiber, nats-server and mosquitto.
+
+The rate counts messages of 128 bytes with QoS 1, from their publishers to one persistent session. Wiber syncs each
+message on a majority before PUBACK. nats-server does not sync, and mosquitto only saves its memory every 30 minutes.
+"""
+
+import argparse
+import getpass
+import json
+import resource
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+from servers import ROOT, Cluster, Failure, free_ports, retry, run
+
+SERVERS = ("wiber", "nats", "mosquitto")
+# The number of publishers, and the unacknowledged messages of each.
+LOADS = ((1, 100), (50, 20))
+# The sessions that are being opened at a time, and the time after which no more are opened, in seconds.
+OPENING, OPENING_SECONDS = 50, 60
+
+
+class Mosquitto(Cluster):
+    """One broker, which queues without a limit and has as many messages in flight as the other servers."""
+
+    def __init__(self, directory):
+        self.folder, self.processes = Path(tempfile.mkdtemp(prefix="mosquitto-", dir=directory)), []
+        self.mqtt_ports = {"n1": next(free_ports())}
+        settings = {"listener": f"{self.mqtt_ports['n1']} 127.0.0.1", "allow_anonymous": "true"}
+        settings |= {"user": getpass.getuser(), "persistence": "true", "set_tcp_nodelay": "true"}
+        settings |= {"max_queued_messages": 0, "max_inflight_messages": 1_024, "connection_messages": "false"}
+        (self.folder / "mosquitto.conf").write_text("".join(f"{name} {value}\n" for name, value in settings.items()))
+        self.spawn(ROOT / ".build/clients/mosquitto", "-c", "mosquitto.conf")
+
+
+def parse_options():
+    parser = argparse.ArgumentParser(prog="./dev bench mqtt", description=__doc__)
+    add = parser.add_argument
+    add("--part", choices=("rate", "memory"), help="run only this part")
+    add("--servers", nargs="+", choices=SERVERS, default=SERVERS, help="run only these servers")
+    add("--nodes", type=int, choices=(1, 3), help="measure the rate only on clusters of this size")
+    add("--seconds", type=float, default=1.5, help="publish for this long in each round (default: 1.5)")
+    add("--rounds", type=int, default=3, help="report the median of this many rounds (default: 3)")
+    add("--sessions", type=int, default=10_000, help="measure the memory of this many sessions (default: 10000)")
+    add("--directory", type=Path, default=ROOT / ".build/bench", help="keep data here")
+    options = parser.parse_args()
+    options.directory = options.directory.resolve()
+    options.generator = options.directory / "mqtt_load"
+    return options
+
+
+def start(server, nodes, options):
+    if server == "mosquitto":
+        return Mosquitto(options.directory)
+    return Cluster(server, nodes, options.directory, has_mqtt=True)
+
+
+def measure_rate(cluster, publishers, window, seconds, options):
+    output = run(options.generator, "rate", publishers, window, seconds, *cluster.mqtt_ports.values())
+    return json.loads(output)["rate"]
+
+
+def rate_row(server, nodes, options):
+    with start(server, nodes, options) as cluster:
+        # The first connection creates the server's streams, and the first messages grow its heap.
+        retry(lambda: measure_rate(cluster, *LOADS[0], options.seconds / 3, options))
+        rounds = [
+            [measure_rate(cluster, *load, options.seconds, options) for load in LOADS] for _ in range(options.rounds)
+        ]
+    return " | ".join(f"{statistics.median(rates):,.0f}" for rates in zip(*rounds))
+
+
+def memory_row(server, nodes, options):
+    with start(server, nodes, options) as cluster:
+        retry(lambda: measure_rate(cluster, 1, 1, 0, options))
+        [before] = cluster.resident_bytes()
+        words = [options.generator, "sessions", options.sessions, OPENING, OPENING_SECONDS, cluster.mqtt_ports["n1"]]
+        with subprocess.Popen(list(map(str, words)), stdin=subprocess.PIPE, stdout=subprocess.PIPE) as generator:
+            if not (line := generator.stdout.readline()):
+                raise Failure("the sessions could not be opened")
+            # Let the server finish the work that follows a subscription.
+            time.sleep(options.seconds)
+            [after] = cluster.resident_bytes()
+    count, seconds = json.loads(line).values()
+    return f"{count:,} | {seconds} s | {after / 2**20:,.0f} MiB | {(after - before) / count / 1_024:,.1f} KiB"
+
+
+def print_table(columns, row, cases, options):
+    """Prints a row for each server and size, and returns whether all were measured."""
+    print("", f"| Server | Nodes | {' | '.join(columns)} |", "|---|--:|" + "--:|" * len(columns), sep="\n", flush=True)
+    is_complete = True
+    for server, nodes in cases:
+        try:
+            cells = row(server, nodes, options)
+        except (Failure, subprocess.TimeoutExpired) as error:
+            cells, is_complete = f"failed: {error}", False
+        print(f"| {server} | {nodes} | {cells} |", flush=True)
+    return is_complete
+
+
+def main():
+    options = parse_options()
+    options.directory.mkdir(parents=True, exist_ok=True)
+    _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    flags = "-std=c11 -D_GNU_SOURCE -O2 -Wall -Wextra -Werror".split()
+    run("gcc", *flags, "-o", options.generator, Path(__file__).with_name("mqtt_load.c"))
+    results = []
+    if options.part != "memory":
+        sizes = [options.nodes] if options.nodes else (1, 3)
+        cases = [(server, size) for size in sizes for server in options.servers if size == 1 or server != "mosquitto"]
+        columns = [f"Messages/s, {publishers} × {window} in flight" for publishers, window in LOADS]
+        results.append(print_table(columns, rate_row, cases, options))
+    if options.part != "rate":
+        columns = ["Sessions", "Time to open", "Resident memory", "Per session"]
+        results.append(print_table(columns, memory_row, [(server, 1) for server in options.servers], options))
+    sys.exit(not all(results))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,17 @@
+import Foundation
+import Testing
+
+extension EndToEnd {
+    @Suite("MQTT with real clients")
+    struct MQTTTests {
+        @Test(arguments: ["protocol", "transports", "users", "tokens"])
+        func `a check of the script passes`(check: String) throws {
+            let command = try Command.run(
+                TLSFixture.python("mqtt_clients.py") + [check],
+                environment: ["WIBER_BINARY": try Settings.binary()],
+                within: .seconds(180)
+            )
+            #expect(command.isSuccess, "\(command.output)\(command.errors)")
+        }
+    }
+}

@@ -9,6 +9,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
     case snapshot
     case accounts
     case leaf
+    case mqtt
 
     /// Passes an input to the target's probe, and traps if a property fails.
     package func check(_ bytes: UnsafeRawBufferPointer) {
@@ -22,6 +23,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
         case .snapshot: SnapshotProbe.check(bytes)
         case .accounts: AccountProbe.check(bytes)
         case .leaf: LeafProbe.check(bytes)
+        case .mqtt: MQTTProbe.check(bytes)
         }
     }
 }

@@ -19,7 +19,11 @@ final class FuzzedNode {
     private let access: AccessPolicy
     private var time = ShardTime(now: Instant(nanoseconds: 1 << 30), wall: Timestamp(1 << 60))
 
-    init(access: AccessPolicy = AccessPolicy(), leaves: LeafSettings? = nil) throws(LogError) {
+    init(
+        access: AccessPolicy = AccessPolicy(),
+        leaves: LeafSettings? = nil,
+        mqtt: MQTTSettings? = nil
+    ) throws(LogError) {
         let address = NodeAddress(
             name: "n1",
             host: "n1",
@@ -29,7 +33,7 @@ final class FuzzedNode {
             listen: "n1"
         )
         var configuration = NodeConfiguration(cluster: "fuzz", nodeName: "n1", nodes: [address])
-        (configuration.access, configuration.leaves) = (access, leaves)
+        (configuration.access, configuration.leaves, configuration.mqtt) = (access, leaves, mqtt)
         self.access = access
         let id = UniqueID(high: 1, low: 1)
         var (options, limits) = (LogOptions(), NodeLimits())
@@ -60,6 +64,10 @@ final class FuzzedNode {
 
     func open(_ connection: ConnectionID, port: ClientPort = .standard) {
         core.handle(.clientOpened(connection, address: "fuzzer", port: port), at: time)
+    }
+
+    func close(_ connection: ConnectionID) {
+        core.handle(.closed(connection, wasReset: false), at: time)
     }
 
     func send(_ input: [UInt8], on connection: ConnectionID) {

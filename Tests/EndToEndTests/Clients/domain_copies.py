@@ -179,12 +179,15 @@ leafnodes: {{ remotes: [{{ urls: ["nats-leaf://127.0.0.1:{to_west}"] }}] }}
     await asyncio.gather(*(each.publish(20) for each in origins))
     await check()
 
+    # The response with the largest message exceeds max_payload, because it is in base64.
     large, once = os.urandom(1_000_000), {"Nats-Msg-Id": "large"}
-    await until("a large publish", lambda: west.jetstream().publish("s.west", large, headers=once))
-    await until("a large publish", lambda: hub.jetstream().publish("prices", large, headers=once))
-    await has(west, "PRICES", prices.count + 1)
-    await has(hub, "ALL", sum(each.count for each in readings) + 1)
-    assert (await hub.jetstream().get_last_msg("ALL", "s.west")).data == large
+    for name, client, domain, reader in ("UP", west, "west", hub), ("DOWN", hub, "hub", west):
+        await until(name, lambda: create(client, name, num_replicas=1))
+        await until("a publish", lambda: client.jetstream().publish(name, large, headers=once))
+        mirror = origin(name, domain)
+        await until(name, lambda: create(reader, name, mirror=mirror, num_replicas=1))
+        await has(reader, name, 1)
+        assert (await until(name, lambda: reader.jetstream().get_msg(name, 1))).data == large
 
 
 async def wiber_edge():
@@ -220,7 +223,6 @@ async def wiber_edge():
     link.is_up = True
     await check()
 
-    # The response with the largest value exceeds max_payload, because it is in base64.
     bucket, large = await hub.jetstream().create_key_value(bucket="config"), os.urandom(1_000_000)
     for key, value in ("a", b"1"), ("large", large), ("a", b"2"):
         await bucket.put(key, value)

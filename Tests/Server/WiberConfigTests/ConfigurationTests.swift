@@ -141,10 +141,10 @@ struct ConfigurationTests {
         throws
     {
         let nodes = "nodes: [{ id: a, host: 10.0.0.1, port: 4222 }]\n"
-        #expect(try parse(nodes).node("a").levels == .supported)
-        let held = try parse(nodes + "feature_level_max: 1").node("a").levels
+        #expect(try parse(nodes).node("a").formats.levels == .supported)
+        let held = try parse(nodes + "feature_level_max: 1").node("a").formats.levels
         #expect(held == LevelRange(.base, .base))
-        #expect(try parse(nodes + "feature_level_max: 99").node("a").levels == .supported)
+        #expect(try parse(nodes + "feature_level_max: 99").node("a").formats.levels == .supported)
         for text in ["0", "-1", "70000", "two"] {
             #expect(throws: ConfigurationError.self) {
                 try parse(nodes + "feature_level_max: \(text)")

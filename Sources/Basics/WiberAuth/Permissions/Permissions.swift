@@ -98,7 +98,8 @@ public struct Permissions: Equatable, Sendable {
     public func mayPublish(toAll pattern: [UInt8]) -> Bool {
         pattern.withUnsafeBytes { pattern in
             publish.allow?.contains { $0.covers(pattern) } != false
-                && (publish.deny.isEmpty || !pattern.starts(with: Self.mqttPrefix))
+                && (publish.deny.isEmpty
+                    || !Subject.overlaps(Array(pattern), Self.mqttPrefix + ">".utf8))
                 && !publish.deny.contains {
                     $0.subject.withUnsafeBytes { Subject.overlaps($0, pattern) }
                 }

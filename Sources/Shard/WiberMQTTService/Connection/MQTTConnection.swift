@@ -344,6 +344,10 @@ final class MQTTConnection: ClientCodec {
         guard let parts, parts.intake.isIdle, !parts.subscriptions.isBusy else { return }
         stage = .finished
         (parts.peer.fail, parts.peer.didFinishWork) = ({ _ in }, {})
+        // The permissions may have changed since CONNECT.
+        if let will = parts.peer.lease.record.will, (try? parts.peer.admit(will.publish)) == nil {
+            parts.peer.lease.record.will = nil
+        }
         parts.peer.lease.record.endedAt = context.time
         parts.peer.lease.release()
     }

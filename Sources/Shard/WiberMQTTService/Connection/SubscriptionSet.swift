@@ -112,6 +112,7 @@ final class SubscriptionSet {
     ) {
         var owed: [Subscription] = []
         var mustSave = lease.record.isPersistent
+        let hadConsumer = lease.record.hasConsumer
         let codes = requests.map { request, filter -> ReasonCode in
             guard let filter else { return .invalidTopicFilter }
             let isNew = lease.record.subscriptions[request.filter] == nil
@@ -134,11 +135,41 @@ final class SubscriptionSet {
         }
         save(if: mustSave) { [self] in
             updateConsumers { [self] error in
-                finish(error) {
-                    peer.client.write { peer.writer.subscribed(packetID, codes, into: &$0) }
-                    for subscription in owed { window.retained.add(subscription, isResumed: false) }
+                guard let error, error.reason == .quotaExceeded else {
+                    return finish(error) { answer(packetID, codes, owed) }
                 }
+                if !isConsumerCurrent { lease.record.hasConsumer = hadConsumer }
+                refuseConsumers(packetID, requests.map(\.0.filter), codes, owed, because: error)
             }
+        }
+    }
+
+    private func answer(_ packetID: UInt16, _ codes: [ReasonCode], _ owed: [Subscription]) {
+        peer.client.write { peer.writer.subscribed(packetID, codes, into: &$0) }
+        for subscription in owed { window.retained.add(subscription, isResumed: false) }
+    }
+
+    /// Takes back the subscriptions of a packet that need a consumer, which a limit has refused.
+    private func refuseConsumers(
+        _ packetID: UInt16,
+        _ filters: [[UInt8]],
+        _ codes: [ReasonCode],
+        _ owed: [Subscription],
+        because error: MQTTError
+    ) {
+        peer.space.context.warn(
+            "MQTT subscription refused",
+            [("client", peer.client.label), ("reason", error.text)]
+        )
+        let areRefused = zip(filters, codes).map {
+            !$1.isFailure && lease.record.subscriptions[$0]?.usesConsumer == true
+        }
+        remove(zip(filters, areRefused).filter(\.1).map(\.0)) { [self] _ in
+            answer(
+                packetID,
+                zip(codes, areRefused).map { $1 ? .quotaExceeded : $0 },
+                owed.filter { !$0.usesConsumer }
+            )
         }
     }
 
@@ -217,6 +248,13 @@ final class SubscriptionSet {
     func unsubscribe(_ packetID: UInt16, _ filters: [[UInt8]]) throws(MQTTError) {
         for filter in filters { _ = try parse(filter) }
         isBusy = true
+        remove(filters) { [peer] codes in
+            peer.client.write { peer.writer.unsubscribed(packetID, codes, into: &$0) }
+        }
+    }
+
+    /// Removes subscriptions, and ends the operation with an answer that gets a code for each filter.
+    private func remove(_ filters: [[UInt8]], answer: @escaping ([ReasonCode]) -> Void) {
         var shares: [Subscription] = []
         let codes = filters.map { text -> ReasonCode in
             guard let subscription = lease.record.subscriptions[text],
@@ -239,9 +277,7 @@ final class SubscriptionSet {
         leave(shares[...]) { [self] in
             updateConsumers { [self] error in
                 save(if: error == nil && lease.record.isPersistent) { [self] in
-                    finish(error) {
-                        peer.client.write { peer.writer.unsubscribed(packetID, codes, into: &$0) }
-                    }
+                    finish(error) { answer(codes) }
                 }
             }
         }

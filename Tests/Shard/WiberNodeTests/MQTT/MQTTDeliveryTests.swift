@@ -168,6 +168,19 @@ struct MQTTDeliveryTests {
         }
     }
 
+    @Test func `a limit on consumers refuses the subscription, and leaves the session usable`() {
+        let harness = NodeHarness.mqtt(nodes: 1)
+        harness.reloadTenants { $0["A"]?.jetStream?.all.consumers = 1 }
+        let (first, second) = (Device("first", harness), Device("second", harness))
+        (first.user, second.user) = ("A", "A")
+        first.connect(to: 0).subscribe("a")
+        second.connect(to: 0).subscribe("a").subscribe("$share/g/a").subscribe("b", 0).disconnect()
+        #expect(first.granted == [1] && second.granted == [0x97, 0x97, 0])
+        second.connect(to: 0)
+        for topic in ["a", "b"] { first.publish(topic, topic) }
+        #expect(second.isConnected && second.payloads == ["b"])
+    }
+
     @Test func `a topic that refuses a message makes its PUBACK negative`() {
         let harness = NodeHarness.mqtt(nodes: 1)
         let admin = harness.connect(to: 0)

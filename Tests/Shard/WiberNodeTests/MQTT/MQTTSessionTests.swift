@@ -188,6 +188,22 @@ struct MQTTSessionTests {
         #expect(harness.run { reader.messages.count == writer.publishCodes.count { $0 == 0 } })
     }
 
+    @Test func `a will that its user may no longer publish is dropped`() {
+        let harness = NodeHarness.mqtt(nodes: 1)
+        harness.reloadTenants { _ in }
+        let (watcher, device) = (Device("watcher", harness), Device("device", harness))
+        (watcher.user, device.user, device.will) = ("B", "bob", ("gone", 0))
+        watcher.connect(to: 0).subscribe("gone")
+        device.connect(to: 0)
+        let permissions = Permissions(publish: .allowing(denying: "gone"))
+        harness.reloadTenants(permissions: permissions) { _ in }
+        device.drop()
+        harness.run(for: .seconds(3))
+        #expect(watcher.messages.isEmpty)
+        // The subjects of MQTT's topics are no way around the rule either.
+        #expect(!permissions.mayPublish(toAll: Array("*.msgs.>".utf8)))
+    }
+
     @Test func `a user cannot take another user's session`() {
         let harness = NodeHarness.mqtt()
         harness.reloadTenants { _ in }

@@ -1,6 +1,7 @@
 import NIOCore
 import NIOPosix
 import Testing
+import WiberAuth
 import WiberCredentials
 import WiberShardContext
 
@@ -75,7 +76,7 @@ struct WebSocketReaderTests {
         let loop = MultiThreadedEventLoopGroup.singleton.any()
         let message = [UInt8](repeating: 7, count: count)
         let compressed = try await loop.submit {
-            WebSocketPort(WebSocketSettings(), TLSContexts(), loop: loop) { _ in }
+            WebSocketPort(WebSocketSettings(), [], TLSContexts(), loop: loop) { _ in }
                 .compress(ByteBuffer(bytes: message))
         }.get()
         let frame = Self.frame(0xc2, Array(try #require(compressed).readableBytesView))

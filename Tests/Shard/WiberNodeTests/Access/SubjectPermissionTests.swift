@@ -139,7 +139,7 @@ struct SubjectPermissionTests {
 
     @Test func `a reload ends the subscriptions that it forbids`() {
         harness.restrict(Permissions())
-        let (bob, readers) = (harness.logIn("bob"), (0..<3).map(harness.connect))
+        let (bob, readers) = (harness.logIn("bob"), (0..<3).map { harness.connect(to: $0) })
         harness.say(bob, "SUB s.a 1\r\nSUB s.b 2")
         for reader in readers {
             #expect(harness.say(reader, "AUTH bob pw\r\nSUB S").hasSuffix("to S"))

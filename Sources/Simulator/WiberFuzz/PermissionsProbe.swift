@@ -116,7 +116,11 @@ package enum PermissionsProbe {
             invariant(may == permitted.contains(index), "a publish needs an allow and no deny")
         }
         let isCovered = allow?.contains { $0.matched.isSuperset(of: request.matched) } ?? true
-        let expected = isCovered && permitted.isSuperset(of: request.matched)
+        // A leading wildcard also matches the subjects of MQTT's topics, which any deny rule closes.
+        let reachesMQTT =
+            request.pattern.starts(with: "*.".utf8) || request.pattern.starts(with: ">".utf8)
+        let expected =
+            isCovered && permitted.isSuperset(of: request.matched) && (deny.isEmpty || !reachesMQTT)
         invariant(permissions.mayPublish(toAll: request.pattern) == expected, "all are permitted")
     }
 

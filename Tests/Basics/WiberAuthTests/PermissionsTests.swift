@@ -33,7 +33,7 @@ struct PermissionsTests {
         #expect(ask("a.* r", rules.maySubscribe) && !ask("a.secret r", rules.maySubscribe))
         for text in ["a.secret", "a.secret r", "a.b q"] { #expect(ask(text, rules.denies)) }
         for text in ["a.b", "a.b r"] { #expect(!ask(text, rules.denies)) }
-        #expect(rules.unreadable == [Array("*.secret".utf8)])
+        #expect(rules.unreadable == [Array("*.secret".utf8), Array("$MQTT.>".utf8)])
     }
 
     @Test func `a reader may only ask, and a responder may only reply`() {

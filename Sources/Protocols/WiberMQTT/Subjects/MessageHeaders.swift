@@ -169,7 +169,7 @@ public struct MessageHeaders: Equatable, Sendable {
 
     private static func equals(_ name: Text, _ word: StaticString) -> Bool {
         name.count == word.utf8CodeUnitCount
-            && name.elementsEqual(UnsafeBufferPointer(start: word.utf8Start, count: name.count))
+            && (0..<name.count).allSatisfy { name[name.startIndex + $0] == word.utf8Start[$0] }
     }
 
     private static func number(_ text: Text) -> UInt64? {

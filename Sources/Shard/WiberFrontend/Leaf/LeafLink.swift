@@ -114,6 +114,8 @@ final class LeafLink {
 extension LeafLink: ClientCodec {
     /// The space above `max_payload` for the headers that a server adds to a stored message.
     private static let slackBytes = 64 << 10
+    /// The start of the headers of an MQTT publish, which its QoS follows.
+    private static let qosStart = Array("NATS/1.0\r\nNmqtt-Pub: ".utf8)
 
     private func scan(_ bytes: UnsafeRawBufferPointer) -> LeafStep {
         var most = isEstablished ? routed.payloadMax + Self.slackBytes : 0
@@ -180,6 +182,13 @@ extension LeafLink: ClientCodec {
                     && size <= Self.encodedMax(peer.payloadMax)
         else { return false }
         LeafWriter.head(of: sent, by: target, queues: markedQueues, into: &output)
+        // nats-server keeps a message with a higher QoS from its MQTT subscribers, which expect a
+        // stored copy of it. A consumer's message must stay as it was stored.
+        if let headers = sent.headers, headers.count > Self.qosStart.count,
+            headers.starts(with: Self.qosStart), sent.subject.elementsEqual(target)
+        {
+            output[output.count - headers.count + Self.qosStart.count] = UInt8(ascii: "0")
+        }
         return true
     }
 

@@ -122,11 +122,11 @@ final class ConnectedClient {
     }
 
     /// Writes a stored message, or returns `false` if it is too large for the client.
-    func send(_ publish: Publish, expiresAt: UInt64?) -> Bool {
+    func send(_ publish: inout Publish, expiresAt: UInt64?) -> Bool {
         var isWritten = false
         client.write { output in
             isWritten = writeHead(
-                publish,
+                &publish,
                 payloadLength: publish.payload.count,
                 expiresAt: expiresAt,
                 into: &output
@@ -139,17 +139,16 @@ final class ConnectedClient {
 
     /// Writes a message up to its payload, or returns `false` if it is too large for the client.
     func writeHead(
-        _ message: Publish,
+        _ publish: inout Publish,
         payloadLength: Int,
         expiresAt: UInt64?,
         into output: inout [UInt8]
     ) -> Bool {
-        var publish = message
         publish.properties.expiry = expiresAt.map { end in
             let left = end - min(end, space.context.time)
             return UInt32(clamping: left / 1_000 + (left % 1_000 > 0 ? 1 : 0))
         }
-        let known = aliasLimit > 0 ? aliases[message.topic] : nil
+        let known = aliasLimit > 0 ? aliases[publish.topic] : nil
         if let known {
             (publish.alias, publish.topic) = (known, [])
         } else if aliases.count < aliasLimit {
@@ -159,8 +158,8 @@ final class ConnectedClient {
             return false
         }
         if known == nil, publish.alias > 0 {
-            aliases[message.topic] = publish.alias
-            aliasBytes += 64 + message.topic.count
+            aliases[publish.topic] = publish.alias
+            aliasBytes += 64 + publish.topic.count
         }
         space.context.counters.deliveries += 1
         return true

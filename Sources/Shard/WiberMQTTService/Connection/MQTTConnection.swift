@@ -280,11 +280,11 @@ final class MQTTConnection: ClientCodec {
             headers.properties.responseTopic = message.reply.flatMap(TopicMapping.topic)
         }
         guard !peer.skips(headers, for: subscription),
-            let publish = peer.publish(on: message.subject, headers, for: [subscription])
+            var publish = peer.publish(on: message.subject, headers, for: [subscription])
         else { return false }
         parts.window.retained.noteLive(on: publish.topic, retainedAt: headers.retainedSequence)
         return peer.writeHead(
-            publish,
+            &publish,
             payloadLength: message.payload.count,
             expiresAt: headers.expiresAt,
             into: &output

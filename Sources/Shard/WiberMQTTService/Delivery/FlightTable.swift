@@ -56,8 +56,10 @@ struct FlightTable {
     subscript(packetID: UInt16) -> Flight? {
         get { flights[packetID] }
         set {
-            let old = flights[packetID]
-            flights[packetID] = newValue
+            let old =
+                if let newValue { flights.updateValue(newValue, forKey: packetID) } else {
+                    flights.removeValue(forKey: packetID)
+                }
             count += (newValue?.isCounted == true ? 1 : 0) - (old?.isCounted == true ? 1 : 0)
             // An idle connection gives the memory of a burst back.
             if flights.isEmpty { flights = [:] }
@@ -84,7 +86,7 @@ struct FlightTable {
     }
 
     private static func id(_ number: UInt64, in range: ClosedRange<UInt16>) -> UInt16 {
-        range.lowerBound + UInt16(number % UInt64(range.count))
+        range.lowerBound + UInt16(number % UInt64(range.upperBound - range.lowerBound + 1))
     }
 
     /// The deliveries that a later connection must continue.

@@ -10,7 +10,8 @@ import WiberShardContext
 /// PUBREL follows only after the session has recorded PUBREC. No node then sends that message again,
 /// which makes QoS 2 exactly-once through a failover.
 final class SendWindow {
-    private struct Item {
+    /// A message that waits for its turn; it is a class because its many arrays make copies slow.
+    private final class Item {
         /// `nil` if the client must not get the message.
         var publish: Publish?
         /// Whether a subscription still asks for the message.
@@ -18,9 +19,21 @@ final class SendWindow {
         let expiresAt: UInt64?
         let sequence: UInt64
         let origin: FlightTable.Origin
+        let byteCount: Int
 
-        var byteCount: Int {
-            384 + (publish.map { $0.topic.count + $0.properties.byteCount + $0.payload.count } ?? 0)
+        init(
+            _ publish: consuming Publish?,
+            expiresAt: UInt64?,
+            sequence: UInt64,
+            origin: FlightTable.Origin
+        ) {
+            byteCount =
+                384
+                + (publish.map { $0.topic.count + $0.properties.byteCount + $0.payload.count } ?? 0)
+            self.publish = publish
+            self.expiresAt = expiresAt
+            self.sequence = sequence
+            self.origin = origin
         }
     }
 
@@ -135,15 +148,14 @@ final class SendWindow {
             retained.noteLive(on: topic, retainedAt: headers.retainedSequence)
         }
         feed.heldCount += 1
-        enqueue(
-            Item(
-                publish: publish,
-                isWanted: !matching.isEmpty,
-                expiresAt: headers.expiresAt,
-                sequence: sequence,
-                origin: .consumer(feed, ack: ack)
-            )
+        let item = Item(
+            publish,
+            expiresAt: headers.expiresAt,
+            sequence: sequence,
+            origin: .consumer(feed, ack: ack)
         )
+        item.isWanted = !matching.isEmpty
+        enqueue(item)
     }
 
     private func add(retained reply: Reply, for lookup: RetainedLookup) {
@@ -166,7 +178,7 @@ final class SendWindow {
         lookup.heldCount += 1
         enqueue(
             Item(
-                publish: publish,
+                publish,
                 expiresAt: headers.expiresAt,
                 sequence: sequence,
                 origin: .retained(lookup)
@@ -248,10 +260,11 @@ final class SendWindow {
             } else {
                 publish.isDuplicate = false
             }
-            if peer.send(publish, expiresAt: item.expiresAt), publish.qos > .atMostOnce {
+            let qos = publish.qos
+            if peer.send(&publish, expiresAt: item.expiresAt), qos > .atMostOnce {
                 flights[packetID] = FlightTable.Flight(
                     sequence: item.sequence,
-                    qos: publish.qos,
+                    qos: qos,
                     stage: .sent,
                     origin: item.origin
                 )

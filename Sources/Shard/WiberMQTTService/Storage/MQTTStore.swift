@@ -249,7 +249,12 @@ final class MQTTStore {
         // An internal ID gives a message that privilege.
         let isInternal = isPrivileged && context.shard.tenancy.isEnabled
         let id = isInternal ? Array("mqtt-\(context.node)-\(context.shard.token())".utf8) : id
-        (subject + headers + (id ?? [])).withUnsafeBytes { parts in
+        var joined: [UInt8] = []
+        joined.reserveCapacity(subject.count + headers.count + (id?.count ?? 0))
+        joined += subject
+        joined += headers
+        if let id { joined += id }
+        joined.withUnsafeBytes { parts in
             payload.withUnsafeBytes { payload in
                 var body = MessageBody(payload: payload)
                 let own = UnsafeRawBufferPointer(rebasing: parts.prefix(subject.count))

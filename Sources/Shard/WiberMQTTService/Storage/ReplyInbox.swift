@@ -119,7 +119,7 @@ final class ReplyInbox: NodeInbox {
     /// Sends the verdict on a delivery, which is a plain acknowledgement if it is empty.
     func acknowledge(_ subject: [UInt8], _ verdict: String = "") {
         context.shard.work.charge(steps: 8)
-        submit(subject, Array(verdict.utf8), replyingTo: nil)
+        submit(subject, verdict.isEmpty ? [] : Array(verdict.utf8), replyingTo: nil)
     }
 
     /// Asks a node to end the connection that holds a session, and waits briefly for that.

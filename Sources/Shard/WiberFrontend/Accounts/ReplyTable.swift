@@ -30,7 +30,9 @@ final class ReplyTable {
 
     private let shard: ShardContext
     private let memory: ClientMemory
-    private var entries: [UInt64: Entry] = [:]
+    /// The entries by the low bits of their tokens, because one large table would grow in one turn.
+    private var entries = [[UInt64: Entry]](repeating: [:], count: 64)
+    private(set) var count = 0
     private var requesters: [ConnectionID?: Requester] = [:]
     private var byteCount = 0
     /// The number of requests that were forgotten because the table was full.
@@ -41,31 +43,32 @@ final class ReplyTable {
         self.memory = memory
     }
 
-    var count: Int { entries.count }
+    private func part(_ token: UInt64) -> Int { Int(token % UInt64(entries.count)) }
 
     /// The entry for a token, unless it has expired.
     subscript(token: UInt64) -> Entry? {
-        entries[token].flatMap { shard.now < $0.deadline ? $0 : nil }
+        entries[part(token)][token].flatMap { shard.now < $0.deadline ? $0 : nil }
     }
 
     /// Adds an entry within an eighth of `client_memory`, and returns its token.
     func add(_ entry: Entry) -> UInt64 {
         var token = shard.random.next()
-        while entries[token] != nil { token = shard.random.next() }
+        while entries[part(token)][token] != nil { token = shard.random.next() }
         if byteCount + entry.byteCount > memory.limit / 8 { evict() }
         let requester = requesters[entry.owner] ?? Requester()
         requesters[entry.owner] = requester
         if requester.tokens.count > 2 * requester.count + 64 { compact(requester) }
-        entries[token] = entry
+        entries[part(token)][token] = entry
+        count += 1
         requester.tokens.append(token)
         charge(entry, to: requester, times: 1)
         return token
     }
 
     func remove(_ token: UInt64) {
-        guard let entry = entries.removeValue(forKey: token),
-            let requester = requesters[entry.owner]
-        else { return }
+        guard let entry = entries[part(token)].removeValue(forKey: token) else { return }
+        count -= 1
+        guard let requester = requesters[entry.owner] else { return }
         charge(entry, to: requester, times: -1)
     }
 
@@ -103,7 +106,7 @@ final class ReplyTable {
         shard.work.charge(steps: requester.tokens.count)
         var kept = RingBuffer<UInt64>()
         while let token = requester.tokens.popFirst() {
-            if entries[token] != nil { kept.append(token) }
+            if entries[part(token)][token] != nil { kept.append(token) }
         }
         requester.tokens = kept
     }

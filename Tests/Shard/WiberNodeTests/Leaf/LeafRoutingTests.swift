@@ -163,10 +163,6 @@ struct LeafRoutingTests {
         let lab = LeafLab().started()
         let (leaf, client) = (lab.leaf("edge"), lab.client("SUB s 1"))
         lab.send("LS+ t", from: leaf)
-        lab.harness.send(
-            client,
-            Array(#"CONNECT {"headers":true,"verbose":false}"#.utf8) + "\r\n".utf8
-        )
         lab.harness.say(client, "HPUB t 26 26\r\nNATS/1.0\r\nNmqtt-Pub: 2\r\n\r\n")
         #expect(leaf.replies.filter { $0.hasPrefix("Nmqtt-Pub") } == ["Nmqtt-Pub: 0"])
     }

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberMQTT
+import WiberShardContext
 
 /// Reads the retained messages for the new subscriptions of one connection, a page at a time.
 final class RetainedReader {
@@ -8,6 +9,10 @@ final class RetainedReader {
     private let store: MQTTStore
     /// The lookups whose messages are not all acknowledged, oldest first.
     private var lookups: [RetainedLookup] = []
+    /// The newest lookup of each subscription, unless it is cancelled.
+    private var current: [ObjectIdentifier: RetainedLookup] = [:]
+    /// The number of lookups at which the cancelled ones are removed.
+    private var pruneAt = 64
     /// The newest retained sequence of each topic on which a live message has come meanwhile.
     private var superseded: [[UInt8]: UInt64] = [:]
     private(set) var isReading = false
@@ -18,11 +23,20 @@ final class RetainedReader {
 
     func add(_ subscription: Subscription, isResumed: Bool) {
         cancel(subscription)
-        lookups.append(RetainedLookup(subscription, isResumed: isResumed))
+        // A client that acknowledges nothing can still subscribe again and again.
+        if lookups.count >= pruneAt {
+            lookups.removeAll {
+                $0.heldCount == 0 && current[ObjectIdentifier($0.subscription)] !== $0
+            }
+            pruneAt = 2 * lookups.count + 64
+        }
+        let lookup = RetainedLookup(subscription, isResumed: isResumed)
+        lookups.append(lookup)
+        current[ObjectIdentifier(subscription)] = lookup
     }
 
     func cancel(_ subscription: Subscription) {
-        for lookup in lookups where lookup.subscription === subscription { lookup.cancel() }
+        current.removeValue(forKey: ObjectIdentifier(subscription))?.cancel()
     }
 
     /// Notes a live message, which an older retained message must not follow.
@@ -48,12 +62,12 @@ final class RetainedReader {
     /// Forgets the lookups that are complete, and returns whether there were any.
     func removeComplete() -> Bool {
         guard let first = lookups.first, first.isRead else { return false }
+        store.context.shard.work.charge(steps: 2 * lookups.count)
         let complete = lookups.filter { $0.isRead && $0.heldCount == 0 }
         lookups.removeAll { $0.isRead && $0.heldCount == 0 }
-        for lookup in complete {
-            lookup.subscription.owesRetained = lookups.contains {
-                $0.subscription === lookup.subscription
-            }
+        for lookup in complete where current[ObjectIdentifier(lookup.subscription)] === lookup {
+            current[ObjectIdentifier(lookup.subscription)] = nil
+            lookup.subscription.owesRetained = false
         }
         if lookups.isEmpty { superseded = [:] }
         return !complete.isEmpty

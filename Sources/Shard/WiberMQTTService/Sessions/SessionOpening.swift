@@ -20,7 +20,7 @@ final class SessionOpening {
     private let isWanted: () -> Bool
     private let completion: MQTTStore.Completion<Outcome>
     private var lease: SessionLease
-    /// The holder that was last asked to end, and is passed over if it has not.
+    /// The lease that was last asked to end, which this connection replaces if it is still there.
     private var evicted: SessionRecord.Holder?
 
     /// `isWanted` tells whether the connection is still open.

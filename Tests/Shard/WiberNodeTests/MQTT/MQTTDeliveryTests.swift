@@ -123,6 +123,20 @@ struct MQTTDeliveryTests {
         #expect(reader.messages.map(\.isDuplicate) == [false, true])
     }
 
+    @Test func `repeated subscriptions of a blocked client bring the retained messages once`() {
+        let harness = NodeHarness.mqtt(nodes: 1)
+        let writer = harness.device("writer")
+        for topic in ["a/1", "a/2", "b"] { writer.publish(topic, topic, retain: true) }
+        let reader = Device("reader", harness, sessionExpiry: 0)
+        (reader.receiveMax, reader.ignored) = (1, [3])
+        reader.connect(to: 0).subscribe("a/+")
+        for _ in 0..<200 { reader.subscribe("b") }
+        reader.ignored = []
+        reader.acknowledge(reader.messages[0])
+        harness.run(for: .seconds(1))
+        #expect(reader.payloads == ["a/1", "a/2", "b"])
+    }
+
     @Test func `the members of a shared subscription divide its messages`() {
         let harness = NodeHarness.mqtt()
         let members = (0..<3).map { Device("m\($0)", harness, sessionExpiry: $0 == 0 ? 0 : 100) }

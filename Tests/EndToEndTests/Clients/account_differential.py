@@ -127,6 +127,7 @@ def main():
     parser.add_argument("--only", default="", help="a pattern for the names of conversations")
     parser.add_argument("--show", action="store_true", help="print nats-server's transcripts")
     arguments = parser.parse_args()
+    Conversation.stores[arguments.nats.port] = arguments.nats.file.parent / "store"
     chosen = [c for c in account_conversations.ALL if re.search(arguments.only, c.__name__)]
     with ThreadPoolExecutor(1) as pool:
         bad = sum(not compare(conversation, arguments, pool) for conversation in chosen)

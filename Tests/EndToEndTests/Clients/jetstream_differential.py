@@ -1,6 +1,6 @@
 """Holds the same JetStream conversations with Wiber and nats-server, and compares the replies.
 
-    jetstream_differential.py WIBER-PORT NATS-PORT [--only REGEX] [--show]
+    jetstream_differential.py WIBER-PORT NATS-PORT NATS-STORE [--only REGEX] [--show]
 
 Both servers must serve the domain `hub`. If replies differ, the conversation is printed, and the
 exit status is 1. The conversations are in the files *_conversations.py.
@@ -9,8 +9,12 @@ exit status is 1. The conversations are in the files *_conversations.py.
 import argparse
 import collections
 import difflib
+import glob
 import json
+
+
 import re
+
 import socket
 import sys
 import time
@@ -102,6 +106,8 @@ class Connection:
                 piece = self.socket.recv(1 << 20)
             except TimeoutError:
                 return None
+            except ConnectionResetError:
+                piece = b""  # The server had unread input when it closed the connection.
             if not piece:
                 raise ConnectionError("the server closed the connection")
             self.rest += piece
@@ -170,12 +176,33 @@ def described(message):
     return [f"{head} '{payload}'"]
 
 
+def await_deletions(store):
+    """Waits until nats-server has removed the files of all deleted streams.
+
+    It hides a stream's directory, and removes it in the background. If the stream is deleted again
+    before that has ended, its files stay, and the next stream with that name has the old messages.
+    """
+    end = time.monotonic() + 6 * PATIENCE
+    while glob.glob("jetstream/*/streams/.*", root_dir=store):
+        assert time.monotonic() < end, "nats-server keeps the files of a deleted stream"
+        time.sleep(0.002)
+
+
 class Conversation(Connection):
     """A connection that writes a transcript. The stream is S, and the default consumer is C."""
+
+    # The store directory of nats-server, by its port.
+    stores = {}
 
     def __init__(self, port, **login):
         super().__init__(port, **login)
         self.lines = []
+        self.store_directory = self.stores.get(port)
+
+    def publish(self, subject, *arguments, **named):
+        if ".STREAM.DELETE." in subject and self.store_directory:
+            await_deletions(self.store_directory)
+        super().publish(subject, *arguments, **named)
 
     def note(self, text):
         self.lines.append(text)
@@ -306,9 +333,11 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("wiber", type=int, help="the client port of Wiber")
     parser.add_argument("nats", type=int, help="the client port of nats-server")
+    parser.add_argument("store", help="the store_dir of nats-server")
     parser.add_argument("--only", default="", help="a pattern for the names of conversations")
     parser.add_argument("--show", action="store_true", help="print nats-server's transcripts")
     arguments = parser.parse_args()
+    Conversation.stores[arguments.nats] = arguments.store
     chosen = [c for c in jetstream_conversations.ALL if re.search(arguments.only, c.__name__)]
     with ThreadPoolExecutor(1) as pool:
         bad = sum(not compare(conversation, arguments, pool) for conversation in chosen)

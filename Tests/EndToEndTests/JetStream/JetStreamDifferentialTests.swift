@@ -15,7 +15,8 @@ extension EndToEnd {
             ]
             let command = try Command.run(
                 paths.map { Settings.projectRoot.appending(path: $0).path }
-                    + ["\(cluster.nodes[0].port)", "\(reference.port)"],
+                    + ["\(cluster.nodes[0].port)", "\(reference.port)"]
+                    + [cluster.folder.appending(path: "reference").path],
                 within: .seconds(300)
             )
             #expect(command.isSuccess, "\(command.output)\(command.errors)")

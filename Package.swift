@@ -134,7 +134,7 @@ targets += folder(
         pure("WiberDedup", ["WiberBase", "WiberLog", "WiberTopic"]),
         pure("WiberMeta", ["WiberBase", "WiberSubject"]),
         pure("WiberConsumer", ["WiberBase", "WiberTime"]),
-        pure("WiberBackup", ["WiberBase", "WiberMeta", "WiberTopic"]),
+        pure("WiberBackup", ["WiberBase", "WiberLog", "WiberMeta", "WiberTopic"]),
         tests(
             "WiberRaftTests",
             ["WiberBase", "WiberModelCheck", "WiberRaft"],
@@ -212,7 +212,10 @@ targets += folder(
                 "WiberMeta", "WiberPeerProtocol", "WiberSubject", "WiberTime", "WiberTopic",
             ]
         ),
-        pure("WiberStorage", ["WiberBase", "WiberLog", "WiberPeerProtocol", "WiberShardContext"]),
+        pure(
+            "WiberStorage",
+            ["WiberBackup", "WiberBase", "WiberLog", "WiberPeerProtocol", "WiberShardContext"]
+        ),
         pure(
             "WiberTransport",
             [
@@ -349,7 +352,7 @@ targets += folder(
         library(
             "WiberNIO",
             [
-                "CWiber", "WiberAuth", "WiberBase", "WiberCredentials", "WiberDedup",
+                "CWiber", "WiberAuth", "WiberBackup", "WiberBase", "WiberCredentials", "WiberDedup",
                 "WiberFrontend", "WiberJSON", "WiberLog", "WiberMeta", "WiberNode",
                 "WiberPeerProtocol", "WiberShardContext", "WiberSubject", "WiberTopic", "Crypto",
                 "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",

@@ -28,8 +28,8 @@ package final class Broker {
     package let autoCreation: TopicAutoCreation
     package let timeEntries: TimeEntryWriter
     package let backups: Backups
-    package let archive: ArchiveReader
     package let archiver: Archiver
+    package let deletedTopics: DeletedTopicCollector
     package let retention: Retention
     package let relocator: Relocator
     package let indexer: SubjectIndexer
@@ -70,16 +70,16 @@ package final class Broker {
         autoCreation = TopicAutoCreation(lower, publisher)
         timeEntries = TimeEntryWriter(lower, commits)
         backups = Backups(lower, consumerLog)
-        archive = ArchiveReader(lower)
-        archiver = Archiver(lower, archive)
+        archiver = Archiver(lower, consumerLog)
+        deletedTopics = DeletedTopicCollector(lower)
         let markers = MarkerWriter(lower, commits, admission)
-        retention = Retention(lower, commits, consumerLog, backups, archiver, markers)
+        retention = Retention(lower, commits, consumerLog, backups, markers)
         relocator = Relocator(lower, commits, consumerLog)
         indexer = SubjectIndexer(lower, commits)
-        purger = Purger(lower, commits, archive)
+        purger = Purger(lower, commits)
         timers = TimerWriter(lower, commits, admission, purger)
-        restorer = Restorer(lower, commits, consumerLog, purger)
-        messages = MessageReader(lower, archive)
+        restorer = Restorer(lower, commits, consumerLog, purger, archiver)
+        messages = MessageReader(lower)
         admin = AdminService(lower, backups, messages)
         copies = CopyWriter(lower, commits, consumerLog, idle, admission)
         idle.hasQueuedPublishes = { [unowned publisher] in publisher.hasQueued($0) }
@@ -112,6 +112,7 @@ package final class Broker {
         commits.answerWaiters(slot)
         purger.answerPurges(slot)
         quotas.didCommit(in: slot)
+        archiver.didCommit(in: slot)
     }
 
     /// Fails any requests that this node accepted while it led the group.
@@ -151,14 +152,6 @@ package final class Broker {
         purger.begin(command, slot, origin)
     }
 
-    /// Handles the host's result for a `.runArchive` effect.
-    package func archiveCompleted(_ token: UInt64, _ result: Result<ArchiveAnswer, ArchiveError>) {
-        guard archiver.isWriting(token) else { return archive.readCompleted(token, result) }
-        guard let slot = archiver.writeCompleted(result) else { return }
-        retention.sweep(slot)
-        archiver.startNextExport(after: slot)
-    }
-
     /// Returns whether the group has queued publishes, a purge or a restore block in progress.
     package func hasWaitingRequests(_ slot: GroupSlot) -> Bool {
         publisher.hasQueued(slot) || purger.hasPurges(slot) || restorer.isImporting(slot)
@@ -176,7 +169,7 @@ package final class Broker {
     package var metrics: [Metric] {
         [
             commits.metrics, admission.metrics, publisher.metrics, autoCreation.metrics,
-            backups.metrics, archive.metrics, archiver.metrics, retention.metrics, purger.metrics,
+            backups.metrics, archiver.metrics, retention.metrics, purger.metrics,
             relocator.metrics, restorer.metrics, messages.metrics, admin.metrics, timers.metrics,
         ].flatMap { $0 }
     }

@@ -33,6 +33,7 @@ package final class Replicas {
         idUpkeep = IDUpkeep(lower, groups, ids)
         lifecycle = ReplicaLifecycle(lower, groups, clocks, consensus, ids)
         readIndex = ReadIndex(lower, groups, consensus)
+        storage.diskReads.findInArchive = { [unowned groups] in groups.findInArchive($0) }
     }
 
     /// For the broker alone, which `WallTests` checks.

@@ -1,14 +1,19 @@
+import WiberBackup
 package import WiberBase
 package import WiberLog
 import WiberShardContext
 
-/// Runs reads from segments, and reports each result to the caller that started it.
+/// Runs reads from segments and from the archive, and reports each result to the caller that started it.
 package final class DiskReads {
     private let shard: ShardContext
     private let log: LogScheduler
+    private let archive: ArchiveCache
     unowned var delegate: (any StorageDelegate)?
 
-    /// The error text for a client whose read has failed.
+    /// Plans the same read from the archive, after the segment has left the disk.
+    package var findInArchive: (ReadPlan) -> ReadPlan? = { _ in nil }
+
+    /// The error text for a client whose read from the disk has failed.
     package static let failureText =
         "This node could not read from its disk. Use another node, and run `wiber data"
         + " check` on this one."
@@ -18,10 +23,13 @@ package final class DiskReads {
 
     /// The reads that the host is running, by token.
     private var reads: [UInt64: PendingRead] = [:]
+    /// The reason why the read whose end is being reported has failed, if it was for the archive.
+    package private(set) var archiveFailure: String?
 
-    init(_ shard: ShardContext, _ log: LogScheduler) {
+    init(_ shard: ShardContext, _ log: LogScheduler, _ archive: ArchiveCache) {
         self.shard = shard
         self.log = log
+        self.archive = archive
     }
 
     /// Starts a read, and reports each of its events to `handler`.
@@ -67,23 +75,54 @@ package final class DiskReads {
     /// Takes the host's result for a `.runRead` effect.
     package func readCompleted(_ token: UInt64, _ result: Result<[Chunk], LogError>) {
         guard let read = reads.removeValue(forKey: token) else { return }
+        if let archived = read.archived { return finish(read, archived, token) }
         switch result {
         case .success(let chunks): read.handler(.done(chunks, token: token))
         case .failure(let error): handle(error, of: read)
         }
     }
 
+    /// Ends the reads from the archive that have waited too long.
+    package func sweep() { archive.sweep() }
+
     @discardableResult
     private func run(_ read: PendingRead) -> UInt64 {
-        let token = shard.token()
+        let (token, plan) = (shard.token(), read.plan)
         reads[token] = read
-        shard.emit(.runRead(token: token, read.plan))
+        guard plan.archived != nil else {
+            shard.emit(.runRead(token: token, plan))
+            return token
+        }
+        archive.read(plan) { [unowned self] result in
+            reads[token]?.archived = result
+            // The host has nothing to read, but makes even a cached result arrive in a later turn.
+            shard.emit(.runRead(token: token, plan))
+        }
         return token
+    }
+
+    private func finish(
+        _ read: PendingRead,
+        _ result: Result<[Chunk], ArchiveError>,
+        _ token: UInt64
+    ) {
+        switch result {
+        case .success(let chunks): read.handler(.done(chunks, token: token))
+        case .failure(let error):
+            archiveFailure = "\(error)"
+            read.fail()
+            archiveFailure = nil
+        }
     }
 
     private func handle(_ error: LogError, of read: PendingRead) {
         guard !log.groups.isRemoved(read.group) else { return read.fail() }
         if retryInReplacedFile(read) { return }
+        if !log.groups.isCurrent(read.plan), let plan = findInArchive(read.plan) {
+            var read = read
+            read.plan = read.plan.readsSummary ? plan.forSummary : plan
+            return read.handler(.reissued(token: run(read)))
+        }
         if read.kind == .trimmable, !log.groups.isCurrent(read.plan),
             !log.groups.isImpaired(read.group)
         {
@@ -121,6 +160,6 @@ package final class DiskReads {
     var metrics: [Metric] {
         [
             .gauge("wiber_disk_reads_outstanding", "Disk reads in progress.", reads.count)
-        ]
+        ] + archive.metrics
     }
 }

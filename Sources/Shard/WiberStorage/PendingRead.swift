@@ -1,3 +1,4 @@
+import WiberBackup
 package import WiberBase
 import WiberLog
 
@@ -46,6 +47,8 @@ package struct PendingRead {
     package var span: UInt64 = 1
     /// How often compaction has replaced the file during the read.
     var renewals = 0
+    /// The result of a read from the archive, once it is known.
+    var archived: Result<[Chunk], ArchiveError>?
 
     var group: GroupID { plan.group }
 

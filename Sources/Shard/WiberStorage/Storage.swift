@@ -6,6 +6,7 @@ package import WiberShardContext
 package final class Storage {
     package let log: LogScheduler
     package let disk: DiskHealth
+    package let archive: ArchiveJobs
     package let diskReads: DiskReads
 
     /// Creates the components; `reader` performs blocking reads while the node starts.
@@ -16,7 +17,8 @@ package final class Storage {
     ) {
         log = LogScheduler(shard, store: store, reader: reader)
         disk = DiskHealth(shard, log)
-        diskReads = DiskReads(shard, log)
+        archive = ArchiveJobs(shard)
+        diskReads = DiskReads(shard, log, ArchiveCache(shard, archive))
     }
 
     /// Sets the receiver of events.

@@ -71,7 +71,9 @@ extension Mutant {
         case .relocationEndIgnored, .relocationGapsIgnored, .relocatedNotErased:
             "invariant: Relocation"
         case .rewriteErasesLive: "only deleted messages are erased"
-        case .frontBeforeArchive: "expired messages are in the archive"
+        case .uploadFailureIgnored, .archiveEntriesTrimmed, .archiveGapsIgnored,
+            .newerObjectsCollected, .archivedNotErased:
+            "the archive has exactly the messages that have left the disks"
         case .eraseForgottenAtStart: "no file contains an erased message"
         case .checkpointEndsAtOnce, .stateTrimmed, .replayFromLastSegment:
             "invariant: Consumer state"

@@ -231,8 +231,16 @@ package enum Mutant: String, CaseIterable, Sendable {
 
     // MARK: Archive
 
-    /// Retention deletes messages before they are archived.
-    case frontBeforeArchive
+    /// The leader records an object although its upload has failed.
+    case uploadFailureIgnored
+    /// A replica deletes the entries that describe objects in the archive.
+    case archiveEntriesTrimmed
+    /// A replica does not learn the deletions that an archive entry repeats.
+    case archiveGapsIgnored
+    /// A leader deletes objects that are newer than its manifest.
+    case newerObjectsCollected
+    /// An object keeps the body of an erased message.
+    case archivedNotErased
 
     // MARK: Erasing
 

@@ -18,6 +18,8 @@ public enum ChunkKind: UInt16, Sendable {
     case relocation = 8
     /// A piece of a checkpoint of the metadata, at which the meta log may start.
     case checkpoint = 9
+    /// The objects in the archive that have a range of the topic's messages.
+    case archive = 10
 }
 
 /// The fixed part of a chunk, which is identical in the WAL, in peer frames and in segments.

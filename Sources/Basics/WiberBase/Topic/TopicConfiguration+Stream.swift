@@ -18,12 +18,12 @@ extension TopicConfiguration {
         }
     }
 
-    /// The reason why the retention policy conflicts with another setting, if it does.
+    /// The reason why the settings for retention conflict with each other, if they do.
     public var retentionRefusal: String? {
-        guard stream.retentionPolicy != .limits, keepFrom != nil || isArchived else { return nil }
+        guard stream.retentionPolicy != .limits, keepFrom != nil else { return tieringRefusal }
         return
             "A topic with \(stream.retentionPolicy.name) retention deletes acknowledged messages,"
-            + " so it cannot have \(isArchived ? "an archive" : "keep_from"). Use limits retention."
+            + " so it cannot have keep_from. Use limits retention."
     }
 
     /// The settings that come from the JetStream API.

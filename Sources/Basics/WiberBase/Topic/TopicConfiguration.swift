@@ -106,8 +106,8 @@ public struct TopicConfiguration: Equatable, Sendable {
     public var keepFrom: UInt64?
     /// The compression of closed segments; a change affects only segments written later.
     public var compression = Compression.none
-    /// Whether messages are archived before retention deletes them.
-    public var isArchived = false
+    /// The limits beyond which messages are kept only in the archive.
+    public var localRetention = LocalRetention()
     /// The settings of the JetStream API.
     public var stream = Stream()
 

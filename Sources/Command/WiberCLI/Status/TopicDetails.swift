@@ -26,7 +26,7 @@ struct TopicDetails {
         let quota: Quota?
         let placement: Placement?
         let dedup: Dedup
-        let archive, rollup, messageTtl: Bool
+        let rollup, messageTtl: Bool
         let defaultTtlMs, keepFrom, deleteAfterIdleMs, erasuresPending, subjectCount: UInt64?
         let term, removed, subscribers, consumers: UInt64
         let origins: [Origin]?
@@ -92,7 +92,7 @@ struct TopicDetails {
             ("Spread by", fields.placement?.spread?.unlessEmpty),
             ("Deduplication", deduplication),
             ("Compression", fields.compression),
-            ("Archive", flag(fields.archive)),
+
             ("Allow rollup", flag(fields.rollup)),
             ("Allow message TTL", flag(fields.messageTtl)),
             ("Restored from", topic.restoredFrom),

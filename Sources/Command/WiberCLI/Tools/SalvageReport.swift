@@ -62,7 +62,7 @@ struct SalvageReport {
         if topic.configuration.isRestoring {
             lines.append("Topic \(name) is incomplete, because it was being restored.")
         }
-        if topic.configuration.isArchived {
+        if topic.configuration.isTiered {
             lines.append("The archived messages of topic \(name) are not included.")
         }
         return lines

@@ -140,7 +140,7 @@ public struct TopicStatus: Sendable {
         case .none: json.field("compression", "none")
         case .zstd: json.field("compression", "zstd")
         }
-        json.field("archive", configuration.isArchived)
+
         json.field("rollup", configuration.allowsRollup)
         json.field("message_ttl", configuration.allowsTimeToLive)
         if let timeToLive = configuration.timeToLiveDefault {

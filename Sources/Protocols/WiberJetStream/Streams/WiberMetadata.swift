@@ -20,12 +20,7 @@ enum WiberMetadata {
     private static let prefix = "wiber."
 
     private static let keys = [
-        Key(name: "wiber.archive", expected: "true or false") { topic in
-            topic.isArchived ? "true" : nil
-        } write: { text, topic in
-            topic.isArchived = text == "true"
-            return ["true", "false", "none"].contains(text)
-        },
+
         Key(name: "wiber.dedup", expected: "id, content or none") { topic in
             dedupKeys.first { $0.key == topic.dedupKey && $0.key != .id }?.text
         } write: { text, topic in

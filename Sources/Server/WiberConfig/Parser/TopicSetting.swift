@@ -21,6 +21,8 @@ struct TopicSetting {
             removable("retention.max_bytes", \.maxBytes, bytes("max_bytes")),
             removable("retention.max_messages", \.maxMessages, count("max_messages")),
             removable("retention.max_per_subject", \.maxPerSubject, count("max_per_subject")),
+            removable("retention.local_max_age", \.localMaxAge, duration("local_max_age")),
+            removable("retention.local_max_bytes", \.localMaxBytes, bytes("local_max_bytes")),
             value("dedup.window", \.dedupWindow, duration("dedup.window")),
             removable("delete_after_idle", \.deleteAfterIdle, duration("delete_after_idle")),
             flag("rollup", \.allowsRollup),
@@ -32,7 +34,6 @@ struct TopicSetting {
             removable("quota.bytes", \.quotaBytes, bytes("quota.bytes")),
             removable("quota.messages", \.quotaMessages, count("quota.messages")),
             value("compression", \.compression, compression),
-            flag("archive", \.isArchived),
         ]
     }
 

@@ -255,7 +255,7 @@ package struct ClusterConfiguration: Sendable {
             node.webSocket?.port = port
         }
         edge.apply(to: &node)
-        node.hasArchive = archiveDirectory != nil
+        node.archive = archiveDirectory.map { _ in ArchiveSettings() }
         node.tags = tags[name] ?? []
         node.advertisesNodes = advertisesNodes
         node.onlyJoins = onlyJoins

@@ -1,5 +1,6 @@
 import Dispatch
 import NIOCore
+import WiberBackup
 import WiberNode
 import WiberShardContext
 
@@ -19,7 +20,7 @@ final class ArchiveThreads: Sendable {
         done: @escaping @Sendable (Result<ArchiveAnswer, ArchiveError>) -> Void
     ) {
         let store = store
-        (job.isWriting ? writing : reading).async {
+        (job.isRead ? reading : writing).async {
             done(Result { () throws(ArchiveError) in try job.run(on: store) })
         }
     }

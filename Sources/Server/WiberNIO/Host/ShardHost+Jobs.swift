@@ -1,5 +1,6 @@
 import NIOCore
 import NIOPosix
+import WiberBackup
 import WiberDedup
 import WiberLog
 import WiberNode

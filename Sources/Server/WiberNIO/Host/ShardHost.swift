@@ -2,6 +2,7 @@ import NIOCore
 import NIOPosix
 import Synchronization
 public import WiberAuth
+public import WiberBackup
 import WiberBase
 public import WiberCredentials
 public import WiberFrontend

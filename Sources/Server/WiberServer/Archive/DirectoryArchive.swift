@@ -2,6 +2,7 @@ import Foundation
 import Glibc
 import Synchronization
 import WiberAdminClient
+import WiberBackup
 import WiberShardContext
 
 /// An archive in a directory, such as a network file system that all nodes mount.
@@ -34,49 +35,40 @@ final class DirectoryArchive: ArchiveStore {
         }
     }
 
-    func put(_ folder: String, _ name: String, _ bytes: [UInt8]) throws(ArchiveError) {
+    func put(_ object: String, _ bytes: [UInt8]) throws(ArchiveError) {
         try checkRoot()
+        var parts = object.split(separator: "/").map(String.init)
+        let name = parts.removeLast()
+        let folder = parts.joined(separator: "/")
         do {
             try prepare(folder)
-            let temporary = path(folder) + "/" + name + Self.temporarySuffix
-            // A file with this name can only come from an earlier attempt by this process.
-            guard unlink(temporary) == 0 || errno == ENOENT else {
-                throw OutputFile.failure(temporary)
-            }
-            let file = try OutputFile(
-                name,
-                in: path(folder),
-                temporarySuffix: Self.temporarySuffix
-            )
-            do {
-                try file.write(bytes[...])
-                try file.finish()
-            } catch {
-                unlink(temporary)
-                throw error
-            }
+            let file = try OutputFile(name, in: path(folder), temporarySuffix: Self.temporarySuffix)
+            try file.write(bytes[...])
+            try file.finish()
         } catch {
-            folders.withLock { _ = $0.remove(folder) }
-            throw .failed(what: "store \(folder)/\(name)", reason: "\(error)")
+            throw .failed(what: "store \(object)", reason: "\(error)")
         }
     }
 
-    func read(_ folder: String, _ name: String, limit: Int) throws(ArchiveError) -> [UInt8] {
-        let path = path(folder) + "/" + name
+    func read(_ object: String, _ range: Range<Int>) throws(ArchiveError) -> [UInt8] {
         do {
-            let file = try FileHandle(forReadingFrom: URL(filePath: path))
-            defer { try? file.close() }  // The file is read-only, so a failed close loses no data.
-            let data = try file.read(upToCount: limit + 1) ?? Data()
-            guard data.count <= limit else {
-                throw ArchiveError.failed(what: "read \(path)", reason: "the file is too large")
-            }
-            return [UInt8](data)
-        } catch let error as ArchiveError {
-            throw error
+            let file = try FileHandle(forReadingFrom: URL(filePath: path(object)))
+            defer { try? file.close() }
+            try file.seek(toOffset: UInt64(range.lowerBound))
+            return [UInt8](try file.read(upToCount: range.count) ?? Data())
         } catch {
-            throw .failed(what: "read \(path)", reason: error.localizedDescription)
+            throw .failed(what: "read \(object)", reason: error.localizedDescription)
         }
     }
+
+    func remove(_ paths: [String]) throws(ArchiveError) {
+        for object in paths { unlink(path(object)) }
+    }
+
+    func removeUnfinished(
+        in folder: String,
+        where isAbandoned: (String) -> Bool
+    ) throws(ArchiveError) {}
 
     private func path(_ folder: String) -> String { root + "/" + folder }
 

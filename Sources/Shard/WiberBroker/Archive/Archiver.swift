@@ -1,344 +1,445 @@
 import WiberBackup
-import WiberBase
+package import WiberBase
+import WiberConsumer
+import WiberLog
 import WiberRaft
 import WiberReplica
 import WiberShardContext
 import WiberStorage
 import WiberTopic
 
-/// Writes expiring messages to the archive.
+/// Keeps the archive of each tiered topic that this node leads in step with its log (decision 81).
 ///
-/// The leader of an archived topic chooses a run of messages that are due to expire, reads them,
-/// and writes them as one object. Only then may retention delete them. A committed head therefore
-/// implies that every message that a limit has expired is in the archive.
-///
-/// The node runs one export at a time.
-package final class Archiver {
-    private let shard: ShardContext
-    private let disk: DiskHealth
+/// A topic takes one step at a time. It uploads an object and records it in the log, repeats old
+/// records so that their segments can go, writes a manifest, or deletes garbage. The topics of a node
+/// take turns.
+package final class Archiver: TopicComponent {
+    let shard: ShardContext
+    let log: LogScheduler
     private let diskReads: DiskReads
-    private let groups: GroupTable
-    private let topics: TopicWriter
+    private let jobs: ArchiveJobs
+    let groups: GroupTable
     private let clocks: TopicClocks
-    private let archive: ArchiveReader
+    private let consensus: RaftDriver
+    private let consumerLog: ConsumerLog
+    private let local: LocalRetention
 
-    /// The duration after which an unfinished export causes a warning.
-    private static let slowExportThreshold = Instant.Span.seconds(30)
+    /// The load that may be in progress, where a small job counts 1.
+    private static let loadMax = 10
+    /// The load of an upload that may hold a whole object in memory.
+    private static let largeLoad = 4
+    /// The size at which an entry with repeated records ends, in bytes.
+    private static let entryBytes = 128 << 10
+    /// Repeating the records must free this many times their size.
+    private static let gainFactor = 8
+    /// The number of objects for each of which the time between manifests grows by one interval.
+    private static let objectsPerInterval = 65_536
 
-    /// The export in progress.
-    private var current: ArchiveExport?
-    /// The number of exports started by this process, which is part of each object's name.
-    private var attempts: UInt64 = 0
-    private var consecutiveFailures = 0
-    /// The earliest time at which the next export may start.
-    private var retryAt = Instant.zero
-    /// The time since which each topic has had messages to archive.
-    private var dueSince: [GroupID: Instant] = [:]
-    /// The topics in ``dueSince`` that are ready for an export, in order of arrival.
-    private var queue: [GroupID] = []
-    /// The topics for which the warning about a missing archive has been logged.
-    private var withoutArchive: Set<GroupID> = []
-    private var counters = Counters()
-
-    private struct Counters {
-        var bytes: UInt64 = 0
-        var exported: UInt64 = 0
-        var failed: UInt64 = 0
-        var abandoned: UInt64 = 0
+    private enum Step {
+        case upload(ArchiveExport, load: Int)
+        case manifest
+        case collect(ArchiveJob)
     }
 
-    init(_ lower: BrokerDependencies, _ archive: ArchiveReader) {
+    /// The progress of the topics that this node leads.
+    private(set) var topics: [GroupSlot: ArchiveProgress] = [:]
+    /// The topics that wait until the load allows their next step, in order of arrival.
+    private var waiting: [GroupSlot] = []
+    private var load = 0
+    /// The number of uploads that this process has begun, which is part of each object's name.
+    private var attempts: UInt64 = 0
+    private(set) var counters = Counters()
+
+    struct Counters {
+        var uploads: UInt64 = 0
+        var bytes: UInt64 = 0
+        var failures: UInt64 = 0
+        var deleted: UInt64 = 0
+    }
+
+    init(_ lower: BrokerDependencies, _ consumerLog: ConsumerLog) {
         shard = lower.shard
-        topics = lower.topics
-        disk = lower.storage.disk
+        log = lower.storage.log
         diskReads = lower.storage.diskReads
+        jobs = lower.storage.archive
         groups = lower.replicas.groups
         clocks = lower.replicas.clocks
-        self.archive = archive
+        consensus = lower.replicas.consensus
+        self.consumerLog = consumerLog
+        local = LocalRetention(lower)
     }
 
-    // MARK: - Scheduling
+    // MARK: - Choosing the next step
 
-    /// Starts an export for a topic that this node leads, if one is due.
+    /// Takes the next step, if this node leads the topic and the topic uses the archive.
+    package func sweep(_ slot: GroupSlot) {
+        let group = groups[slot]
+        guard group.isLeader, let term = group.raft?.currentTerm else { return reset(slot) }
+        guard
+            group.configuration.isTiered || groups.withTopic(slot, { $0.archive.lastIndex }) > .zero
+        else { return reset(slot) }
+        if topics[slot]?.term != term { topics[slot] = ArchiveProgress(term: term) }
+        advance(slot)
+    }
+
+    /// Continues without a sweep, once an archive entry is applied.
+    func didCommit(in slot: GroupSlot) {
+        guard !topics.isEmpty, let topic = topics[slot], topic.lastEntry > .zero,
+            topic.lastEntry <= groups[slot].applied
+        else { return }
+        groups.markActive(slot)
+        shard.requestTopicSweep()
+        topic.lastEntry = .zero
+    }
+
+    private func advance(_ slot: GroupSlot) {
+        let wasFirst = waiting.first == slot
+        guard let topic = topics[slot], isCurrent(topic, slot), let step = nextStep(topic, slot)
+        else { return leaveQueue(slot) }
+        var needed = 1
+        if case .upload(_, let load) = step { needed = load }
+        guard waiting.isEmpty || wasFirst, load + needed <= Self.loadMax else {
+            if !waiting.contains(slot) { waiting.append(slot) }
+            return
+        }
+        leaveQueue(slot)
+        (topic.isBusy, topic.load) = (true, needed)
+        load += needed
+        switch step {
+        case .upload(let export, _):
+            topic.export = export
+            topic.rewritten = export.replaced
+
+            read(topic, slot)
+        case .manifest: writeManifest(topic, slot)
+        case .collect(let job): collect(job, topic, slot)
+        }
+    }
+
+    private func leaveQueue(_ slot: GroupSlot) { waiting.removeAll { $0 == slot } }
+
+    /// Returns whether this node still leads the topic in the same term.
+    private func isCurrent(_ topic: ArchiveProgress, _ slot: GroupSlot) -> Bool {
+        topics[slot] === topic && groups[slot].isLeader
+            && groups[slot].raft?.currentTerm == topic.term
+    }
+
+    /// Appends any log entry that is due, or else returns the step that needs the store.
     ///
-    /// The leader first waits until an entry of its term is committed. Before that, a former
-    /// leader's head that is missing from this log may still be committed, and objects of this term
-    /// would take precedence over that leader's.
-    func exportIfDue(_ slot: GroupSlot) {
-        guard groups[slot].configuration.isArchived, groups[slot].isTermCommitted else { return }
-        topics[slot].checkArchived()
-        let id = groups[slot].id
-        guard current?.group != id else { return }
-        guard let run = groups[slot].topic.dueRun(expiry: clocks.expiryTime(slot)) else {
-            dueSince[id] = nil
-            queue.removeAll { $0 == id }
-            return
-        }
-        guard shard.configuration.hasArchive else { return warnOfMissingArchive(slot) }
-        let since = dueSince[id] ?? shard.now
-        dueSince[id] = since
-        let isLarge =
-            run.bytes >= TopicState.archiveRunBytes || run.count >= TopicState.archiveRunMessages
-        guard isLarge || shard.now.since(since) >= shard.limits.archiveWait || disk.fullDisk != nil
-        else {
-            return
-        }
-        // Serve the topics in order, so that a busy one cannot starve the others.
-        if !queue.contains(id) { queue.append(id) }
-        guard queue.first == id, current == nil, retryAt <= shard.now else { return }
-        queue.removeFirst()
-        beginExport(slot, run)
-    }
-
-    /// Starts the next export without waiting for a sweep.
-    func startNextExport(after slot: GroupSlot) {
-        let next = queue.first.flatMap { groups.slotOfGroup[$0] } ?? slot
-        if groups[next].isLeader { exportIfDue(next) }
-    }
-
-    /// Abandons an export whose topic this node no longer leads, and warns about a slow one.
-    package func sweep() {
-        pruneTopics()
-        guard let export = current else { return }
-        // A write in progress cannot be cancelled. Its result is checked when it completes.
-        if export.writeToken == nil, slot(of: export) == nil { return abandonExport() }
-        guard !export.hasWarned, shard.now.since(export.since) > Self.slowExportThreshold else {
-            return
-        }
-        current?.hasWarned = true
-        shard.trace(
-            .warning,
-            "archive write is slow and retention is paused; check that the archive is reachable",
-            [("object", export.name.file)]
-        )
-    }
-
-    /// Stops tracking the topics that this node no longer leads, archives or trims.
-    private func pruneTopics() {
-        for group in Set(dueSince.keys).union(withoutArchive).sorted() {
-            if let slot = groups.slotOfGroup[group], groups[slot].isLeader,
-                groups[slot].configuration.isArchived, groups[slot].topic.mayTrim
-            {
-                continue
-            }
-            dueSince[group] = nil
-            queue.removeAll { $0 == group }
-            withoutArchive.remove(group)
-        }
-    }
-
-    private func warnOfMissingArchive(_ slot: GroupSlot) {
-        guard withoutArchive.insert(groups[slot].id).inserted else { return }
-        shard.trace(
-            .warning,
-            "retention paused: topic needs an archive; set `archive` on this node",
-            [("topic", groups[slot].qualifiedName)]
-        )
-    }
-
-    // MARK: - Reading the messages
-
-    private func beginExport(_ slot: GroupSlot, _ run: ArchiveRun) {
-        guard let raft = groups[slot].raft else { return }
-        attempts &+= 1
-        let name = ArchiveName(
-            first: run.first,
-            last: run.last,
-            term: raft.currentTerm,
-            attempt: attempts
-        )
-        dueSince[groups[slot].id] = nil
-        current = ArchiveExport(
-            group: groups[slot].id,
-            term: raft.currentTerm,
-            run: run,
-            name: name,
-            since: shard.now,
-            builder: ArchiveObjectBuilder(
-                name,
-                group: groups[slot].id,
-                topic: groups[slot].configuration.name
-            ),
-            next: run.first
-        )
-        if Mutant.frontBeforeArchive.isOn { topics[slot].archived(run) }
-        continueExport()
-    }
-
-    /// Adds messages to the export until it is complete or needs a disk read.
-    ///
-    /// `chunks` is the result of the previous read, if there was one.
-    private func continueExport(_ chunks: [Chunk]? = nil) {
-        guard var export = current, export.writeToken == nil else { return }
-        guard let slot = slot(of: export) else { return abandonExport() }
-        // Keep a single reference, so that the builder is mutated without a copy.
-        current = nil
-        if let chunks {
-            let before = export.next
-            export.isReading = false
-            for chunk in chunks { add(chunk, to: &export, slot) }
-            guard export.next > before else { return exportFailed("cannot read the messages") }
-        }
-        while export.next <= export.run.last, !export.isReading {
-            let before = export.next
-            switch groups.locate(of: before, slot) {
-            case .chunk(let chunk): add(chunk, to: &export, slot)
-            case .plan(let plan):
-                export.isReading = true
-                let attempt = export.name.attempt
-                diskReads.read(plan) { [unowned self] chunks in finishRead(attempt, chunks) }
-            case .gap(let next): export.next = next
-            case .end: break
-            }
-            guard export.next > before || export.isReading else {
-                return exportFailed("the messages no longer exist")
-            }
-        }
-        current = export
-        if !export.isReading { write(slot) }
-    }
-
-    /// Handles the result of a disk read, where `chunks` is `nil` if the read failed.
-    private func finishRead(_ attempt: UInt64, _ chunks: [Chunk]?) {
-        guard current?.name.attempt == attempt else { return }
-        guard let chunks else {
-            return exportFailed("disk read failed; run `wiber data check` on this node")
-        }
-        continueExport(chunks)
-    }
-
-    private func add(_ chunk: Chunk, to export: inout ArchiveExport, _ slot: GroupSlot) {
-        guard chunk.header.nextSequence > export.next else { return }
-        chunk.forEachMessage { message in
-            guard message.sequence <= export.run.last else { return false }
-            if message.sequence >= export.next, groups[slot].topic.isKept(message.sequence) {
-                export.builder.add(message)
-            }
-            return true
-        }
-        export.next = chunk.header.nextSequence
-    }
-
-    /// Returns the slot of the exported topic, or `nil` unless this node still leads it in the same
-    /// term.
-    private func slot(of export: ArchiveExport) -> GroupSlot? {
-        guard let slot = groups.slotOfGroup[export.group], groups[slot].isLeader,
-            groups[slot].raft?.currentTerm == export.term, groups[slot].configuration.isArchived
+    /// A step waits until all earlier archive entries are applied, also those of other leaders.
+    private func nextStep(_ topic: ArchiveProgress, _ slot: GroupSlot) -> Step? {
+        let group = groups[slot]
+        guard !topic.isBusy, !shard.isStopping,
+            log.groups.term(group.id, at: group.applied) == topic.term,
+            topic.lastEntry <= group.applied,
+            consumerLog.isCurrent(slot), group.missingBefore == .zero,
+            !groups.withTopic(slot, { $0.limitsWait })
         else { return nil }
-        return slot
-    }
-
-    // MARK: - Writing the object
-
-    /// Passes the finished object to the host, unless one of its messages has been deleted.
-    private func write(_ slot: GroupSlot) {
-        guard var export = current else { return }
-        guard export.builder.totals.messages == export.run.count,
-            groups[slot].topic.isCurrent(export.run)
-        else { return abandonExport() }
-        let token = shard.token()
-        let job = ArchiveJob.put(
-            folder: archive.folder(slot),
-            export.name,
-            export.builder.finish()
-        )
-        counters.bytes += export.builder.totals.bytes
-        // Release the buffer, because the job now owns the bytes.
-        export.builder = ArchiveObjectBuilder(export.name, group: export.group, topic: "")
-        export.writeToken = token
-        current = export
-        shard.emit(.runArchive(token: token, job))
-    }
-
-    /// Returns whether a token belongs to the object that is being written.
-    func isWriting(_ token: UInt64) -> Bool { current?.writeToken == token }
-
-    /// Handles the result of the write.
-    ///
-    /// - Returns: The slot of the topic whose messages may now expire, or `nil` if the write failed
-    ///   or its run is out of date.
-    func writeCompleted(_ result: Result<ArchiveAnswer, ArchiveError>) -> GroupSlot? {
-        guard let export = current else { return nil }
-        if case .failure(let error) = result {
-            exportFailed("\(error)")
+        if let range = topic.uploaded {
+            if record([range], topic, slot) { topic.uploaded = nil }
+            topic.stale.recheck(from: range.sequences.lowerBound)
             return nil
         }
-        current = nil
-        consecutiveFailures = 0
-        retryAt = shard.now
-        counters.exported += 1
-        guard let slot = slot(of: export), groups[slot].topic.isCurrent(export.run) else {
+        let surplus = local.surplus(slot)
+        if let surplus, repeatRecords(toRelease: surplus, topic, slot) { return nil }
+        beginRoundIfDue(topic, slot)
+        guard let settings = shard.configuration.archive else {
+            if topic.failure == nil, topic.round != nil {
+                fail(topic, slot, "\(ArchiveError.notConfigured)")
+            }
             return nil
         }
-        topics[slot].archived(export.run)
-        return slot
+        if let job = topic.manifest.collection(in: groups.archiveFolder(slot), now: shard.now) {
+            return .collect(job)
+        }
+        guard topic.retryAt <= shard.now else { return nil }
+        return nextUpload(topic, group, settings, surplus: surplus)
     }
 
-    /// Ends the export, and delays the next one with exponential backoff.
-    private func exportFailed(_ reason: String) {
-        current = nil
-        counters.failed += 1
-        let doublings = min(consecutiveFailures, 16)
-        consecutiveFailures += 1
-        let pause = min(
-            shard.limits.archivePause.nanoseconds << UInt64(doublings),
-            shard.limits.archivePauseMax.nanoseconds
+    /// Begins to bring the manifest up to date, if the topic has changed and the interval is over.
+    private func beginRoundIfDue(_ topic: ArchiveProgress, _ slot: GroupSlot) {
+        let group = groups[slot]
+        guard topic.round == nil, topic.nextRound <= shard.now else { return }
+        if let (_, manifest, asOf) = topic.manifest.stored {
+            guard asOf < group.applied || manifest.configuration != group.configuration,
+                group.configuration.isTiered || manifest.configuration.isTiered
+                    || !manifest.ranges.isEmpty
+            else { return }
+        }
+        // Half of a restored topic must not look like a whole one.
+        guard !group.configuration.isRestoring else { return }
+        topic.round = (groups.withTopic(slot) { $0.appliedNextSequence }, shard.now)
+    }
+
+    private func nextUpload(
+        _ topic: ArchiveProgress,
+        _ group: Group,
+        _ settings: ArchiveSettings,
+        surplus: SurplusSegments?
+    ) -> Step? {
+        let (state, isTiered) = (group.topic, group.configuration.isTiered)
+        let (end, backlog) = (state.archiveEnd, ArchiveBacklog(state))
+        if let (goal, since) = topic.round, !group.configuration.isRestoring {
+            // A long backlog does not hold back the manifests for the part that is uploaded.
+            let isOverdue =
+                shard.now.since(max(since, topic.manifest.storedAt)) >= settings.interval
+                && topic.manifest.stored?.asOf ?? .zero < state.archive.lastIndex
+            if end >= goal || !isTiered || isOverdue { return .manifest }
+        }
+        let isDue =
+            topic.round != nil || backlog.weight >= settings.objectBytes
+            || backlog.messages >= ArchiveExport.messagesMax
+            || surplus?.nextSequence ?? .zero > end
+        let isUrgent = isTiered && isDue && end < state.appliedNextSequence
+        // Under a constant load, rewrites still get every other turn.
+        if !isUrgent || topic.rewritten == nil,
+            let range = topic.stale.next(in: state, settings, now: shard.now)
+        {
+            return .upload(ArchiveExport(replacing: range, in: state), load: Self.largeLoad)
+        }
+        guard isUrgent else { return nil }
+        // The failure may have come from reading one of the small objects.
+        let export = ArchiveExport(
+            ofNewMessagesIn: state,
+            bytesMax: settings.objectBytes,
+            merges: topic.failure == nil
         )
-        retryAt = shard.now + Instant.Span(nanoseconds: pause)
+        return .upload(export, load: export.weight < 1 << 20 ? 1 : Self.largeLoad)
+    }
+
+    // MARK: - Uploading messages
+
+    /// Reads the export's messages until it needs a disk read, or can be uploaded.
+    private func read(_ topic: ArchiveProgress, _ slot: GroupSlot) {
+        guard isCurrent(topic, slot) else { return finish(topic, slot) }
+        while let sequence = groups.withTopic(slot, { topic.export?.needs($0) }) {
+            switch groups.locate(of: sequence, slot) {
+            case .chunk(let chunk) where topic.export?.add([chunk]) == true:
+                shard.work.charge(steps: 1)
+            case .plan(let plan):
+                return diskReads.read(plan) { [unowned self] chunks in
+                    let isDeleted = isCurrent(topic, slot) && groups[slot].topic.isRemoved(sequence)
+                    guard topic.export?.add(chunks ?? []) == true || isDeleted else {
+                        return finish(
+                            topic,
+                            slot,
+                            diskReads.archiveFailure ?? DiskReads.failureText
+                        )
+                    }
+                    read(topic, slot)
+                }
+            case .chunk, .gap, .end: return finish(topic, slot, DiskReads.failureText)
+            }
+        }
+        upload(topic, slot)
+    }
+
+    private func upload(_ topic: ArchiveProgress, _ slot: GroupSlot) {
+        guard let export = topic.export.take(), let settings = shard.configuration.archive else {
+            return
+        }
+        let (group, contents) = (groups[slot], groups[slot].topic.contents)
+        let name = newName(.messages, topic)
+        var range = ArchivedRange(name: name, sequences: export.sequences, asOf: group.applied)
+        range.lastTime =
+            contents.archive[..<contents.archive.position(from: export.start)].last?.lastTime
+            ?? .zero
+        let upload = ArchiveUpload(
+            range,
+            chunks: export.chunks,
+            contents: contents,
+            pageBytes: settings.pageBytes,
+            isCompressed: group.configuration.compression == .zstd
+        )
+
+        run(.upload(folder: groups.archiveFolder(slot), upload), topic, slot) { [unowned self] in
+            guard case .uploaded(let range) = $0 else { return }
+            topic.uploaded = range
+            counters.uploads += range.messages > 0 ? 1 : 0
+            counters.bytes += UInt64(range.size)
+        }
+    }
+
+    private func newName(_ kind: ArchiveName.Kind, _ topic: ArchiveProgress) -> ArchiveName {
+        attempts += 1
+        let key = shard.configuration.archive?.key ?? .plain
+        let name = ArchiveName(kind, term: topic.term, attempt: attempts, key: key)
+        topic.manifest.willUpload(name)
+        return name
+    }
+
+    /// Runs an upload, and ends the step after `succeeded` has taken its answer.
+    private func run(
+        _ job: ArchiveJob,
+        _ topic: ArchiveProgress,
+        _ slot: GroupSlot,
+        succeeded: @escaping (ArchiveAnswer) -> Void
+    ) {
+        jobs.run(job) { [unowned self] result in
+            switch result {
+            case .success(let answer):
+                if topic.failure != nil, isCurrent(topic, slot) {
+                    shard.trace(
+                        .info,
+                        "archive uploads resumed",
+                        [("topic", groups[slot].qualifiedName)]
+                    )
+                }
+                (topic.failureCount, topic.failure) = (0, nil)
+                succeeded(answer)
+                finish(topic, slot)
+            case .failure(let error):
+                topic.manifest.uploadFailed()
+                finish(topic, slot, "\(error)")
+            }
+        }
+    }
+
+    /// Ends a step, and lets the waiting topics and then this one take their next.
+    private func finish(_ topic: ArchiveProgress, _ slot: GroupSlot, _ failure: String? = nil) {
+        load -= topic.load
+        (topic.isBusy, topic.load, topic.export) = (false, 0, nil)
+        if let failure, isCurrent(topic, slot) {
+            if let sequences = topic.rewritten { topic.stale.postpone(sequences) }
+            fail(topic, slot, failure)
+        }
+        while let first = waiting.first {
+            advance(first)
+            if waiting.first == first { break }
+        }
+        if isCurrent(topic, slot) { advance(slot) }
+    }
+
+    /// Delays the topic's next upload, with exponential backoff.
+    private func fail(_ topic: ArchiveProgress, _ slot: GroupSlot, _ reason: String) {
+        let settings = shard.configuration.archive ?? ArchiveSettings()
+        let delay = settings.retryDelay.scaled(by: 1 << UInt64(min(topic.failureCount, 16)))
+        topic.retryAt = shard.now + min(delay, settings.retryDelayMax)
+        topic.failureCount += 1
+        topic.failure = reason
+        counters.failures += 1
+        guard topic.failureCount.nonzeroBitCount == 1 else { return }
         shard.trace(
             .warning,
-            "archiving failed; retention is paused until a retry succeeds",
-            [("why", reason), ("failures_in_a_row", "\(consecutiveFailures)")]
+            "archive upload failed; the messages stay on disk until a retry succeeds",
+            [
+                ("topic", groups[slot].qualifiedName), ("why", reason),
+                ("failures_in_a_row", "\(topic.failureCount)"),
+            ]
         )
     }
 
-    /// Ends an export whose run or leader has changed.
+    // MARK: - Log entries
+
+    /// Appends an entry for ranges that continue each other, or for the first of them that fit.
     ///
-    /// A later sweep chooses a new run.
-    private func abandonExport() {
-        current = nil
-        counters.abandoned += 1
+    /// - Returns: `false` if the log takes no entry now.
+    private func record(
+        _ ranges: some Collection<ArchivedRange>,
+        _ topic: ArchiveProgress,
+        _ slot: GroupSlot
+    ) -> Bool {
+        guard consumerLog.mayAppend(slot) else { return false }
+        let (group, contents) = (groups[slot], groups[slot].topic.contents)
+        var entry = ArchiveEntry(previous: .zero, asOf: group.applied)
+        for range in ranges {
+            let size = entry.ranges.count * ArchivedRange.encodedSize + 2 * entry.gaps.count
+            guard size < min(Self.entryBytes, log.groups.segmentSize / 8) else { break }
+            entry.ranges.append(range)
+            entry.gaps += contents.removedRuns(in: range.sequences)
+        }
+        shard.work.charge(steps: entry.ranges.count + entry.gaps.count)
+        entry.previous = contents.archive.newestEntry(besides: entry.sequences)
+        let id = EntryID(index: group.lastEntry.index.next, term: topic.term)
+        topic.lastEntry = id.index
+        consensus.propose(
+            slot,
+            group.topic.control(
+                .archive,
+                entry.encoded,
+                group: group.id,
+                entry: id,
+                wall: clocks.logTime(slot)
+            )
+        )
+        return true
     }
 
-    // MARK: - Metrics
+    /// Repeats the oldest records if only they keep surplus segments, and returns whether it did.
+    private func repeatRecords(
+        toRelease surplus: SurplusSegments,
+        _ topic: ArchiveProgress,
+        _ slot: GroupSlot
+    ) -> Bool {
+        let (table, end) = groups.withTopic(slot) { ($0.archive, $0.archiveEnd) }
+        guard let position = table.firstPosition(needing: surplus.lastIndex),
+            let oldest = log.groups.closedSegment(groups[slot].id, holding: table.keptFrom),
+            oldest.nextSequence <= end,
+            surplus.size >= Self.gainFactor * table.count * ArchivedRange.encodedSize
+        else { return false }
+        return record(table[position...], topic, slot)
+    }
 
-    var metrics: [Metric] {
-        [
-            .counter(
-                "wiber_archive_exports_total",
-                "Objects written to the archive.",
-                counters.exported
-            ),
-            .counter(
-                "wiber_archive_bytes_total",
-                "Message bytes sent to the archive.",
-                counters.bytes
-            ),
-            .counter(
-                "wiber_archive_failures_total",
-                "Failed archive exports. Each is retried.",
-                counters.failed
-            ),
-            .counter(
-                "wiber_archive_void_total",
-                "Archive exports abandoned and restarted.",
-                counters.abandoned
-            ),
-            .gauge(
-                "wiber_archive_exports_pending",
-                "Archive objects being written.",
-                current == nil ? 0 : 1
-            ),
-            .gauge(
-                "wiber_archive_topics_waiting",
-                "Topics whose retention is waiting for the archive.",
-                dueSince.count
-            ),
-            .gauge(
-                "wiber_archive_topics_without",
-                "Topics led by this node that need an archive when none is configured.",
-                withoutArchive.count
-            ),
-        ]
+    // MARK: - Manifests and garbage
+
+    private func writeManifest(_ topic: ArchiveProgress, _ slot: GroupSlot) {
+        let (group, contents) = (groups[slot], groups[slot].topic.contents)
+        guard let settings = shard.configuration.archive,
+            let consumers = consumerLog.consumers(slot)
+        else { return }
+        var manifest = ArchiveManifest(group.configuration)
+        manifest.takenAt = shard.clock.estimate
+        (manifest.firstSequence, manifest.nextSequence) = (
+            contents.firstSequence, contents.nextSequence
+        )
+        manifest.ranges = Array(contents.archive)
+        (manifest.consumerCount, manifest.consumers) = (
+            UInt32(consumers.count), consumers.checkpoint
+        )
+        let (name, asOf) = (newName(.manifest, topic), group.applied)
+        let isComplete =
+            !group.configuration.isTiered || group.topic.archiveEnd >= topic.round?.goal ?? .zero
+        let job = ArchiveJob.putManifest(folder: groups.archiveFolder(slot), name, manifest)
+        run(job, topic, slot) { [unowned self] _ in
+            topic.manifest.didStore(manifest, as: name, asOf: asOf, settings, now: shard.now)
+            guard isComplete else { return }
+            let intervals = 1 + UInt64(manifest.ranges.count / Self.objectsPerInterval)
+            (topic.round, topic.nextRound) = (
+                nil, shard.now + settings.interval.scaled(by: intervals)
+            )
+        }
+    }
+
+    /// Deletes garbage; a failure delays no upload.
+    private func collect(_ job: ArchiveJob, _ topic: ArchiveProgress, _ slot: GroupSlot) {
+        guard let settings = shard.configuration.archive else { return }
+        let (start, name) = (shard.now, groups[slot].qualifiedName)
+        jobs.run(job) { [unowned self] result in
+            var isDone = true
+            if case .success(.removed(let count)) = result { counters.deleted += UInt64(count) }
+            if case .failure(let error) = result {
+                isDone = false
+                counters.failures += 1
+                shard.trace(
+                    .warning,
+                    "cannot delete from the archive",
+                    [("topic", name), ("why", "\(error)")]
+                )
+            }
+            topic.manifest.didCollect(since: start, isDone: isDone, settings, now: shard.now)
+            finish(topic, slot)
+        }
+    }
+
+    // MARK: - Lifecycle
+
+    package func stopLeading(_ slot: GroupSlot) { reset(slot) }
+
+    package func didRetire(_ slot: GroupSlot) { reset(slot) }
+
+    /// Forgets a topic; its job in progress keeps its load until it ends.
+    package func reset(_ slot: GroupSlot) {
+        guard !topics.isEmpty, topics.removeValue(forKey: slot) != nil else { return }
+        leaveQueue(slot)
     }
 }

@@ -228,7 +228,7 @@ package final class Backups {
             cursor.next = cursor.contents.firstKept(from: cursor.next)
             guard cursor.next < cursor.contents.nextSequence else { break }
             let before = cursor.next
-            switch groups.locate(of: before, slot, relocations: cursor.contents.relocations) {
+            switch groups.locate(of: before, slot, contents: cursor.contents) {
             case .chunk(let chunk):
                 guard reserve(for: chunk, session, cursor) else { return }
                 cursor.add(chunk)
@@ -238,7 +238,9 @@ package final class Backups {
             case .plan(let plan):
                 cursor.isReading = true
                 diskReads.read(plan) { [unowned self] chunks in
-                    guard let chunks else { return fail(session, DiskReads.failureText) }
+                    guard let chunks else {
+                        return fail(session, diskReads.archiveFailure ?? DiskReads.failureText)
+                    }
                     advance(session, chunks)
                 }
             case .gap, .end: return fail(session, Self.gapText)

@@ -29,6 +29,7 @@ final class Restorer: TopicComponent {
     private let commits: CommitQueue
     private let consumerLog: ConsumerLog
     private let purger: Purger
+    private let archiver: Archiver
 
     /// The maximum number of chunks that one topic appends in a turn.
     private static let chunksPerTurn = 64
@@ -46,7 +47,9 @@ final class Restorer: TopicComponent {
         _ lower: BrokerDependencies,
         _ commits: CommitQueue,
         _ consumerLog: ConsumerLog,
-        _ purger: Purger
+        _ purger: Purger,
+        _ archiver: Archiver
+
     ) {
         shard = lower.shard
         log = lower.storage.log
@@ -59,6 +62,7 @@ final class Restorer: TopicComponent {
         self.commits = commits
         self.consumerLog = consumerLog
         self.purger = purger
+        self.archiver = archiver
     }
 
     // MARK: - Importing a block
@@ -69,7 +73,7 @@ final class Restorer: TopicComponent {
         guard groups[slot].configuration.isRestoring else {
             return commands.answer(origin, .refused, text: ImportError.notRestoring.text(name))
         }
-        guard mayImport(slot), states[slot].importTask == nil else {
+        guard mayImport(slot), states[slot].importTask == nil, !archiver.holdsRestore(slot) else {
             return commands.answer(origin, .notNow)
         }
         let task: ImportTask

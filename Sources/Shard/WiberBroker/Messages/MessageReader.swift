@@ -27,7 +27,6 @@ package final class MessageReader {
     private let diskReads: DiskReads
     private let groups: GroupTable
     private let readIndex: ReadIndex
-    private let archive: ArchiveReader
 
     /// The maximum number of lookups in progress for admin commands.
     static let lookupsMax = 64
@@ -54,13 +53,12 @@ package final class MessageReader {
     private var findCount = 0
     private var lookupCount: UInt64 = 0
 
-    init(_ lower: BrokerDependencies, _ archive: ArchiveReader) {
+    init(_ lower: BrokerDependencies) {
         shard = lower.shard
         log = lower.storage.log
         diskReads = lower.storage.diskReads
         groups = lower.replicas.groups
         readIndex = lower.replicas.readIndex
-        self.archive = archive
     }
 
     // MARK: - Starting and ending lookups
@@ -102,7 +100,7 @@ package final class MessageReader {
 
     /// Looks up a message in the state that this node has applied, without a read index.
     ///
-    /// `completion` is called once, possibly before this function returns. The archive is not read.
+    /// `completion` is called once, possibly before this function returns.
     package func find(
         _ query: MessageQuery,
         _ slot: GroupSlot,
@@ -159,12 +157,7 @@ package final class MessageReader {
         guard let lookup = lookups[id], lookup.reading == nil, let slot = slot(for: lookup) else {
             return
         }
-        if case .at(let sequence) = lookup.query, case .command = lookup.requester,
-            archive.mayBeArchived(sequence, slot)
-        {
-            lookups[id]?.reading = sequence
-            return readArchived(sequence, slot, for: id)
-        }
+
         if case .since(let start) = lookup.query { return scan(id, since: start, slot) }
         switch resolve(lookup.query, slot) {
         case .pending: break
@@ -289,6 +282,7 @@ package final class MessageReader {
     /// The query is resolved again, because the message may have been deleted or superseded.
     private func finishDiskRead(_ id: UInt64, _ chunks: [Chunk]) {
         guard let lookup = lookups[id], let sequence = lookup.reading else { return }
+        if let text = diskReads.archiveFailure { return finish(id, .late(text)) }
         if case .since(let start) = lookup.query { return finishScanRead(id, since: start, chunks) }
         lookups[id]?.reading = nil
         guard let slot = slot(for: lookup), case .at(sequence) = resolve(lookup.query, slot) else {
@@ -318,34 +312,6 @@ package final class MessageReader {
             }
         }
         finish(id, json.map { .message($0) } ?? .late(Self.unreadableText))
-    }
-
-    private func readArchived(_ sequence: Sequence, _ slot: GroupSlot, for id: UInt64) {
-        let isStarted = archive.read(sequence, slot) { [unowned self] result in
-            switch result {
-            case .messages(let messages, _): finishArchiveRead(id, messages)
-            case .failed(let text): finish(id, .late(text))
-            }
-        }
-        if !isStarted { finish(id, .busy(ArchiveReader.busyText)) }
-    }
-
-    private func finishArchiveRead(_ id: UInt64, _ messages: [ImportedMessage]) {
-        guard let lookup = lookups[id], case .at(let sequence) = lookup.query,
-            let slot = groups.slotOfGroup[lookup.group]
-        else { return }
-        let defaultSubject =
-            groups[slot].configuration.ownSubject ?? groups[slot].configuration.name
-        guard let message = messages.first(where: { $0.sequence == sequence }) else {
-            let name = groups[slot].configuration.name
-            let text =
-                "Message \(sequence) of topic \(name) has expired or was removed, and it is"
-                + " not in the archive."
-            return finish(id, .missing(text))
-        }
-        var json = JSONWriter()
-        message.withMessage { json.object($0, subject: defaultSubject) }
-        finish(id, .message(json.bytes))
     }
 
     // MARK: - Searching by time
@@ -407,6 +373,7 @@ package final class MessageReader {
 
     /// Finds the chunk at which the search for a time starts.
     private func locate(at start: Timestamp, _ slot: GroupSlot) -> SequenceLocation {
+        if let plan = groups.archivePlan(since: start, slot) { return .plan(plan) }
         if let next = groups[slot].topic.relocations.start(since: start) { return .gap(next: next) }
         let id = groups[slot].id
         switch log.groups.index(id, at: start, byteBudget: 1) {

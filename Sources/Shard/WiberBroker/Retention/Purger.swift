@@ -23,7 +23,6 @@ package final class Purger: TopicComponent {
     private let topicSync: TopicSync
     private let commands: CommandRouter
     private let commits: CommitQueue
-    private let archive: ArchiveReader
 
     /// The maximum number of commands in progress for one topic.
     private static let purgesMax = 64
@@ -38,7 +37,7 @@ package final class Purger: TopicComponent {
         var purges: [PurgeTask] = []
     }
 
-    init(_ lower: BrokerDependencies, _ commits: CommitQueue, _ archive: ArchiveReader) {
+    init(_ lower: BrokerDependencies, _ commits: CommitQueue) {
         shard = lower.shard
         topics = lower.topics
         disk = lower.storage.disk
@@ -48,7 +47,6 @@ package final class Purger: TopicComponent {
         topicSync = lower.cluster.topicSync
         commands = lower.cluster.commands
         self.commits = commits
-        self.archive = archive
     }
 
     // MARK: - Accepting commands
@@ -106,12 +104,7 @@ package final class Purger: TopicComponent {
             guard !groups[slot].topic.isLive(sequence) else {
                 return isHeld ? retentionHoldText(slot) : nil
             }
-            if archive.mayBeArchived(sequence, slot) {
-                return
-                    "Message \(sequence) is not in topic \(groups[slot].configuration.name)."
-                    + " Expired messages are in the archive, which commands do not modify. To"
-                    + " remove one, delete its file from the archive."
-            }
+
             return
                 "Message \(sequence) is not in topic \(groups[slot].configuration.name). It"
                 + " may already have been removed."
@@ -264,7 +257,20 @@ package final class Purger: TopicComponent {
     private func readForRemoval(_ plan: ReadPlan, _ sequence: Sequence, _ slot: GroupSlot) {
         let id = groups[slot].id
         diskReads.read(plan) { [unowned self] chunks in
+            if let text = diskReads.archiveFailure { refuseRemovals(of: sequence, in: id, text) }
             finishRemovalRead(id, sequence, chunks ?? [])
+        }
+    }
+
+    /// Refuses the commands for a message whose size the archive cannot tell now.
+    private func refuseRemovals(of sequence: Sequence, in group: GroupID, _ text: String) {
+        guard let slot = groups.slotOfGroup[group] else { return }
+        for index in states[slot].purges.indices {
+            switch states[slot].purges[index].work {
+            case .message(sequence, true), .erasure(sequence, .reading):
+                states[slot].purges[index].work = .refused("Nothing was removed. \(text)")
+            case .head, .message, .erasure, .subject, .refused: continue
+            }
         }
     }
 

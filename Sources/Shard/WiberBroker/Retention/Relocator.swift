@@ -62,7 +62,10 @@ package final class Relocator: TopicComponent {
 
     /// Starts or continues a pass, if this node leads the topic.
     package func sweep(_ slot: GroupSlot) {
-        guard groups[slot].isLeader, let term = groups[slot].raft?.currentTerm else {
+        // In a tiered topic, the archive frees the old segments.
+        guard groups[slot].isLeader, let term = groups[slot].raft?.currentTerm,
+            !groups[slot].configuration.isTiered, groups.withTopic(slot, { $0.archive.isEmpty })
+        else {
             return reset(slot)
         }
         if states[slot]?.term != term {

@@ -32,7 +32,7 @@ package final class Retention: TopicComponent {
     private let commits: CommitQueue
     private let consumerLog: ConsumerLog
     private let backups: Backups
-    private let archiver: Archiver
+    private let local: LocalRetention
     private let markers: MarkerWriter
     private let closer: SegmentCloser
 
@@ -65,7 +65,7 @@ package final class Retention: TopicComponent {
         _ commits: CommitQueue,
         _ consumerLog: ConsumerLog,
         _ backups: Backups,
-        _ archiver: Archiver,
+
         _ markers: MarkerWriter
     ) {
         shard = lower.shard
@@ -83,7 +83,7 @@ package final class Retention: TopicComponent {
         self.commits = commits
         self.consumerLog = consumerLog
         self.backups = backups
-        self.archiver = archiver
+        local = LocalRetention(lower)
         self.markers = markers
         closer = SegmentCloser(lower, consumerLog)
     }
@@ -93,9 +93,12 @@ package final class Retention: TopicComponent {
     /// Applies TTLs and limits on the leader, and proposes a trim if no publish has recorded the
     /// result.
     package func sweep(_ slot: GroupSlot) {
-        guard groups[slot].isLeader, groups[slot].id != .meta, !shard.isStopping,
-            !groups[slot].configuration.isRestoring
-        else { return }
+        guard groups[slot].isLeader, groups[slot].id != .meta, !shard.isStopping else { return }
+        guard !groups[slot].configuration.isRestoring else {
+            // A tiered topic need not fit the disks, even during its restore.
+            if local.canRelease(from: states[slot].replicatedTo, slot) { announceIfDue(slot) }
+            return
+        }
         let expired = clocks.expireMessages(slot)
         counters.messagesExpired += UInt64(expired)
         if groups[slot].configuration.writesDeleteMarkers { markers.advance(slot) }
@@ -105,13 +108,8 @@ package final class Retention: TopicComponent {
                 || isAnnouncementDue(slot)
         else { return }
         loadHead(slot)
-        archiver.exportIfDue(slot)
-        guard groups[slot].raft?.refusal == nil else { return }
-        if isAnnouncementDue(slot),
-            shard.now.since(states[slot].lastAnnouncement) > .seconds(2)
-        {
-            return announceReplicated(slot)
-        }
+
+        guard groups[slot].raft?.refusal == nil, !announceIfDue(slot) else { return }
         guard groups[slot].topic.isBuilderEmpty, let raft = groups[slot].raft,
             // Acknowledgements can keep state entries in flight all the time.
             groups[slot].applied.rawValue + consumerLog.unappliedCount(slot)
@@ -147,6 +145,16 @@ package final class Retention: TopicComponent {
         }
     }
 
+    /// Proposes an announcement unless the last one is recent, and returns whether it was due.
+    @discardableResult
+    private func announceIfDue(_ slot: GroupSlot) -> Bool {
+        guard groups[slot].raft?.refusal == nil, isAnnouncementDue(slot),
+            shard.now.since(states[slot].lastAnnouncement) > .seconds(2)
+        else { return false }
+        announceReplicated(slot)
+        return true
+    }
+
     /// Returns whether messages or state entries have become unnecessary since the last
     /// announcement.
     private func isAnnouncementDue(_ slot: GroupSlot) -> Bool {
@@ -154,6 +162,10 @@ package final class Retention: TopicComponent {
         if closer.lastStart(slot) > states[slot].replicatedTo
             || closer.isDue(slot, stateFrom: stateFrom) || hasDeadSegment(slot, stateFrom)
         {
+            return true
+        }
+        let announced = states[slot].replicatedTo
+        if stateFrom == .zero || stateFrom > announced, local.canRelease(from: announced, slot) {
             return true
         }
         let first = groups[slot].topic.firstSequence
@@ -313,8 +325,11 @@ package final class Retention: TopicComponent {
         let (id, first) = (groups[slot].id, groups[slot].topic.firstSequence)
         log.segments.trim(id, below: min(first, backups.firstPinnedSequence(id)), index: limit)
         let relocations = groups.withTopic(slot) { $0.relocations }
+        // A backup reads relocated messages where they were when it started.
+        if relocations.lastIndex == .zero || !backups.isBackedUp(id) {
+            local.release(before: limit, slot)
+        }
         guard relocations.lastIndex > .zero, let raft = groups[slot].raft else { return }
-        // A backup reads its messages where they were when it started.
         if !backups.isBackedUp(id) {
             for release in relocations.releases(from: first, through: raft.durableIndex) {
                 log.segments.trim(id, below: release.sequence, index: min(limit, release.index))

@@ -16,6 +16,8 @@ final class ChunkCache: Job {
     private let scheduler: Scheduler
 
     private static let readsMax = 8
+    /// The further reads that may wait for the archive, which must not hold up those from the disk.
+    private static let archiveReadsMax = 64
     private static let readAheadBytes = 1 << 20
     /// The time between two checks for unused extents, and before a failed read is repeated.
     private static let patience = Instant.Span.seconds(1)
@@ -24,12 +26,14 @@ final class ChunkCache: Job {
         let group: GroupID
         let start: Sequence
         let isPage: Bool
+        let isArchived: Bool
         var waiters: [Job] = []
 
-        init(_ group: GroupID, start: Sequence, isPage: Bool) {
-            self.group = group
+        init(_ plan: ReadPlan, start: Sequence) {
+            group = plan.group
             self.start = start
-            self.isPage = isPage
+            isPage = plan.readsPage
+            isArchived = plan.archived != nil
         }
 
         /// Whether the read is likely to return a message.
@@ -96,7 +100,7 @@ final class ChunkCache: Job {
             nextExpiry = shard.now + Self.patience
         }
         if !extents.isEmpty { scheduler.wake(self, by: nextExpiry) }
-        guard reads.count < Self.readsMax else { return }
+        guard hasSpaceForDiskRead else { return }
         for _ in 0..<16 { if let job = blocked.popFirst() { resume(job) } }
         if !blocked.isEmpty { scheduler.yield(self) }
     }
@@ -132,7 +136,9 @@ final class ChunkCache: Job {
         guard waiting.insert(ObjectIdentifier(job)).inserted else { return }
         let nearby = reads.first { $0.mayCover(sequence, of: group) }
         guard let read = nearby ?? start(plan, sequence, of: group) else {
-            return blocked.append(job)
+            guard plan.archived != nil else { return blocked.append(job) }
+            waiting.remove(ObjectIdentifier(job))
+            return scheduler.wake(job, by: shard.now + .milliseconds(50))
         }
         read.waiters.append(job)
     }
@@ -149,11 +155,16 @@ final class ChunkCache: Job {
         start(plan, next, of: extent.group)
     }
 
+    private var hasSpaceForDiskRead: Bool { reads.count { !$0.isArchived } < Self.readsMax }
+
     /// Starts a read, unless too many are in progress.
     @discardableResult
     private func start(_ plan: ReadPlan, _ sequence: Sequence, of group: GroupID) -> Read? {
-        guard reads.count < Self.readsMax else { return nil }
-        let read = Read(group, start: sequence, isPage: plan.readsPage)
+        guard
+            plan.archived == nil
+                ? hasSpaceForDiskRead : reads.count < Self.readsMax + Self.archiveReadsMax
+        else { return nil }
+        let read = Read(plan, start: sequence)
         reads.append(read)
         diskReads.start(plan, .trimmable) { [unowned self] event in
             switch event {

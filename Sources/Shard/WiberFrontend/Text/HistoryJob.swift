@@ -14,8 +14,7 @@ struct HistoryJob {
     var next = Sequence.zero
     /// The sequence after the last one that the reply may contain.
     var end = Sequence.zero
-    /// The topic's first sequence at the time of the last archive read.
-    var archiveEnd = Sequence.zero
+
     /// The number of messages that may still be added to the reply.
     var remaining: UInt64 = 0
     /// The number of newest messages to retry with, after a reply turned out too large.

@@ -19,7 +19,7 @@ final class HistoryReader {
     private let clients: ClientTable
     private let groups: GroupTable
     private let readIndex: ReadIndex
-    private let archive: ArchiveReader
+
     private let sessions: SessionTable
     private let proxy: ReadProxy
     private let meter: SessionMeter
@@ -39,7 +39,7 @@ final class HistoryReader {
         clients = lower.transport.clients
         groups = lower.replicas.groups
         readIndex = lower.replicas.readIndex
-        archive = lower.broker.archive
+
         self.sessions = sessions
         self.proxy = proxy
         self.meter = meter
@@ -110,8 +110,7 @@ final class HistoryReader {
         job.remaining = job.reducedCount ?? limit
         job.isTruncated = false
         if let from = job.from {
-            let isArchived = archive.mayBeArchived(from, slot)
-            job.next = min(isArchived ? from : max(from, first), end)
+            job.next = min(max(from, first), end)
         } else {
             job.next = groups[slot].topic.start(ofNewest: job.remaining)
         }
@@ -130,9 +129,6 @@ final class HistoryReader {
     private func advance(_ id: UInt64) {
         guard var job = jobs[id], let slot = groups.slotOfGroup[job.group] else { return }
         while admit(id, job), job.remaining > 0 {
-            if archive.mayBeArchived(job.next, slot), job.next < job.end {
-                return readArchive(id, job, slot)
-            }
             job.next = groups[slot].topic.firstKept(from: job.next)
             guard job.next < job.end, (job.writer?.byteCount ?? 0) < shard.limits.historyBytes
             else {
@@ -231,7 +227,7 @@ final class HistoryReader {
     private func handle(_ event: ReadEvent, for id: UInt64) {
         switch event {
         case .done(let chunks, _): diskReadEnded(id, chunks)
-        case .failed: fail(id, .storage, DiskReads.failureText)
+        case .failed: fail(id, .storage, diskReads.archiveFailure ?? DiskReads.failureText)
         case .trimmed: advance(id)
         case .waitingForRepair, .reissued: break
         }
@@ -247,44 +243,6 @@ final class HistoryReader {
         }
         jobs[id] = job
         guard job.next > before else { return fail(id, .storage, DiskReads.failureText) }
-        advance(id)
-    }
-
-    private func readArchive(_ id: UInt64, _ before: HistoryJob, _ slot: GroupSlot) {
-        var job = before
-        job.archiveEnd = groups[slot].topic.firstSequence
-        jobs[id] = job
-        // If the reply is full, send the messages collected so far.
-        let isFull = (job.writer?.byteCount ?? 0) >= shard.limits.historyBytes
-        if isFull { return finish(id, job) }
-        let isStarted = archive.read(job.next, slot) { [unowned self] result in
-            switch result {
-            case .messages(let messages, let through):
-                archiveReadEnded(id, messages, through: through)
-            case .failed(let text): fail(id, .storage, text)
-            }
-        }
-        guard !isStarted else { return }
-        archive.countFailedRead()
-        fail(id, .storage, ArchiveReader.busyText)
-    }
-
-    private func archiveReadEnded(_ id: UInt64, _ messages: [ImportedMessage], through: Sequence?) {
-        guard var job = jobs[id] else { return }
-        for message in messages where message.sequence >= job.next && job.remaining > 0 {
-            guard fits(message.body.count, in: job) else {
-                job.end = min(job.end, message.sequence)
-                break
-            }
-            message.withMessage { job.writer?.add($0) }
-            job.remaining -= 1
-            job.next = message.sequence.next
-        }
-        // Messages that moved to the archive during the read are fetched by the next one.
-        if job.remaining > 0, job.next < job.end {
-            job.next = max(job.next, through?.next ?? job.archiveEnd)
-        }
-        jobs[id] = job
         advance(id)
     }
 

@@ -6,8 +6,8 @@ package struct GroupView {
     package internal(set) var id: GroupID
     /// The topic's name, or `meta` for the meta group.
     package internal(set) var name: String
-    /// Whether retention waits for the archive.
-    package internal(set) var isArchived: Bool
+    /// Whether the topic keeps old messages only in the archive.
+    package internal(set) var isTiered: Bool
     /// The group's members, according to this node's log.
     package internal(set) var configuration: Configuration
     /// This node's role in the group.

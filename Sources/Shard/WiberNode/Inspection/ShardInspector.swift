@@ -285,7 +285,7 @@ package final class ShardInspector {
         return GroupView(
             id: replicas.groups[slot].id,
             name: replicas.groups[slot].qualifiedName.description,
-            isArchived: replicas.groups[slot].configuration.isArchived,
+            isTiered: replicas.groups[slot].configuration.isTiered,
             configuration: raft.configuration,
             role: raft.role,
             term: raft.currentTerm,

@@ -171,7 +171,7 @@ public final class ShardCore {
         case .recoveryCompleted(let token, let result):
             repair.segmentRepair.recoveryCompleted(token, result)
         case .idsCompleted(let token, let result): replicas.ids.jobCompleted(token, result)
-        case .archiveCompleted(let token, let result): broker.archiveCompleted(token, result)
+        case .archiveCompleted(let token, let result): storage.archive.jobCompleted(token, result)
         case .remoteRead(let reply): copies.receive(reply)
         case .domainRequest(let token, let request): frontend.domains.send(request, token)
         case .admin(let token, let command, let account):

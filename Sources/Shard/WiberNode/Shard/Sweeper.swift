@@ -108,8 +108,8 @@ final class Sweeper {
         cluster.barrier.sweep()
         copies.sweep()
         broker.backups.sweep()
-        broker.archive.expireReads()
-        broker.archiver.sweep()
+        storage.diskReads.sweep()
+        broker.deletedTopics.sweep()
         replicas.lifecycle.sweepRemovals()
         replicas.ids.removeFiles()
         cluster.checkpoints.sweep()
@@ -137,7 +137,7 @@ final class Sweeper {
             broker.hasWaitingRequests(slot) || replicas.readIndex.hasReads(slot)
             || repair.eraser.isErasing(slot)
         return isAwaited || replicas.groups[slot].configuration.deleteAfterIdle != nil
-            || replicas.groups[slot].configuration.isArchived
+
             || replicas.groups[slot].isLeader
                 && replicas.groups.withTopic(slot) { $0.isBusy || $0.tail.awaitsTimeEntry }
     }

@@ -28,7 +28,8 @@ struct TopicComponents {
         let swept: [any TopicComponent] = [
             lower.repair.throttle, broker.publisher, replicas.readIndex,
             ExpiredFiles(broker.retention), broker.consumerLog, consumers, lower.copies,
-            broker.purger, broker.indexer, broker.retention, broker.relocator, broker.timeEntries,
+            broker.purger, broker.indexer, broker.archiver, broker.retention, broker.relocator,
+            broker.timeEntries,
             cluster.reassigner, broker.idle, replicas.lifecycle, replicas.ids, cluster.reports,
             lower.jetStream.restores,
         ]

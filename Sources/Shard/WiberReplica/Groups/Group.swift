@@ -47,7 +47,7 @@ package final class Group {
     package internal(set) var skippedTo = LogIndex.zero
     /// The sequence before which this replica may lack messages, or zero if it has all of them.
     ///
-    /// After a snapshot, later entries either delete or relocate the messages before the log's start.
+    /// After a snapshot, later entries delete, relocate or archive the earlier messages.
     package internal(set) var missingBefore = Sequence.zero
     /// The timestamp of the last committed message, or `nil` if there is none.
     package internal(set) var lastMessageTime: Timestamp?
@@ -118,7 +118,9 @@ package final class Group {
         guard missingBefore > .zero else { return }
         let releases = topic.relocations.releases(from: topic.firstSequence, through: applied)
         // A restore or a mirror may have left a gap before the log's first message.
-        let end = topic.firstKept(from: releases.map(\.sequence).max() ?? .zero)
+        let end = topic.firstKept(
+            from: max(topic.archiveEnd, releases.map(\.sequence).max() ?? .zero)
+        )
         if end >= missingBefore { missingBefore = .zero }
     }
 

@@ -17,7 +17,7 @@ import WiberTransport
 @usableFromInline
 package final class GroupTable {
     private let shard: ShardContext
-    private let log: LogScheduler
+    let log: LogScheduler
     private let peers: PeerTable
 
     /// How long a group stays active after ``markActive(_:)``.
@@ -66,6 +66,9 @@ package final class GroupTable {
     }
 
     // MARK: Groups
+
+    /// The number of topics that were deleted since the node started.
+    package var deletedCount: UInt64 { counters.topicsDeleted }
 
     /// The meta group.
     package var meta: Group { groups[GroupSlot.meta] }
@@ -123,15 +126,15 @@ package final class GroupTable {
     /// Finds the committed message with a sequence.
     ///
     /// A read plan covers at most `byteBudget` bytes, but at least one chunk. A caller that needs
-    /// messages which have been deleted since passes the `relocations` of that time.
+    /// messages which have been deleted since passes the `contents` of that time.
     package func locate(
         of sequence: Sequence,
         _ slot: GroupSlot,
         byteBudget: Int = 1 << 20,
-        relocations: RelocationTable? = nil
+        contents: TopicContents? = nil
     ) -> SequenceLocation {
         let id = groups[slot].id
-        switch (relocations ?? withTopic(slot) { $0.relocations }).place(of: sequence) {
+        switch (contents?.relocations ?? withTopic(slot) { $0.relocations }).place(of: sequence) {
         case .entry(let index): return locate(sequence, relocatedTo: index, of: id, byteBudget)
         case .gap(let next): return .gap(next: next)
         case nil where sequence < groups[slot].missingBefore:
@@ -152,8 +155,9 @@ package final class GroupTable {
             return .chunk(chunk)
         case .segment(let plan): return .plan(plan)
         case .belowStart:
-            // Later messages before the log's start may be relocated.
-            return .gap(next: withTopic(slot) { $0.firstKept(from: sequence.next) })
+            // Later messages before the log's start may be relocated or archived.
+            return locateInArchive(sequence, slot, byteBudget: byteBudget, earlier: contents)
+                ?? .gap(next: withTopic(slot) { $0.firstKept(from: sequence.next) })
         case .beyondEnd: return .end
         }
     }

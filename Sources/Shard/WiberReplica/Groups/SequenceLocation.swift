@@ -5,7 +5,7 @@ package import WiberLog
 package enum SequenceLocation {
     /// The message is in this chunk, which is in memory.
     case chunk(Chunk)
-    /// The message is in a segment, and this plan reads it.
+    /// The message is in a segment or in the archive, and this plan reads it.
     case plan(ReadPlan)
     /// The log no longer has the sequence, nor any message before `next`.
     case gap(next: Sequence)

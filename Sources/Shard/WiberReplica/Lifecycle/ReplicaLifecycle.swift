@@ -290,14 +290,15 @@ package final class ReplicaLifecycle: TopicComponent {
     /// Reads the next entries for an activation, and blocks while it does.
     ///
     /// - Returns: `nil` if they cannot be read.
-    private func readChunks(
+    func readChunks(
         _ id: GroupID,
         from: LogIndex,
         through: LogIndex,
-        bodiesFrom: LogIndex = .zero
+        bodiesFrom: LogIndex = .zero,
+        byteBudget: Int = 1 << 20
     ) -> [Chunk]? {
         if let chunk = log.groups.chunk(id, at: from) { return [chunk] }
-        guard var plan = log.groups.plan(id, from: from, byteBudget: 1 << 20) else { return nil }
+        guard var plan = log.groups.plan(id, from: from, byteBudget: byteBudget) else { return nil }
         plan.bodiesFrom = bodiesFrom
         guard let chunks = try? log.readBlocking(plan) else {
             // Repeat the read asynchronously, because only that path repairs damage.
@@ -357,6 +358,7 @@ package final class ReplicaLifecycle: TopicComponent {
         }
         let bodiesFrom = groups[slot].configuration.dedupKey == .content ? replayStart : newest
         var index = max(first, groups[slot].skippedTo)
+        guard recoverArchive(slot, from: index) else { return false }
         while index <= last {
             if index < replayStart {
                 index = min(replayStart, firstRemovals(id, from: index) ?? replayStart)
@@ -413,6 +415,7 @@ package final class ReplicaLifecycle: TopicComponent {
         let newest = groups[slot].topic.start(ofNewest: 1)
         groups[slot].lastMessageTime =
             lastMessageTime(of: next.previous, slot) ?? lastMessageTime(of: newest, slot)
+            ?? groups[slot].topic.archive.last?.lastTime
     }
 
     /// The timestamp of the last message in the chunk that contains `sequence`, if there is one.

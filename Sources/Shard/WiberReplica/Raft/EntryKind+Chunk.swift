@@ -7,7 +7,8 @@ extension EntryKind {
     /// A configuration that cannot be decoded counts as a normal entry.
     package init(_ chunk: Chunk) {
         switch chunk.header.kind {
-        case .messages, .meta, .trim, .time, .state, .relocation, .checkpoint: self = .normal
+        case .messages, .meta, .trim, .time, .state, .relocation, .checkpoint, .archive:
+            self = .normal
         case .noOp: self = .noOp
         case .configuration:
             let decoded = chunk.bytes.withUnsafeBytes { bytes -> Configuration? in

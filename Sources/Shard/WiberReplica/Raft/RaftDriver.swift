@@ -396,7 +396,7 @@ package final class RaftDriver {
                 step(slot, .linkEnded(peer.id))
             }
         }
-        groups[slot].topic.forgetArchived()
+
         delegate?.roleChanged(change, in: slot)
         groups.markDirty(slot)
     }

@@ -42,8 +42,10 @@ public struct TopicChanges: Equatable, Sendable {
     public var quotaMessages: UInt64??
     /// The compression of closed segments.
     public var compression: TopicConfiguration.Compression?
-    /// Whether expired messages are archived.
-    public var isArchived: Bool?
+    /// The age from which messages are kept only in the archive, in nanoseconds.
+    public var localMaxAge: UInt64??
+    /// The size on a node's disk above which the oldest messages are only in the archive, in bytes.
+    public var localMaxBytes: UInt64??
 
     /// Creates an empty set of changes.
     public init() {}
@@ -69,7 +71,8 @@ public struct TopicChanges: Equatable, Sendable {
         if let quotaBytes { new.quota.bytes = quotaBytes }
         if let quotaMessages { new.quota.messages = quotaMessages }
         if let compression { new.compression = compression }
-        if let isArchived { new.isArchived = isArchived }
+        if let localMaxAge { new.localRetention.maxAge = localMaxAge }
+        if let localMaxBytes { new.localRetention.maxBytes = localMaxBytes }
         new.inheritSubjects(of: configuration)
         return new
     }

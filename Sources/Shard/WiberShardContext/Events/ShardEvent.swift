@@ -1,4 +1,5 @@
 public import WiberAuth
+public import WiberBackup
 public import WiberBase
 public import WiberDedup
 public import WiberLog

@@ -64,8 +64,8 @@ public struct NodeConfiguration: Sendable {
     public var mqtt: MQTTSettings?
     /// The settings for leaf nodes; `nil` if the node neither accepts leaves nor is one.
     public var leaves: LeafSettings?
-    /// Whether the node has an archive, in which expired messages stay readable.
-    public var hasArchive = false
+    /// The settings for the archive of tiered topics; `nil` if the node has none.
+    public var archive: ArchiveSettings?
     /// Returns the seconds by which an IANA time zone is ahead of UTC at a Unix time in seconds.
     ///
     /// It returns `nil` for an unknown zone. The default knows only UTC.

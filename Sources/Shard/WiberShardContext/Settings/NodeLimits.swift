@@ -107,19 +107,6 @@ public struct NodeLimits: Sendable {
     /// A replica that returns later gets a snapshot.
     public var replicaAbsence = Instant.Span.seconds(10)
 
-    // MARK: The archive
-
-    /// How long expired messages are collected before they are archived.
-    public var archiveWait = Instant.Span.seconds(60)
-    /// The first delay before a failed archive job is retried.
-    public var archivePause = Instant.Span.seconds(1)
-    /// The maximum delay before a failed archive job is retried.
-    public var archivePauseMax = Instant.Span.seconds(60)
-    /// How long a reader waits for the archive.
-    public var archiveReadWait = Instant.Span.seconds(10)
-    /// Concurrent reads from the archive.
-    public var archiveReads = 32
-
     // MARK: Peers
 
     /// How long a node's disk may be full or stalled before pending moves to it are redirected.

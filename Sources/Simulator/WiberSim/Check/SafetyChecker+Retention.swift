@@ -13,7 +13,7 @@ extension SafetyChecker {
         guard let topic = world.history.topics[view.name], first > topic.first else { return }
         guard view.name == "short" else { return world.history.trimmed(view.name, to: first) }
         defer { world.history.trimmed(view.name, to: first) }
-        if view.isArchived { checkArchive(view.id, from: topic.first, to: first, world) }
+
         let length = UInt64(topic.texts[first - 1]?.count ?? 0) + Self.bodySlack
         let isTooMuch =
             header.liveMessages >= Settings.shortMessages

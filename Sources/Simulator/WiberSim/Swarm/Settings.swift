@@ -181,9 +181,7 @@ package struct Settings {
         if seed % 17 < 5 { limits.turnWork = 2_048 << Int(seed % 17) }
         // In these seeds, only 8 to 64 message IDs fit into memory, and the others are in files.
         if seed % 19 < 8 { memory.ids = 2_048 << Int(seed % 19 / 2) }
-        limits.archiveWait = .milliseconds(seed % 7 * 300)
-        limits.archivePause = .milliseconds(100)
-        limits.archivePauseMax = .seconds(2)
+
         if seed.isMultiple(of: 5) { archiveTime = 1_000_000...800_000_000 }
         if compresses { limits.compactionPause = min(limits.compactionPause, .milliseconds(200)) }
     }
@@ -282,7 +280,7 @@ package struct Settings {
         configuration.formats.levels = machine.levels
         configuration.formats.releaseLevels = machine.levels
         configuration.clock.driftMax = clock.driftMax
-        configuration.hasArchive = archives
+        configuration.archive = archives ? ArchiveSettings() : nil
         configuration.cleanup = cleanup
         configuration.memory = memory
         configuration.diskQuota = machine.diskQuota
@@ -319,7 +317,7 @@ package struct Settings {
         short.retention.maxMessages = Self.shortMessages
         short.retention.maxBytes = Self.shortBytes
         short.retention.maxAge = Self.shortAge
-        short.isArchived = archives
+
         if hasTags {
             ids.placement.spread = "zone"
             same.placement.tags = ["ssd"]

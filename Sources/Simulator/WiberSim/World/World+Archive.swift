@@ -1,14 +1,14 @@
-import WiberBackup
+package import WiberBackup
 import WiberBase
 import WiberNode
-package import WiberShardContext
+import WiberShardContext
 
 /// A simulated archive that never loses data, but is slow and sometimes fails or hangs.
 ///
 /// SAFETY: the simulator runs in one thread.
 package final class SimArchive: ArchiveStore, @unchecked Sendable {
-    /// The objects by folder and name.
-    package var objects: [String: [String: [UInt8]]] = [:]
+    /// The objects by path.
+    package var objects: [String: [UInt8]] = [:]
     /// All jobs hang until this true time.
     var hungUntil: UInt64 = 0
     /// All jobs fail until this true time.
@@ -19,40 +19,39 @@ package final class SimArchive: ArchiveStore, @unchecked Sendable {
 
     package func list(_ folder: String) throws(ArchiveError) -> [String] {
         try check("list \(folder)")
-        return (objects[folder] ?? [:]).keys.sorted()
-    }
-
-    package func put(_ folder: String, _ name: String, _ bytes: [UInt8]) throws(ArchiveError) {
-        try check("store \(name)")
-        objects[folder, default: [:]][name] = bytes
-    }
-
-    package func read(_ folder: String, _ name: String, limit: Int) throws(ArchiveError) -> [UInt8]
-    {
-        try check("read \(name)")
-        guard let bytes = objects[folder]?[name], bytes.count <= limit else {
-            throw .failed(what: "read \(name)", reason: "no such object")
+        let prefix = folder.isEmpty ? "" : folder + "/"
+        let names = objects.keys.filter { $0.starts(with: prefix) }.map { path in
+            let rest = path.dropFirst(prefix.count)
+            return String(rest.firstIndex(of: "/").map { rest[...$0] } ?? rest)
         }
-        return bytes
+        return Set(names).sorted()
+    }
+
+    package func put(_ path: String, _ bytes: [UInt8]) throws(ArchiveError) {
+        try check("store \(path)")
+        objects[path] = bytes
+    }
+
+    package func read(_ path: String, _ range: Range<Int>) throws(ArchiveError) -> [UInt8] {
+        try check("read \(path)")
+        guard let bytes = objects[path] else { throw .missing(object: path) }
+        return Array(bytes[range.clamped(to: bytes.indices)])
+    }
+
+    package func remove(_ paths: [String]) throws(ArchiveError) {
+        try check("delete objects")
+        for path in paths { objects[path] = nil }
+    }
+
+    package func removeUnfinished(
+        in folder: String,
+        where isAbandoned: (String) -> Bool
+    ) throws(ArchiveError) {
+        try check("list \(folder)")
     }
 
     private func check(_ what: String) throws(ArchiveError) {
-        if isFailing { throw .failed(what: what, reason: "a simulated fault") }
-    }
-
-    /// The archived object that a reader would use for the messages `from..<end`.
-    ///
-    /// It ignores injected faults.
-    func part(_ group: GroupID, _ from: Sequence, before end: Sequence) -> (ArchivePart, [UInt8])? {
-        for (folder, files) in objects.sorted(by: { $0.key < $1.key })
-        where folder.split(separator: "/").last?.hasPrefix("\(group)-") ?? false {
-            let names = files.keys.sorted().compactMap { ArchiveName(file: $0) }
-            guard let part = ArchivePart.find(among: names, from: from, before: end),
-                let bytes = files[part.name.file]
-            else { continue }
-            return (part, bytes)
-        }
-        return nil
+        if isFailing { throw .failed(what: what, reason: "a simulated fault.") }
     }
 }
 
@@ -83,7 +82,7 @@ extension World {
         archive.isFailing = archive.failsUntil > now && !areFaultsOver
         var result = Result { () throws(ArchiveError) in try job.run(on: archive) }
         // A write may succeed although its reply is lost.
-        if job.isWriting, !areFaultsOver, archiveRandom.chance(perMille: 50) {
+        if !job.isRead, !areFaultsOver, archiveRandom.chance(perMille: 50) {
             result = .failure(.failed(what: "answer", reason: "a simulated fault"))
         }
         trace.note(.read, machineIndex, token, 2, now)

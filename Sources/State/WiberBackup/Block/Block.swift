@@ -6,12 +6,11 @@ public enum BlockKind: UInt16, Sendable {
     case topic = 1
     /// A batch of the topic's messages (``MessageBlock``).
     case messages = 2
-    /// The end of a topic or an archive object (``EndBlock``).
+    /// The end of a topic (``EndBlock``).
     case end = 3
     /// The list of all topics in the backup (``ContentsBlock``).
     case contents = 4
-    /// The start of an archive object (``ArchiveObject``).
-    case archive = 5
+
     /// A part of the state of the topic's consumers (``ConsumerBlock``).
     case consumers = 6
     /// Restored messages that must be deleted again (``RemovalBlock``). No backup contains it.
@@ -23,7 +22,7 @@ public enum BlockKind: UInt16, Sendable {
     }
 }
 
-/// The checksummed unit of which backups and archive objects consist.
+/// The checksummed unit of which backups consist.
 ///
 /// A topic is a `topic` block, any number of `messages` blocks, any number of `consumers` blocks and
 /// an `end` block. A stream is a series of topics, followed by a `contents` block. Integers are

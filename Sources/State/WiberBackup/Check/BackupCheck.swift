@@ -51,7 +51,7 @@ public struct BackupCheck: Sendable {
         current.checksum = block.checksum
         current.number = block.number
         switch block.kind {
-        case .topic, .contents, .archive, .removals: throw .misplaced(block.kind)
+        case .topic, .contents, .removals: throw .misplaced(block.kind)
         case .messages:
             let messages = try MessageBlock(block)
             try Self.add(messages, to: &current)

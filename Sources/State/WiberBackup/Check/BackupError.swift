@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// The reason why a backup or an archive object cannot be read.
+/// The reason why a backup cannot be read.
 public enum BackupError: Error, Equatable, Sendable, CustomStringConvertible {
     /// A block is corrupt or has an unsupported version.
     case damaged(CodecError)

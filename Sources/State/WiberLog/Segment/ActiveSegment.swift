@@ -21,6 +21,8 @@ struct ActiveSegment: Equatable, Sendable {
     private var hasRelocation = false
     /// The total ``ChunkHeader/deletionCount`` of the chunks.
     private(set) var removalCount: UInt64 = 0
+    /// The position of the last archive entry among the chunks, from 1, or 0 if there is none.
+    private(set) var lastArchive: UInt32 = 0
     /// The number of sequences without a body, because it was erased or a restore skipped it.
     private(set) var absentCount: UInt64 = 0
     /// The last entry whose erasures the file reflects.
@@ -72,6 +74,9 @@ struct ActiveSegment: Equatable, Sendable {
             tables.runs.append(EntryID(index: chunk.index, term: chunk.term))
         }
         if chunk.kind == .relocation { hasRelocation = true }
+        if chunk.kind == .archive {
+            lastArchive = UInt32(clamping: chunk.index.rawValue &- header.baseIndex.rawValue &+ 1)
+        }
         removalCount += UInt64(chunk.deletionCount)
         let next = last?.nextSequence ?? header.baseSequence
         absentCount &+= chunk.baseSequence.rawValue &- next.rawValue
@@ -100,7 +105,8 @@ struct ActiveSegment: Equatable, Sendable {
             firstTime: firstTime,
             lastTime: last.baseTime,
             configurationOffset: UInt64(configurationOffset),
-            removalCount: removalCount,
+            removalCount: UInt32(clamping: removalCount),
+            lastArchive: lastArchive,
             absentCount: absentCount,
             erasedThrough: erasedThrough
         )

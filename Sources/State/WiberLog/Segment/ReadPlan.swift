@@ -1,10 +1,14 @@
 public import WiberBase
 
-/// A read of chunks from one segment file, which runs on a read thread.
+/// A read of chunks from one segment file, which runs on a read thread, or from the archive.
 public struct ReadPlan: Sendable {
-    enum Start: Equatable, Sendable {
+    /// The first chunk to read.
+    public enum Start: Equatable, Sendable {
+        /// The entry with this index.
         case index(LogIndex)
+        /// The chunk with this sequence.
         case sequence(Sequence)
+        /// The first chunk that does not end before this time.
         case time(Timestamp)
     }
 
@@ -27,7 +31,7 @@ public struct ReadPlan: Sendable {
     /// Whether the read feeds a compaction, which can ignore a damaged block table.
     var isForCompaction = false
     /// Whether the read takes a page of the segment's subject summary.
-    var readsSummary = false
+    public internal(set) var readsSummary = false
     /// The first entry whose bodies the caller needs.
     ///
     /// Earlier entries without message IDs may be returned as if erased. Their bodies are then
@@ -40,6 +44,8 @@ public struct ReadPlan: Sendable {
     public var readsPage = false
     /// Set if the first chunk is a relocation, and the caller wants these of its messages instead.
     public var relocated: (first: Sequence, byteBudget: Int)?
+    /// Set if the chunks are in the archive, in which case ``run(on:)`` returns none.
+    public internal(set) var archived: ArchivePlace?
 
     /// Makes this plan return what `plan` would have returned from a file that is now replaced.
     mutating func adoptPurpose(of plan: ReadPlan) {
@@ -56,6 +62,7 @@ public struct ReadPlan: Sendable {
     /// - Throws: ``LogError`` if the segment is damaged or has been trimmed meanwhile. Repairable
     ///   damage includes its repair action.
     public func run(on disk: any Disk) throws(LogError) -> [Chunk] {
+        guard archived == nil else { return [] }
         guard !readsSummary else { return summaryPage(on: disk) }
         let path = isUnlisted ? try unlistedFile(on: disk) : path
         var reader = try SegmentReader.open(path, on: disk)

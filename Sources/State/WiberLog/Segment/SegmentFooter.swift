@@ -37,7 +37,8 @@ struct SparseRow: Equatable, Sendable {
 ///     80    8     firstTime        baseTime of the first chunk
 ///     88    8     lastTime         baseTime of the last chunk
 ///     96    8     configurationOffset  of the last configuration chunk; 0: none here
-///     104   8     removalCount     of all its chunks; a relocation counts as one
+///     104   4     removalCount     of all its chunks; a relocation counts as one
+///     108   4     lastArchive      the position of the last archive entry, from 1; 0: none here
 ///     112   8     absentCount      sequences without a body in this file
 ///     120   8     erasedThrough    the last entry whose erasures the file reflects
 struct SegmentTrailer: Equatable, Sendable {
@@ -58,7 +59,8 @@ struct SegmentTrailer: Equatable, Sendable {
     var firstTime: Timestamp
     var lastTime: Timestamp
     var configurationOffset: UInt64
-    var removalCount: UInt64
+    var removalCount: UInt32
+    var lastArchive: UInt32 = 0
     var absentCount: UInt64 = 0
     var erasedThrough = LogIndex.zero
 
@@ -102,6 +104,7 @@ struct SegmentTrailer: Equatable, Sendable {
         bytes.appendInteger(lastTime.rawValue)
         bytes.appendInteger(configurationOffset)
         bytes.appendInteger(removalCount)
+        bytes.appendInteger(lastArchive)
         bytes.appendInteger(absentCount)
         bytes.appendInteger(erasedThrough.rawValue)
         bytes.append(contentsOf: repeatElement(0, count: Self.size - bytes.count))
@@ -143,6 +146,7 @@ struct SegmentTrailer: Equatable, Sendable {
             lastTime: try reader.identifier(),
             configurationOffset: try reader.integer(),
             removalCount: try reader.integer(),
+            lastArchive: try reader.integer(),
             absentCount: try reader.integer(),
             erasedThrough: try reader.identifier()
         )

@@ -5,7 +5,9 @@ extension ReadPlan {
     var summary: SubjectSummary? { trailer.map { SubjectSummary(segment: path, trailer: $0) } }
 
     /// The first index of the planned segment if it is closed, and may thus have a summary.
-    public var closedSegmentStart: LogIndex? { trailer?.baseIndex }
+    ///
+    /// For an object in the archive, it is an index that tells the object from the others.
+    public var closedSegmentStart: LogIndex? { trailer?.baseIndex ?? archived?.range.asOf }
 
     /// A plan that reads the ``SummaryPage`` for this plan's sequence, and never fails.
     ///

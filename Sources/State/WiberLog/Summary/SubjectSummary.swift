@@ -139,12 +139,9 @@ struct SubjectSummary: Sendable {
 
     private func frame(_ page: SummaryPage, kind: ChunkKind) -> [UInt8] {
         var header = ChunkHeader()
-        header.kind = kind
         header.group = trailer.group
         header.index = trailer.baseIndex
         header.previousChecksum = trailer.lastChecksum
-        header.firstSequence = page.start
-        header.baseSequence = page.next
-        return Chunk.control(header, bytes: page.rows).bytes
+        return page.framed(header, kind: kind).bytes
     }
 }

@@ -72,6 +72,34 @@ public struct SummaryPage {
         afterRow = next
     }
 
+    /// Returns the pages that cover `sequences`, which list the messages of `chunks` in them.
+    public static func pages(of chunks: [Chunk], covering sequences: Range<Sequence>) -> [Chunk] {
+        var pages: [Chunk] = []
+        var page = SummaryPage(from: sequences.lowerBound)
+        for chunk in chunks {
+            chunk.forEachMessage(from: page.next) { message in
+                guard message.sequence < sequences.upperBound else { return false }
+                if page.rows.count >= bytesTarget {
+                    pages.append(page.framed(ChunkHeader(), kind: .state))
+                    page = SummaryPage(from: page.next)
+                }
+                page.append(message)
+                return true
+            }
+        }
+        page.skip(to: sequences.upperBound)
+        return pages + [page.framed(ChunkHeader(), kind: .state)]
+    }
+
+    /// Returns the page as a control chunk, with the other fields of `header`.
+    func framed(_ header: ChunkHeader, kind: ChunkKind) -> Chunk {
+        var header = header
+        header.kind = kind
+        header.firstSequence = start
+        header.baseSequence = next
+        return Chunk.control(header, bytes: rows)
+    }
+
     /// Calls `visit` with each message of a page that ``ReadPlan/forSummary`` has read.
     ///
     /// A message has only its sequence, length and subject, and with a TTL also its timestamp.

@@ -14,6 +14,7 @@ public import WiberBase
 ///     ownSubject                      a string, only with its flag
 ///     timeToLiveDefault, keepFrom     64 bits each
 ///     placement, quota                see `encode(_:_:into:)`
+///     localRetention                  maxAge and maxBytes, only with its flag
 ///     replicaGoal                     8 bits, only with its flag; 0 is the cluster's default
 ///     account, stream                 see `decodeSettings(of:_:)`
 ///
@@ -25,7 +26,7 @@ extension MetaCommand {
     private static let isRestoringFlag: UInt8 = 8
     private static let timeToLiveFlag: UInt8 = 16
     private static let zstdFlag: UInt8 = 32
-    private static let archiveFlag: UInt8 = 64
+    private static let tieredFlag: UInt8 = 64
     private static let replicaGoalFlag: UInt8 = 128
 
     /// Encodes a topic's configuration without a version, as nodes send it to the meta leader.
@@ -51,7 +52,7 @@ extension MetaCommand {
         if topic.isRestoring { flags |= Self.isRestoringFlag }
         if topic.allowsTimeToLive { flags |= Self.timeToLiveFlag }
         if topic.compression == .zstd { flags |= Self.zstdFlag }
-        if topic.isArchived { flags |= Self.archiveFlag }
+        if topic.isTiered { flags |= Self.tieredFlag }
         if topic.replicaGoal != .current { flags |= Self.replicaGoalFlag }
         bytes.append(flags)
         topic.restoredFrom?.encode(into: &bytes)
@@ -62,6 +63,10 @@ extension MetaCommand {
         bytes.appendInteger(topic.timeToLiveDefault ?? .max)
         bytes.appendInteger(topic.keepFrom ?? .max)
         encode(topic.placement, topic.quota, into: &bytes)
+        if topic.isTiered {
+            bytes.appendInteger(topic.localRetention.maxAge ?? .max)
+            bytes.appendInteger(topic.localRetention.maxBytes ?? .max)
+        }
         switch topic.replicaGoal {
         case .current: break
         case .clusterDefault: bytes.append(0)
@@ -128,11 +133,15 @@ extension MetaCommand {
         topic.allowsRollup = flags & rollupFlag != 0
         topic.allowsTimeToLive = flags & timeToLiveFlag != 0
         topic.compression = flags & zstdFlag != 0 ? .zstd : .none
-        topic.isArchived = flags & archiveFlag != 0
+
         try decodeRestore(&topic, flags, &reader)
         topic.timeToLiveDefault = try limit(&reader)
         topic.keepFrom = try limit(&reader)
         try decodePlacement(&topic, &reader)
+        if flags & tieredFlag != 0 {
+            topic.localRetention.maxAge = try limit(&reader)
+            topic.localRetention.maxBytes = try limit(&reader)
+        }
         if flags & replicaGoalFlag != 0 {
             let count = Int(try reader.integer(UInt8.self))
             topic.replicaGoal = count == 0 ? .clusterDefault : .count(count)

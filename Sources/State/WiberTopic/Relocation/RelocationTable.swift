@@ -4,7 +4,7 @@ public import WiberBase
 ///
 /// Entries whose ranges continue each other form a *run*. A log has few runs, because each complete
 /// one lets retention delete those before it.
-public struct RelocationTable {
+public struct RelocationTable: Sendable {
     /// The location of a sequence that an entry covers.
     public enum Place: Equatable, Sendable {
         /// This entry has the message, or else a later one.

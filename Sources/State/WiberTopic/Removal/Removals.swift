@@ -29,6 +29,8 @@ struct Removals {
     private(set) var erasures = Erasures()
     /// The applied relocations, which replace the removals in the segments that they release.
     var relocations = RelocationTable()
+    /// The applied archive entries, which do the same.
+    private(set) var archive = ArchiveTable()
     private var queue = RingBuffer<Row>()
     /// The removals caused by rollups in the open chunk.
     ///
@@ -201,6 +203,7 @@ struct Removals {
 
     mutating func appended(_ chunk: Chunk) {
         if let relocation = Relocation(chunk) { adoptGaps(of: relocation, chunk.header) }
+        if let entry = ArchiveEntry(chunk) { adoptGaps(of: entry, chunk.header) }
         guard chunk.header.removalCount > 0 else { return }
         counted = Counted()
         let removals = chunk.removals
@@ -214,8 +217,14 @@ struct Removals {
             adoptGaps(of: relocation, chunk.header)
             relocations.add(relocation, at: chunk.header.index)
         }
+        if let entry = ArchiveEntry(chunk) {
+            adoptGaps(of: entry, chunk.header)
+            archive.add(entry, at: chunk.header.index)
+        }
+        archive.drop(before: chunk.header.firstSequence)
         for removal in chunk.removals {
             committed.insert(removal)
+            archive.note(removal, at: chunk.header.index)
             if Mutant.eraseForgottenAtStart.isOn { continue }
             erasures.add(removal, chunk.header.index)
         }
@@ -228,10 +237,24 @@ struct Removals {
     /// relocation is not.
     private mutating func adoptGaps(of relocation: Relocation, _ header: ChunkHeader) {
         if Mutant.relocationGapsIgnored.isOn { return }
-        for gap in relocation.gaps where gap.upperBound > header.firstSequence {
+        adopt(relocation.gaps, in: relocation.range, header)
+    }
+
+    /// Learns the deletions that an archive entry repeats, which were committed before it was built.
+    private mutating func adoptGaps(of entry: ArchiveEntry, _ header: ChunkHeader) {
+        if Mutant.archiveGapsIgnored.isOn { return }
+        adopt(entry.gaps, in: entry.sequences, header)
+    }
+
+    private mutating func adopt(
+        _ gaps: [Range<Sequence>],
+        in range: Range<Sequence>,
+        _ header: ChunkHeader
+    ) {
+        for gap in gaps where gap.upperBound > header.firstSequence {
             committed.insert(max(gap.lowerBound, header.firstSequence)..<gap.upperBound)
         }
-        let range = relocation.range
+
         for run in finished.runs(from: range.lowerBound, to: range.upperBound, most: .max) {
             committed.remove(run)
         }
@@ -254,8 +277,11 @@ struct Removals {
                 committed.insert(removal)
                 finished.remove(removal)
                 erasures.add(removal, entry.index)
+                archive.note(removal, at: entry.index)
             }
         }
+        if let entry = ArchiveEntry(chunk) { archive.add(entry, at: header.index) }
+        archive.drop(before: header.firstSequence)
         committed.drop(before: header.firstSequence)
         return hasGone
     }

@@ -1,7 +1,7 @@
 public import WiberBase
 
 /// An immutable snapshot of which committed messages a topic retains.
-public struct TopicContents {
+public struct TopicContents: Sendable {
     /// The sequence of the oldest retained message.
     public let firstSequence: Sequence
     /// The sequence after the last message.
@@ -12,6 +12,8 @@ public struct TopicContents {
     public let liveBytes: UInt64
     /// The entries that hold relocated messages.
     public let relocations: RelocationTable
+    /// The ranges of messages in the archive.
+    public let archive: ArchiveTable
     private let removed: SequenceSet
 
     init(_ topic: TopicState) {
@@ -20,6 +22,7 @@ public struct TopicContents {
         liveMessages = topic.liveMessages
         liveBytes = topic.liveBytes
         relocations = topic.relocations
+        archive = topic.archive
         removed = topic.removals.committed
     }
 
@@ -36,6 +39,22 @@ public struct TopicContents {
     /// The first `most` ranges of messages from `start` on that were deleted from the middle.
     public func removedRuns(from start: Sequence, most: Int) -> [Range<Sequence>] {
         removed.runs(from: max(start, firstSequence), to: nextSequence, most: most)
+    }
+
+    /// The ranges of messages within `sequences` that were deleted from the middle.
+    public func removedRuns(in sequences: Range<Sequence>) -> [Range<Sequence>] {
+        removed.runs(
+            from: max(sequences.lowerBound, firstSequence),
+            to: sequences.upperBound,
+            most: .max
+        )
+    }
+
+    /// The number of retained messages within `sequences`.
+    public func liveCount(in sequences: Range<Sequence>) -> UInt64 {
+        let live = sequences.clamped(to: firstSequence..<nextSequence)
+        return live.upperBound.rawValue - live.lowerBound.rawValue
+            - removed.count(from: live.lowerBound, to: live.upperBound)
     }
 
     /// The first retained sequence from `start` on, or ``nextSequence`` if there is none.

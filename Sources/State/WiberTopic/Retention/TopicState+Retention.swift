@@ -71,8 +71,8 @@ extension TopicState {
     mutating func trim(_ header: inout ChunkHeader, next: Sequence, expiry: Timestamp) {
         skipRemoved(&header, next)
         guard mayTrim else { return }
-        checkArchived()
-        let archiveEnd = archiveEnd
+        let hasArchive = !removals.archive.isEmpty
+        if hasArchive { skipArchived(&header, next: next, expiry: expiry) }
         head.drop(before: header.firstSequence)
         if isFullyPurged, next == tail.nextSequence {
             // Everything is deleted, so no rows are needed.
@@ -84,13 +84,15 @@ extension TopicState {
         }
         while header.liveMessages > 0, header.firstSequence < next,
             let row = head.first, row.sequence == header.firstSequence,
-            isDue(row, header, expiry, archiveEnd)
+            isDue(row, header, expiry)
         {
             head.popFirst()
             header.firstSequence = row.sequence.next
             header.liveMessages -= 1
             header.liveBytes -= min(header.liveBytes, UInt64(row.length))
-            if skipRemoved(&header, next) { head.drop(before: header.firstSequence) }
+            guard skipRemoved(&header, next) || hasArchive else { continue }
+            skipArchived(&header, next: next, expiry: expiry)
+            head.drop(before: header.firstSequence)
         }
     }
 
@@ -111,24 +113,10 @@ extension TopicState {
     }
 
     /// Whether the oldest message must be deleted; one that is exactly `max_age` old is kept.
-    private func isDue(
-        _ row: HeadCursor.Row,
-        _ header: ChunkHeader,
-        _ expiry: Timestamp,
-        _ archiveEnd: Sequence
-    ) -> Bool {
+    private func isDue(_ row: HeadCursor.Row, _ header: ChunkHeader, _ expiry: Timestamp) -> Bool {
         guard row.sequence < floor else { return false }
         if row.sequence < purgeTarget { return true }
-        return row.sequence < archiveEnd && isOverLimit(row, header, expiry)
-    }
-
-    /// Whether the oldest message exceeds a limit and is not under the retention hold.
-    func isOverLimit(
-        _ row: HeadCursor.Row,
-        _ header: ChunkHeader,
-        _ expiry: Timestamp
-    ) -> Bool {
-        guard row.sequence < floor, !limitsWait else { return false }
+        guard !limitsWait else { return false }
         let retention = configuration.retention
         if let most = retention.maxMessages, header.liveMessages > most { return true }
         let bytes = configuration.stream.size(

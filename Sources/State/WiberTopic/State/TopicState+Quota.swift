@@ -50,7 +50,7 @@ extension TopicState {
 
     /// Subtracts the oldest messages that the limits on messages and bytes will delete.
     private func removeHead(_ usage: inout Usage, except gone: Set<Sequence>) {
-        guard configuration.keepFrom == nil, !limitsWait, !configuration.isArchived else { return }
+        guard configuration.keepFrom == nil, !limitsWait else { return }
         let limits = configuration.retention
         for position in 0..<head.count {
             guard

@@ -34,10 +34,7 @@ public struct TopicState {
     ///
     /// Only the leader uses it.
     var purgeTarget = Sequence.zero
-    /// The archived messages that retention may now delete.
-    ///
-    /// Only the leader uses it.
-    var archivedRun: ArchiveRun?
+
     var removals = Removals()
     var unfinishedRollups = UnfinishedRollups()
     var subjects: TopicSubjects

@@ -24,17 +24,8 @@ struct Usage {
         // Retention frees nothing under a retention hold, or while the configuration may be stale.
         let isKept = configuration.keepFrom != nil || limitsWait
         let retention = isKept ? TopicConfiguration.Retention() : configuration.retention
-        var messages = min(self.messages, retention.maxMessages ?? .max)
-        var bytes = min(size, retention.maxBytes ?? .max)
-        if configuration.isArchived {
-            // Messages that wait for the archive count, except for one run. A message is archived
-            // only once it exceeds a limit, which it cannot do unless a newer one is admitted.
-            messages = max(
-                messages,
-                self.messages - min(self.messages, TopicState.archiveRunMessages)
-            )
-            bytes = max(bytes, size - min(size, TopicState.archiveRunBytes))
-        }
+        let messages = min(self.messages, retention.maxMessages ?? .max)
+        let bytes = min(size, retention.maxBytes ?? .max)
         if messages > quota.messages ?? .max { return .quotaOfMessages }
         return bytes > quota.bytes ?? .max ? .quotaOfBytes : nil
     }

@@ -1,0 +1,100 @@
+/// A log entry that records which objects of the archive have a topic's messages (decision 81).
+///
+/// Its ranges replace all earlier ones that they overlap. It also repeats the deletions in them, so
+/// that a replica needs no earlier entry for these sequences. The control bytes are:
+///
+///     byte  size  field
+///     0     8     previous
+///     8     8     asOf
+///     16    4     count     of ranges, which continue each other
+///     20    80·n  ranges    see ``ArchivedRange``
+///     …           gaps      for each: its distance from the end of the one before, or from the
+///                           first sequence, and its length; both in LEB128
+public struct ArchiveEntry: Equatable, Sendable {
+    /// The newest earlier entry with a range that is still valid, or zero if there is none.
+    public var previous: LogIndex
+    /// The last log entry whose deletions ``gaps`` includes.
+    public var asOf: LogIndex
+    /// The ranges, in order and without holes between them.
+    public var ranges: [ArchivedRange] = []
+    /// The sequences in the ranges whose messages are deleted, in order.
+    public var gaps: [Range<Sequence>] = []
+
+    /// Creates an entry without ranges.
+    public init(previous: LogIndex, asOf: LogIndex) {
+        (self.previous, self.asOf) = (previous, asOf)
+    }
+
+    /// Decodes a chunk, or returns `nil` if it is of another kind or is invalid.
+    public init?(_ chunk: Chunk) {
+        guard chunk.header.kind == .archive,
+            let entry = chunk.bytes.withUnsafeBytes({ try? Self.decode($0) }),
+            max(entry.previous, entry.asOf) < chunk.header.index,
+            entry.sequences.upperBound <= chunk.header.baseSequence
+        else { return nil }
+        self = entry
+    }
+
+    /// The sequences of all ranges.
+    public var sequences: Range<Sequence> {
+        (ranges.first?.sequences.lowerBound ?? .zero)..<(ranges.last?.sequences.upperBound ?? .zero)
+    }
+
+    /// The control bytes of the entry.
+    public var encoded: [UInt8] {
+        var bytes: [UInt8] = []
+        bytes.appendInteger(previous.rawValue)
+        bytes.appendInteger(asOf.rawValue)
+        bytes.appendInteger(UInt32(ranges.count))
+        for range in ranges { range.encode(into: &bytes) }
+        var position = sequences.lowerBound.rawValue
+        for gap in gaps {
+            Self.append(gap.lowerBound.rawValue - position, to: &bytes)
+            Self.append(gap.upperBound.rawValue - gap.lowerBound.rawValue, to: &bytes)
+            position = gap.upperBound.rawValue
+        }
+        return bytes
+    }
+
+    private static func decode(_ chunk: UnsafeRawBufferPointer) throws(CodecError) -> Self {
+        var reader = ByteReader(chunk, at: ChunkHeader.size)
+        var entry = Self(previous: try reader.identifier(), asOf: try reader.identifier())
+        for _ in 0..<max(1, try reader.integer(UInt32.self)) {
+            let range = try ArchivedRange(&reader)
+            guard entry.ranges.isEmpty || range.sequences.lowerBound == entry.sequences.upperBound
+            else { throw .invalid(field: "range", value: range.sequences.lowerBound.rawValue) }
+            entry.ranges.append(range)
+        }
+        var position = entry.sequences.lowerBound.rawValue
+        let end = entry.sequences.upperBound.rawValue
+        while reader.remaining > 0 {
+            let (distance, length) = (try number(&reader), try number(&reader))
+            guard distance < end - position, length <= end - position - distance else {
+                throw .invalid(field: "gap", value: distance)
+            }
+            let start = position + distance
+            position = start + length
+            entry.gaps.append(Sequence(start)..<Sequence(position))
+        }
+        return entry
+    }
+
+    private static func append(_ number: UInt64, to bytes: inout [UInt8]) {
+        var rest = number
+        while rest >= 0x80 {
+            bytes.append(UInt8(truncatingIfNeeded: rest) | 0x80)
+            rest >>= 7
+        }
+        bytes.append(UInt8(rest))
+    }
+
+    private static func number(_ reader: inout ByteReader) throws(CodecError) -> UInt64 {
+        var number: UInt64 = 0
+        for shift in stride(from: 0, to: 64, by: 7) {
+            let byte = try reader.integer(UInt8.self)
+            number |= UInt64(byte & 0x7f) << shift
+            if byte < 0x80 { return number }
+        }
+        throw .invalid(field: "gap", value: number)
+    }
+}

@@ -1,0 +1,48 @@
+public import WiberBase
+
+/// The oldest closed segments of a tiered topic, which exceed its local limits.
+public struct SurplusSegments: Sendable {
+    /// The last entry of the segments.
+    public let lastIndex: LogIndex
+    /// The sequence after their last message.
+    public let nextSequence: Sequence
+    /// Their size on disk, in bytes.
+    public let size: Int
+}
+
+extension GroupLogs {
+    /// Returns the size of a group's segments on disk, in bytes.
+    public func segmentBytes(_ group: GroupID) -> Int {
+        guard let slot = slots[group] else { return 0 }
+        return groups[slot].closed.reduce(groups[slot].active?.end ?? 0) { $0 + $1.size }
+    }
+
+    /// Returns the segments that end before `time`, or without which the rest fits `maxBytes`.
+    public func surplus(_ group: GroupID, maxBytes: Int, before time: Timestamp) -> SurplusSegments?
+    {
+        guard let slot = slots[group], !groups[slot].isImpaired else { return nil }
+        let total = segmentBytes(group)
+        var surplus: SurplusSegments?
+        for segment in groups[slot].closed {
+            let size = surplus?.size ?? 0
+            guard total - size > maxBytes || segment.trailer.lastTime < time else { break }
+            surplus = SurplusSegments(
+                lastIndex: segment.trailer.lastIndex,
+                nextSequence: segment.trailer.nextSequence,
+                size: size + segment.size
+            )
+        }
+        return surplus
+    }
+
+    /// Returns the index of the last archive entry in a group's segments, if they have one.
+    public func lastArchiveEntry(_ group: GroupID) -> LogIndex? {
+        guard let slot = slots[group] else { return nil }
+        if let active = groups[slot].active, active.lastArchive > 0 {
+            return LogIndex(active.header.baseIndex.rawValue &+ UInt64(active.lastArchive) &- 1)
+        }
+        return groups[slot].closed.last { $0.trailer.lastArchive > 0 }.map {
+            LogIndex($0.trailer.baseIndex.rawValue &+ UInt64($0.trailer.lastArchive) &- 1)
+        }
+    }
+}

@@ -47,6 +47,14 @@ public struct TopicReport: Sendable, Equatable {
     /// The progress of the topic's mirror or sources.
     public var origins: [OriginStatus] = []
 
+    /// The state of the topic's archive; `nil` if the topic does not use the archive.
+    public var archive: ArchiveStatus? {
+        get { archives.first }
+        set { archives = newValue.map { [$0] } ?? [] }
+    }
+    /// At most one element, so that the reports of other topics stay small in memory.
+    private var archives: [ArchiveStatus] = []
+
     /// Creates a report.
     public init(
         group: GroupID,
@@ -87,6 +95,8 @@ public struct TopicReport: Sendable, Equatable {
         }
         bytes.appendInteger(UInt16(clamping: origins.count))
         for origin in origins { origin.encode(into: &bytes) }
+        bytes.append(archive == nil ? 0 : 1)
+        archive?.encode(into: &bytes)
     }
 
     static func decode(_ reader: inout ByteReader) throws(CodecError) -> TopicReport {
@@ -116,6 +126,9 @@ public struct TopicReport: Sendable, Equatable {
         }
         for _ in 0..<(try reader.integer(UInt16.self)) {
             report.origins.append(try OriginStatus.decode(&reader))
+        }
+        if try reader.integer(UInt8.self) != 0 {
+            report.archive = try ArchiveStatus.decode(&reader)
         }
         return report
     }

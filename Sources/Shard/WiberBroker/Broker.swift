@@ -82,6 +82,7 @@ package final class Broker {
         messages = MessageReader(lower)
         admin = AdminService(lower, backups, messages)
         copies = CopyWriter(lower, commits, consumerLog, idle, admission)
+        cluster.reports.describeArchive = { [unowned archiver] in archiver.status($0) }
         idle.hasQueuedPublishes = { [unowned publisher] in publisher.hasQueued($0) }
         backups.onEnd = { [unowned retention] slot in retention.trimFiles(slot) }
     }

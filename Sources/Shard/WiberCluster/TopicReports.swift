@@ -16,6 +16,9 @@ package final class TopicReports: TopicComponent {
 
     /// Returns the progress of the mirror or the sources of the topic in a slot that this node leads.
     package var describeOrigins: (GroupSlot) -> [OriginStatus] = { _ in [] }
+    /// Returns the state of the archive of the topic in a slot that this node leads.
+    package var describeArchive: (GroupSlot) -> ArchiveStatus? = { _ in nil }
+
     /// The state of each group, by slot.
     private var states = TypedArray<GroupSlot, State>()
 
@@ -146,6 +149,13 @@ package final class TopicReports: TopicComponent {
         return current(slot)?.origins.contains { $0.problem != nil } ?? false
     }
 
+    /// Whether the uploads of a tiered topic fail or lag in ``current(_:)``.
+    package func isArchiveBehind(_ slot: GroupSlot) -> Bool {
+        guard groups[slot].configuration.isTiered else { return false }
+        let status = groups[slot].isLeader ? describeArchive(slot) : states[slot].received?.archive
+        return (status?.health ?? .ok) != .ok
+    }
+
     /// The number of consumers in ``current(_:)``, without the cost of a whole report.
     package func consumerCount(_ slot: GroupSlot) -> Int {
         let state = states[slot]
@@ -185,6 +195,7 @@ package final class TopicReports: TopicComponent {
         report.trimmed = group.raft?.log.base.index ?? .zero
         report.consumers = states[slot].consumerCount
         report.origins = describeOrigins(slot)
+        report.archive = describeArchive(slot)
         return report
     }
 }

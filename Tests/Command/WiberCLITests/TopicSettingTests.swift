@@ -4,6 +4,7 @@ import Testing
 import WiberBase
 import WiberClientProtocols
 import WiberJSON
+import WiberPeerProtocol
 import WiberShardContext
 
 @testable import WiberCLI
@@ -21,6 +22,8 @@ struct TopicSettingTests {
         "retention.max_bytes": "--max-bytes=10GiB",
         "retention.max_messages": "--max-messages=1000",
         "retention.max_per_subject": "--max-per-subject=1",
+        "retention.local_max_age": "--local-max-age=1d",
+        "retention.local_max_bytes": "--local-max-bytes=1GiB",
         "dedup.window": "--dedup-window=1h",
         "delete_after_idle": "--delete-after-idle=1h",
         "rollup": "--rollup",
@@ -32,7 +35,6 @@ struct TopicSettingTests {
         "quota.bytes": "--quota-bytes=1GiB",
         "quota.messages": "--quota-messages=1000",
         "compression": "--compression=zstd",
-        "archive": "--archive",
     ]
 
     private func json(_ body: [String: Any]) throws -> Data {
@@ -58,6 +60,34 @@ struct TopicSettingTests {
         let options = try TopicLimits.parse(Array(Self.examples.values))
         let fields = Mirror(reflecting: try TopicRequest.changes(json(options.body()))).children
         #expect(fields.filter { Mirror(reflecting: $0.value).children.isEmpty }.map(\.label) == [])
+    }
+
+    @Test func `the removed option --archive names its replacement`() {
+        let error = #expect(throws: (any Error).self) { try TopicLimits.parse(["--archive"]) }
+        #expect(error.map(TopicLimits.message)?.contains("--local-max-age") == true)
+    }
+
+    @Test func `the output shows the archive, and the reason why uploads fail`() throws {
+        var status = TopicStatus(configuration: TopicConfiguration(name: "orders", replicas: 1))
+        var archive = ArchiveStatus(objects: 2, bytes: 3 << 20, end: Sequence(11))
+        (archive.localBytes, archive.backlogMessages, archive.backlogBytes) = (1_024, 5, 60)
+        (archive.restorableEnd, archive.lag, archive.failure) = (Sequence(8), .seconds(9), "Down.")
+        (status.leader, status.archive) = ("n1", archive)
+        var writer = JSONWriter()
+        status.write(into: &writer)
+        let sections = try TopicDetails(json: String(decoding: writer.bytes, as: UTF8.self))
+            .sections
+        #expect(sections[2][1].hasSuffix("ARCHIVE FAILING (see below)"))
+        let expected = [
+            "Archive",
+            "  Local size            1 KiB on the leader",
+            "  Archived size         3 MiB in 2 objects",
+            "  Restorable up to      sequence 7",
+            "  Backlog               5 messages, 60 B",
+            "  Upload overdue by     9s",
+            "  Error                 Down.",
+        ]
+        #expect(sections.last == expected)
     }
 
     @Test func `the body groups settings in blocks, and removes a setting with null`() throws {

@@ -100,6 +100,10 @@ enum FrameSamples {
         var report = report(replicas: 1)
         report.origins = [status]
         report.trimmed = LogIndex(4)
+        var archive = ArchiveStatus(objects: 5, bytes: 6, end: Sequence(7))
+        (archive.localBytes, archive.backlogMessages, archive.backlogBytes) = (8, 9, 10)
+        (archive.restorableEnd, archive.lag, archive.failure) = (Sequence(4), .seconds(11), "Down.")
+        report.archive = archive
         return report
     }
 

@@ -50,6 +50,8 @@ struct RestoreCommand: AsyncParsableCommand {
     var subject: [String] = []
     @Flag(help: "Capture no subjects.") var noSubjects = false
     @Flag(help: "Restore no consumers.") var noConsumers = false
+    @Flag(help: "Remove the local limits of tiered topics, so that all messages stay on disk.")
+    var noTiering = false
     @Option(help: "Number of replicas. (default: the saved number)") var replicas: Int?
     @Flag(help: "Keep all messages until you run `wiber topic edit TOPIC --keep-from none`.")
     var keepAll = false
@@ -82,6 +84,7 @@ struct RestoreCommand: AsyncParsableCommand {
             changes.replicas = replicas
             changes.keepsAll = keepAll
             changes.omitsConsumers = noConsumers
+            changes.omitsTiering = noTiering
             if backup.isRereadable {
                 // Verify first, so that a damaged backup creates no topic.
                 var report = BackupReport(doing: "Verifying")

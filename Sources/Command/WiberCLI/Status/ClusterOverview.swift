@@ -104,6 +104,8 @@ struct ClusterOverview {
         }
         let stopped = topics.count(where: \.isCopyingStopped)
         if stopped > 0 { details.append("\(stopped) stopped \(stopped == 1 ? "copy" : "copies")") }
+        let late = topics.count(where: \.isArchiveBehind)
+        if late > 0 { details.append("\(Units.count(late, "topic")) behind with archiving") }
         let outliers = nodes.count { $0.isUp && $0.clock == "outlier" }
         if outliers > 0 { details.append("\(Units.count(outliers, "node")) with a wrong clock") }
         let expired = nodes.count { $0.certificate?.isExpired == true }
@@ -115,7 +117,7 @@ struct ClusterOverview {
         if exhausted > 0 {
             details.append("\(Units.count(exhausted, "node")) with an exhausted budget")
         }
-        let problems = down + leaderless + behind + stopped + outliers + expired + exhausted
+        let problems = down + leaderless + behind + stopped + late + outliers + expired + exhausted
         let word = problems == 0 ? "Healthy" : "Degraded"
         return "\(word): \(details.joined(separator: ", "))."
     }

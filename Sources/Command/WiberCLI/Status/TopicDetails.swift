@@ -9,6 +9,7 @@ struct TopicDetails {
         struct Retention: JSONReply {
             let policy: String?
             let maxAgeMs, maxBytes, maxMessages, maxPerSubject: UInt64?
+            let localMaxAgeMs, localMaxBytes: UInt64?
         }
         struct Quota: JSONReply { let bytes, messages: UInt64? }
         struct Placement: JSONReply {
@@ -77,7 +78,26 @@ struct TopicDetails {
             DetailSection.lines("Configuration", configuration),
             DetailSection.lines("Limits", limits), DetailSection.lines("State", state),
             ["Replicas"] + replicas.lines,
-        ] + (fields.origins ?? []).map(\.section)
+        ] + tiering + (fields.origins ?? []).map(\.section)
+    }
+
+    /// The section on the archive, if the topic uses it.
+    private var tiering: [[String]] {
+        guard let status = topic.tiering else { return [] }
+        let objects = Units.count(status.objects, "object")
+        let backlog = Units.count(status.backlogMessages, "message")
+        let rows: [Row] = [
+            ("Local size", "\(Units.bytes(status.localBytes)) on the leader"),
+            ("Archived size", "\(Units.bytes(status.archivedBytes)) in \(objects)"),
+            ("Restorable up to", count(status.restorableSequence).map { "sequence \($0)" }),
+            ("Backlog", "\(backlog), \(Units.bytes(status.backlogBytes))"),
+            (
+                "Upload overdue by",
+                topic.isArchiveBehind ? Units.age(seconds: status.lagMs / 1_000) : nil
+            ),
+            ("Error", status.error),
+        ]
+        return [DetailSection.lines("Archive", rows)]
     }
 
     private var configuration: [Row] {
@@ -106,6 +126,8 @@ struct TopicDetails {
             ("Maximum size", size(fields.retention.maxBytes) ?? "unlimited"),
             ("Maximum messages", count(fields.retention.maxMessages) ?? "unlimited"),
             ("Maximum per subject", count(fields.retention.maxPerSubject) ?? "unlimited"),
+            ("Local maximum age", duration(fields.retention.localMaxAgeMs)),
+            ("Local maximum size", size(fields.retention.localMaxBytes)),
             ("Default TTL", duration(fields.defaultTtlMs)),
             ("Keep from sequence", count(fields.keepFrom)),
             ("Size quota", size(fields.quota?.bytes)),
@@ -115,9 +137,10 @@ struct TopicDetails {
     }
 
     private var state: [Row] {
+        let hasDetails = topic.isCopyingStopped || topic.isArchiveBehind
         let first = sequence(topic.firstSequence, at: fields.firstTime)
         return [
-            ("Status", topic.status + (topic.isCopyingStopped ? " (see below)" : "")),
+            ("Status", topic.status + (hasDetails ? " (see below)" : "")),
             ("Messages", count(topic.messages)),
             ("Size", size(topic.bytes)),
             ("First sequence", topic.messages == 0 ? nil : first),

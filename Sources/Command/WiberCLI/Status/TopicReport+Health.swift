@@ -17,6 +17,9 @@ extension TopicReport {
     /// Whether the topic's mirror or one of its sources reports an error.
     var isCopyingStopped: Bool { copyingStopped == true }
 
+    /// Whether the topic's uploads to the archive fail or lag.
+    var isArchiveBehind: Bool { tiering.map { $0.state != "ok" } ?? false }
+
     /// Counts the nodes in `down` as neither the leader nor in sync.
     ///
     /// The topic's own report can be several seconds old.
@@ -38,11 +41,15 @@ extension TopicReport {
 
     /// The state in a word or two, with problems in capitals so that they stand out.
     var status: String {
-        switch health {
+        let problems = [
+            isCopyingStopped ? "COPY STOPPED" : nil,
+            isArchiveBehind ? tiering.map { "ARCHIVE " + $0.state.uppercased() } : nil,
+        ].compactMap { $0 }
+        return switch health {
         case .lost: "LOST"
         case .leaderless: "NO LEADER"
-        case .underReplicated: "UNDER-REPLICATED" + (isCopyingStopped ? ", COPY STOPPED" : "")
-        case .healthy where isCopyingStopped: "COPY STOPPED"
+        case .underReplicated: (["UNDER-REPLICATED"] + problems).joined(separator: ", ")
+        case .healthy where !problems.isEmpty: problems.joined(separator: ", ")
         case .healthy: restoring == true ? "restoring" : movingTo == nil ? "ok" : "moving"
         }
     }

@@ -15,12 +15,16 @@ enum TopicTable {
             columns: [.text, .number, .number, .number, .number, .text, .text, .label],
             rows: [heading] + topics.map { row($0, namesAccounts) }
         ).print()
-        if let stopped = topics.first(where: \.isCopyingStopped) {
-            let option = namesAccounts ? stopped.account.map { " --account \($0)" } ?? "" : ""
-            Terminal.say(
-                "\nA mirror or a source has stopped. Run `wiber topic info \(stopped.name)\(option)` to see why."
-            )
+        func explain(_ problem: String, of topic: TopicReport?) {
+            guard let topic else { return }
+            let option = namesAccounts ? topic.account.map { " --account \($0)" } ?? "" : ""
+            Terminal.say("\n\(problem) Run `wiber topic info \(topic.name)\(option)` to see why.")
         }
+        explain("A mirror or a source has stopped.", of: topics.first(where: \.isCopyingStopped))
+        explain(
+            "Uploads to the archive are behind, so the disks can fill up.",
+            of: topics.first(where: \.isArchiveBehind)
+        )
         let short = topics.count { $0.wantedReplicas != nil }
         guard short > 0 else { return }
         Terminal.say(

@@ -9,7 +9,7 @@ extension TopicCommand {
             discussion: """
                 Select the message by sequence, by subject or by time. The read sees every message \
                 that was acknowledged before it. The first lookup by subject makes the node scan \
-                the topic once. Archived messages can be found only by sequence.
+                the topic once.
 
                 Examples:
                   wiber topic get orders 17

@@ -8,7 +8,8 @@ extension TopicCommand {
             abstract: "List the topics.",
             discussion: """
                 The status COPY STOPPED marks a topic whose mirror or source reports an error, \
-                which `wiber topic info` shows.
+                which `wiber topic info` shows. ARCHIVE FAILING and ARCHIVE BEHIND mark a tiered \
+                topic whose uploads fail, or are more than five minutes late.
 
                 Examples:
                   wiber topic ls

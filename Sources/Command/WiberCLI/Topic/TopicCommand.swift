@@ -38,6 +38,7 @@ struct TopicCommand: ParsableCommand {
                   wiber topic add settings --max-per-subject 1 --rollup
                   wiber topic add sessions --message-ttl --default-ttl 1h
                   wiber topic add jobs --replicas 1 --dedup content --dedup-window 1h
+                  wiber topic add events --local-max-bytes 10GiB --max-age 365d
                   wiber topic add orders-copy --mirror orders
                   wiber topic add all-orders --source orders-eu --source orders-us
                   wiber topic add fast --tag ssd --spread zone --quota-bytes 100GiB
@@ -80,6 +81,7 @@ struct TopicCommand: ParsableCommand {
                   wiber topic edit orders --max-age 30d
                   wiber topic edit orders --max-msgs none --description "All orders"
                   wiber topic edit orders --keep-from 120000
+                  wiber topic edit orders --local-max-age 7d
                   wiber topic edit orders --tag ssd --spread zone
                   wiber topic edit orders --quota-messages 1000000
                 """,

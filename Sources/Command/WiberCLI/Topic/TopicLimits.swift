@@ -36,6 +36,23 @@ struct TopicLimits: ParsableArguments {
         help: ArgumentHelp("Keep only the newest n messages per subject, or none.", valueName: "n")
     )
     var maxPerSubject: String?
+    @Option(
+        help: ArgumentHelp(
+            "Keep messages older than this, such as 24h, only in the archive, or none.",
+            valueName: "duration"
+        )
+    )
+    var localMaxAge: String?
+    @Option(
+        help: ArgumentHelp(
+            """
+            Keep the oldest messages only in the archive once the topic's files on a node exceed \
+            this size, such as 10GiB, or none.
+            """,
+            valueName: "size"
+        )
+    )
+    var localMaxBytes: String?
     @Flag(inversion: .prefixedNo, help: "Allow the Nats-Rollup header to delete earlier messages.")
     var rollup: Bool?
     @Flag(
@@ -59,11 +76,8 @@ struct TopicLimits: ParsableArguments {
     @Option(help: "Delete the topic after this long without a publish or a subscriber, or none.")
     var deleteAfterIdle: String?
     @Option(help: "Compression of closed segment files: none or zstd.") var compression: String?
-    @Flag(
-        inversion: .prefixedNo,
-        help: "Move expired messages to the archive, where they stay readable."
-    )
-    var archive: Bool?
+    /// A removed option, which exists only for its error.
+    @Flag(inversion: .prefixedNo, help: .private) var archive: Bool?
     @Option(help: "Place replicas only on nodes with this tag, or none. Can be repeated.")
     var tag: [String] = []
     @Option(help: "Spread replicas over the values of this tag, such as zone, or none.")
@@ -72,6 +86,14 @@ struct TopicLimits: ParsableArguments {
     var quotaBytes: String?
     @Option(help: "Reject publishes beyond this number of messages, or none.")
     var quotaMessages: String?
+
+    func validate() throws {
+        guard archive != nil else { return }
+        throw ValidationError(
+            "Tiering has replaced --archive. Pass --local-max-age and --local-max-bytes in place of"
+                + " --max-age and --max-bytes, which now delete messages from the archive too."
+        )
+    }
 
     /// The subjects from `--subjects` and `--subject`, or `nil` if neither was passed.
     private var requestedSubjects: [String]? {
@@ -107,6 +129,8 @@ struct TopicLimits: ParsableArguments {
             "retention.max_bytes": Self.limit(maxBytes),
             "retention.max_messages": Self.limit(maxMessages),
             "retention.max_per_subject": Self.limit(maxPerSubject),
+            "retention.local_max_age": Self.limit(localMaxAge),
+            "retention.local_max_bytes": Self.limit(localMaxBytes),
             "dedup.window": dedupWindow,
             "delete_after_idle": Self.limit(deleteAfterIdle),
             "rollup": rollup,
@@ -118,7 +142,6 @@ struct TopicLimits: ParsableArguments {
             "quota.bytes": Self.limit(quotaBytes),
             "quota.messages": Self.limit(quotaMessages),
             "compression": compression,
-            "archive": archive,
         ]
     }
 

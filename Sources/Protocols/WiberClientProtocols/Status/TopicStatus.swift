@@ -64,6 +64,8 @@ public struct TopicStatus: Sendable {
     public var consumers: UInt64 = 0
     /// The progress of the mirror or the sources, as the leader last reported it.
     public var origins: [OriginStatus] = []
+    /// The state of the topic's archive, as the leader last reported it.
+    public var archive: ArchiveStatus?
     /// Messages per second over the last ten seconds, multiplied by 1,000.
     public var publishRateThousandths: UInt64 = 0
 
@@ -113,7 +115,22 @@ public struct TopicStatus: Sendable {
             json.field("publish_rate", thousandths: publishRateThousandths)
             writeLimits(into: &json)
             writeCopying(into: &json)
+            if let archive { json.object("tiering") { Self.write(archive, into: &$0) } }
         }
+    }
+
+    private static func write(_ archive: ArchiveStatus, into json: inout JSONWriter) {
+        func last(before end: Sequence) -> UInt64 { max(1, end.rawValue) - 1 }
+        json.field("state", archive.health.rawValue)
+        json.field("local_bytes", archive.localBytes)
+        json.field("archived_bytes", archive.bytes)
+        json.field("objects", UInt64(clamping: archive.objects))
+        json.field("archived_sequence", last(before: archive.end))
+        json.field("restorable_sequence", archive.restorableEnd.map(last))
+        json.field("backlog_messages", archive.backlogMessages)
+        json.field("backlog_bytes", archive.backlogBytes)
+        json.field("lag_ms", archive.lag.nanoseconds / 1_000_000)
+        json.field("error", archive.failure)
     }
 
     private func writeLimits(into json: inout JSONWriter) {
@@ -123,6 +140,10 @@ public struct TopicStatus: Sendable {
             json.field("max_bytes", configuration.retention.maxBytes)
             json.field("max_messages", configuration.retention.maxMessages)
             json.field("max_per_subject", configuration.retention.maxPerSubject)
+            guard configuration.isTiered else { return }
+            let local = configuration.localRetention
+            json.field("local_max_age_ms", local.maxAge.map { $0 / 1_000_000 })
+            json.field("local_max_bytes", local.maxBytes)
         }
         if !configuration.quota.isUnlimited {
             json.object("quota") { json in

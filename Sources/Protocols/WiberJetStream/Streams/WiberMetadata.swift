@@ -36,6 +36,13 @@ enum WiberMetadata {
             topic.keepFrom = UInt64(text)
             return topic.keepFrom.map { $0 > 0 && $0 < .max } ?? (text == "none")
         },
+        duration("wiber.local_max_age", \.localRetention.maxAge),
+        Key(name: "wiber.local_max_bytes", expected: "a size, such as 10GiB, or none") { topic in
+            topic.localRetention.maxBytes.map { SizeText.format(bytes: $0) }
+        } write: { text, topic in
+            topic.localRetention.maxBytes = SizeText.parse(text.utf8)
+            return topic.localRetention.maxBytes.map { $0 > 0 } ?? (text == "none")
+        },
         Key(name: "wiber.spread", expected: "a tag key or none") { topic in
             topic.placement.spread
         } write: { text, topic in
@@ -63,6 +70,13 @@ enum WiberMetadata {
         _ metadata: [ByteString: ByteString],
         to topic: inout TopicConfiguration
     ) throws(APIError) -> [ByteString: ByteString] {
+        guard metadata["wiber.archive"] == nil else {
+            throw .invalidStream(
+                "Tiering has replaced the metadata wiber.archive. Remove it, and move max_age and"
+                    + " max_bytes to the metadata wiber.local_max_age and wiber.local_max_bytes."
+                    + " max_age and max_bytes now delete messages from the archive too."
+            )
+        }
         var rest = metadata
         for key in keys {
             guard let text = rest.removeValue(forKey: key.name)?.text,

@@ -20,6 +20,8 @@ package struct RestoreOperation {
         package var keepsAll = false
         /// Whether the topics are restored without their consumers.
         package var omitsConsumers = false
+        /// Whether the topics lose their local limits, and keep all messages on disk.
+        package var omitsTiering = false
 
         /// Creates a value that overrides nothing.
         package init() {}
@@ -132,6 +134,7 @@ package struct RestoreOperation {
             fields += subjects.isEmpty ? ["no_subjects=1"] : []
             fields += subjects.map { "subject=" + $0.inURL }
         }
+        if changes.omitsTiering { fields.append("no_tiering=1") }
         if let replicas = changes.replicas { fields.append("replicas=\(replicas)") }
         return fields.isEmpty ? "" : "?" + fields.joined(separator: "&")
     }

@@ -11,6 +11,17 @@ package struct TopicReport: JSONReply {
         package var current: Bool
     }
 
+    /// The state of a topic's archive, as the leader last reported it.
+    package struct Tiering: JSONReply {
+        /// `ok`, `behind` or `failing`.
+        package let state: String
+        package let localBytes, archivedBytes, objects, backlogMessages, backlogBytes, lagMs: UInt64
+        /// The last sequence that a restore from the archive has; `nil` if it is unknown.
+        package let restorableSequence: UInt64?
+        /// The reason why uploads fail.
+        package let error: String?
+    }
+
     package let name: String
     /// `nil` for the global account.
     package let account: String?
@@ -30,6 +41,8 @@ package struct TopicReport: JSONReply {
     /// A replica that lags reports older values.
     package let firstSequence, lastSequence, messages, bytes: UInt64
     package let publishRate: Double
+    /// `nil` unless the topic uses the archive.
+    package let tiering: Tiering?
 
     /// The topic's identity in the cluster, which prints as `account/name`.
     package var qualifiedName: TopicName {

@@ -43,8 +43,7 @@ package struct HistoryReader {
         limit: Int,
         _ body: (StoredMessage) throws -> Void
     ) throws -> UInt64? {
-        // Without a newest message, older ones may still be in the archive.
-        let last = try pages(nil, 1).last?.sequence ?? .max
+        guard let last = try pages(nil, 1).last?.sequence else { return nil }
         var left = limit
         var next: UInt64?
         try scan(from: from, through: last, expecting: limit) { message in
@@ -87,17 +86,14 @@ package struct HistoryReader {
         // Times rise with sequences, and their text has a fixed width, so it sorts by time.
         let wanted = time.rfc3339
         var high = (try pages(nil, 1).last?.sequence).map { $0 &+ 1 } ?? firstSequence
-        var low: UInt64 = 1
-        // Trying the oldest kept message first avoids the archive unless it is needed.
-        var middle = firstSequence
+        var low = firstSequence
         while low < high {
-            middle = min(middle, high - 1)
+            let middle = low + (high - low) / 2
             if let message = try pages(middle, 1).first, message.time < wanted {
                 low = min(max(middle, message.sequence), high - 1) + 1
             } else {
                 high = middle
             }
-            middle = low + (high - low) / 2
         }
         return low
     }

@@ -4,8 +4,8 @@ import WiberShardContext
 import Yams
 
 extension ConfigurationParser {
-    mutating func parseTopics(_ node: Node?, nodes: Int) -> [TopicConfiguration] {
-        guard let list = reader.list(node, "topics") else { return [] }
+    mutating func parseTopics(_ fields: [String: Node], nodes: Int) -> [TopicConfiguration] {
+        guard let list = reader.list(fields["topics"], "topics") else { return [] }
         var topics: [TopicConfiguration] = []
         var names: Set<TopicName> = []
         var subjects: [AccountName: SubjectOverlap] = [:]
@@ -20,6 +20,9 @@ extension ConfigurationParser {
                     "The account \(account.name) has no JetStream, so it cannot have topics. Give"
                         + " the topic another `account`."
                 )
+            }
+            if topic.isTiered, fields["archive"] == nil {
+                reader.error(entry["retention"], TopicSetting.noArchiveText)
             }
             let name = topic.qualifiedName
             if !topic.name.isEmpty, !names.insert(name).inserted {
@@ -121,6 +124,10 @@ extension ConfigurationParser {
         _ what: String,
         fixed: [String]
     ) -> (changes: TopicChanges, nodes: [String: Node])? {
+        if let old = node["archive"] {
+            reader.error(old, TopicSetting.oldArchiveText)
+            return nil
+        }
         let paths = (TopicSetting.all.map(\.path) + fixed).map { $0.split(separator: ".") }
         var keys: [String] = []
         for path in paths where !keys.contains(String(path[0])) { keys.append(String(path[0])) }

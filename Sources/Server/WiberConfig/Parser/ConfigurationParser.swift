@@ -64,7 +64,7 @@ struct ConfigurationParser {
         let count = isEmbedded ? 1 : fields["nodes"]?.sequence?.count ?? 0
         let nodeCount = count == 0 ? 15 : min(count, 15)
         accounts = parseAccounts(fields)
-        configuration.topics = parseTopics(fields["topics"], nodes: nodeCount)
+        configuration.topics = parseTopics(fields, nodes: nodeCount)
         configuration.jetStream = parseJetStream(fields["jetstream"], nodes: nodeCount)
         configuration.limits = parseClientLimits(fields, topicCount: configuration.topics.count)
         configuration.remotes = parseRemotes(fields["remotes"])

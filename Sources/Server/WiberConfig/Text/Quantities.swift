@@ -1,18 +1,11 @@
+import WiberBase
+
 /// Parses sizes and durations with units.
 package enum Quantities {
     /// Parses a size in bytes, such as `1048576`, `1MiB` or `500 MB`.
     ///
     /// Returns `nil` for invalid text, which includes fractions and signs.
-    package static func bytes(_ text: String) -> UInt64? {
-        let units: [String: UInt64] = [
-            "": 1, "b": 1, "kb": 1_000, "kib": 1 << 10, "k": 1 << 10, "mb": 1_000_000,
-            "mib": 1 << 20, "m": 1 << 20, "gb": 1_000_000_000, "gib": 1 << 30, "g": 1 << 30,
-            "tb": 1_000_000_000_000, "tib": 1 << 40, "t": 1 << 40,
-        ]
-        var rest = text[...]
-        guard let size = term(&rest, units), rest.isEmpty else { return nil }
-        return size
-    }
+    package static func bytes(_ text: String) -> UInt64? { SizeText.parse(text.utf8) }
 
     /// Parses a duration such as `100ms`, `1h30m` or `7d`; `nil` if it is invalid or has no unit.
     package static func nanoseconds(_ text: String) -> UInt64? {

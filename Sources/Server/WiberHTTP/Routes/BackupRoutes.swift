@@ -159,6 +159,7 @@ struct BackupRoutes: Sendable {
             switch key {
             case "subject": subjects = (subjects ?? []) + [ByteString(bytes: value.utf8)]
             case "no_subjects": subjects = subjects ?? []
+            case "no_tiering": topic.localRetention = TopicConfiguration.LocalRetention()
             case "replicas":
                 guard let count = Int(value), (1...15).contains(count) else {
                     throw BadParameter(
@@ -168,7 +169,8 @@ struct BackupRoutes: Sendable {
                 (topic.replicas, topic.replicaGoal) = (count, .current)
             case _:
                 throw BadParameter(
-                    text: "Unknown parameter '\(key)'. Use subject, no_subjects or replicas."
+                    text: "Unknown parameter '\(key)'. Use subject, no_subjects, no_tiering or"
+                        + " replicas."
                 )
             }
         }

@@ -1,4 +1,4 @@
-package import WiberBase
+import WiberBase
 import WiberShardContext
 
 /// The work on a topic's archive, which is valid only in the term in which this node leads it.
@@ -29,26 +29,4 @@ final class ArchiveProgress {
     var retryAt = Instant.zero
 
     init(term: Term) { self.term = term }
-}
-
-/// The state of a topic's archive, as one replica knows it.
-package struct ArchiveStatus: Equatable {
-    /// The number of objects with messages.
-    package var objects = 0
-    /// Their total size, in bytes.
-    package var bytes: UInt64 = 0
-    /// The first sequence that is not in the archive.
-    package var end = Sequence.zero
-    /// The size of the topic's segments on this node, in bytes.
-    package var localBytes: UInt64 = 0
-    /// The number of messages that are not in the archive yet.
-    package var backlogMessages: UInt64 = 0
-    /// An estimate of their size, in bytes.
-    package var backlogBytes: UInt64 = 0
-    /// The sequence before which the newest manifest can restore messages; only on the leader.
-    package var restorableEnd: Sequence?
-    /// For how long the next manifest has been due; only on the leader.
-    package var lag = Instant.Span.seconds(0)
-    /// The reason why uploads fail; only on the leader.
-    package var failure: String?
 }

@@ -1,6 +1,7 @@
 import WiberBackup
 package import WiberBase
 import WiberLog
+package import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
 import WiberStorage

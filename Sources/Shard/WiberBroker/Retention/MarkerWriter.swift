@@ -111,8 +111,7 @@ final class MarkerWriter {
 
     /// Adds a marker to the open chunk.
     ///
-    /// Its rollup header is for readers. The expired message leaves as it would without a marker,
-    /// so that an archive still receives it.
+    /// Its rollup header is for readers. The expired message leaves as it would without a marker.
     private func write(for subject: UnsafeRawBufferPointer?, _ slot: GroupSlot) {
         let setting = groups[slot].configuration.stream.deleteMarkerTimeToLive
         DeleteMarker.headers(setting).withUnsafeBytes { headers in

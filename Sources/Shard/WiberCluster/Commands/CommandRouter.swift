@@ -93,6 +93,7 @@ package final class CommandRouter {
     ///
     /// A command that creates, updates or deletes a topic ends once all live nodes have applied it.
     package func begin(_ token: UInt64, _ command: MetaCommand) {
+        if let text = placement.refusal(ofTiering: command) { return shard.refuse(token, text) }
         adminTasks[token] = AdminTask(
             work: .command(.meta, command.encoded),
             deadline: shard.now + Self.commandTimeout,

@@ -119,22 +119,26 @@ package final class MetaStore {
     /// Applies a committed entry of the meta log, and returns the resulting changes.
     package func apply(_ chunk: Chunk) -> [MetaChange] {
         mustDecide = true
-        let index = chunk.header.index
         let changes = cursor.apply(chunk, to: &state)
         groups.setAwaitsCheckpoint(cursor.awaitsCheckpoint)
         guard let changes else {
             // Skipping the entry would make this node's metadata diverge from the other nodes'.
-            shard.emit(
-                .fatal(
-                    "This version (wiber \(shard.configuration.version)) cannot decode entry"
-                        + " \(index) of the meta log. Start node \(shard.configuration.nodeName)"
-                        + " with the same release as the other nodes."
-                )
-            )
+            shard.emit(.fatal(undecodableText(chunk)))
             return []
         }
         cachedStateInLog = nil
         return changes
+    }
+
+    private func undecodableText(_ chunk: Chunk) -> String {
+        guard MetaCommand.hasOldArchive(chunk) else {
+            return "This version (wiber \(shard.configuration.version)) cannot decode entry"
+                + " \(chunk.header.index) of the meta log. Start node"
+                + " \(shard.configuration.nodeName) with the same release as the other nodes."
+        }
+        return "The data directory has a topic with the setting `archive`, which tiering has"
+            + " replaced. With the previous release, run `wiber topic edit --no-archive` and"
+            + " `wiber backup`. Then restore the backup into a new cluster."
     }
 
     /// Discards the cached ``stateInLog``, because a log has been replaced.

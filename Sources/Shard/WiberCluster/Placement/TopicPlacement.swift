@@ -1,5 +1,5 @@
 package import WiberBase
-import WiberMeta
+package import WiberMeta
 import WiberPeerProtocol
 import WiberRaft
 package import WiberShardContext
@@ -67,6 +67,22 @@ package final class TopicPlacement {
         )
         return text == nil || shard.configuration.topics.contains { $0.qualifiedName == name }
             ? nil : text
+    }
+
+    /// The reason why this node refuses a command that makes a topic tiered, or `nil`.
+    package func refusal(ofTiering command: MetaCommand) -> String? {
+        guard shard.configuration.archive == nil else { return nil }
+        var alternative = "leave out local_max_age and local_max_bytes"
+        switch command {
+        case .createTopic(let topic, _) where topic.isTiered:
+            if topic.isRestoring, topic.restoringNode == nil {
+                alternative = "restore all its messages to disk with `wiber restore --no-tiering`"
+            }
+        case .updateTopic(_, let old, let new) where new.isTiered && !old.isTiered: break
+        case _: return nil
+        }
+        return "The topic cannot be tiered, because node \(shard.configuration.nodeName) has no"
+            + " archive. Add `archive` to the configuration of every node, or \(alternative)."
     }
 
     /// The reason why a topic cannot be created on `nodes`, or `nil`.

@@ -1,7 +1,9 @@
 import WiberAuth
 package import WiberBase
+import WiberBroker
 import WiberCluster
 import WiberJetStreamService
+import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
 import WiberTopic
@@ -13,6 +15,7 @@ package final class JetStreamMonitor {
     private let peers: PeerTable
     private let groups: GroupTable
     private let reports: TopicReports
+    private let archiver: Archiver
     private let jetStream: JetStreamService
 
     init(_ lower: FrontendDependencies) {
@@ -20,6 +23,7 @@ package final class JetStreamMonitor {
         peers = lower.transport.peers
         groups = lower.replicas.groups
         reports = lower.cluster.reports
+        archiver = lower.broker.archiver
         jetStream = lower.jetStream
     }
 
@@ -66,6 +70,10 @@ package final class JetStreamMonitor {
             }
             summary.messages &+= group.topic.liveMessages
             summary.bytes &+= group.topic.countedBytes
+            summary.storedBytes &+= min(
+                group.topic.countedBytes,
+                archiver.status(slot)?.localBytes ?? .max
+            )
             if group.configuration.replicas > 1 { summary.replicatedTopics += 1 }
             guard let position = positions[group.account] else { continue }
             summary.accounts[position].topics.append(count)

@@ -15,6 +15,8 @@ public struct JetStreamSummary: Sendable {
     var cluster: MetaGroup?
     var messages: UInt64 = 0
     var bytes: UInt64 = 0
+    /// The part of ``bytes`` that is on this node's disk, and not only in the archive.
+    var storedBytes: UInt64 = 0
     var replicatedTopics: UInt64 = 0
     /// The topics of which the node has a replica, and their consumers.
     var counts = (topics: UInt64(0), consumers: UInt64(0))
@@ -100,7 +102,7 @@ public struct JetStreamSummary: Sendable {
     }
 
     private func writeStatistics(into json: inout JSONWriter) {
-        Self.writeUsage(bytes: bytes, requests: requests, into: &json)
+        Self.writeUsage(bytes: storedBytes, requests: requests, into: &json)
         json.field("accounts", UInt64(accounts.count))
         json.field("ha_assets", replicatedTopics)
     }

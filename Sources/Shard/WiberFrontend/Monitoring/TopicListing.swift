@@ -132,6 +132,7 @@ package final class TopicListing {
         status.subscribers = UInt64(subscriptions.subscribers(slot).count)
         status.consumers = UInt64(report?.consumers ?? 0)
         status.origins = report?.origins ?? []
+        status.archive = report?.archive
         status.publishRateThousandths = groups.publishRate(slot, at: shard.now)
         return status
     }

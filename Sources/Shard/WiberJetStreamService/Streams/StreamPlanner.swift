@@ -80,7 +80,7 @@ struct StreamPlanner {
         guard placement.refusal(ofAnotherTopic: topic.qualifiedName) == nil else {
             throw .tooManyStreams
         }
-        return Step(command: .createTopic(topic, replicas: []))
+        return Step(command: try checkTiering(.createTopic(topic, replicas: [])))
     }
 
     private func update(
@@ -102,7 +102,7 @@ struct StreamPlanner {
         new.inheritSubjects(of: old)
         guard new != old else { return resize(record, to: count) }
         return Step(
-            command: .updateTopic(record.group, from: old, to: new),
+            command: try checkTiering(.updateTopic(record.group, from: old, to: new)),
             next: count == old.replicas ? nil : .resize(count)
         )
     }
@@ -143,6 +143,11 @@ struct StreamPlanner {
         }
         guard !meta.state.formsCycle(topic) else { throw .invalidStream("detected cycle") }
         return topic
+    }
+
+    private func checkTiering(_ command: MetaCommand) throws(APIError) -> MetaCommand {
+        if let text = placement.refusal(ofTiering: command) { throw .invalidStream(text) }
+        return command
     }
 
     private func checkPlacement(of topic: TopicConfiguration) throws(APIError) {

@@ -72,6 +72,7 @@ final class NodeStatus {
             json.field("under_replicated_topics", totals.underReplicated)
             json.field("leaderless_topics", totals.leaderless)
             json.field("stopped_copies", totals.stoppedCopies)
+            json.field("archives_behind", totals.archivesBehind)
             json.object("lag_entries") { json in
                 for (peer, lag) in zip(transport.peers, totals.lagEntries)
                 where lag > 0 || transport.peers.isUp(peer.id) {
@@ -178,6 +179,7 @@ final class NodeStatus {
                 replicas: replicaProgress(slot)
             )
             if cluster.reports.isCopyingStopped(slot) { totals.stoppedCopies += 1 }
+            if cluster.reports.isArchiveBehind(slot) { totals.archivesBehind += 1 }
         }
         return totals
     }

@@ -19,6 +19,8 @@ struct TopicTotals {
     private(set) var leaderless: UInt64 = 0
     /// Topics whose mirror or one of whose sources reports an error.
     var stoppedCopies: UInt64 = 0
+    /// Tiered topics whose uploads fail or lag.
+    var archivesBehind: UInt64 = 0
     /// By node number minus one: the most committed entries that one of its replicas lacks.
     private(set) var lagEntries: [UInt64]
     /// These count as neither leaders nor in sync, because a report can be several seconds old.

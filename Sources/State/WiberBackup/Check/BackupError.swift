@@ -1,4 +1,5 @@
 public import WiberBase
+import WiberMeta
 
 /// The reason why a backup cannot be read.
 public enum BackupError: Error, Equatable, Sendable, CustomStringConvertible {
@@ -21,6 +22,9 @@ public enum BackupError: Error, Equatable, Sendable, CustomStringConvertible {
         case .damaged(.invalid("version", let version)):
             "The backup has format version \(version), but this release reads version"
                 + " \(Block.version). Use the release that wrote it, or take a new backup."
+        case .damaged(MetaCommand.oldArchiveError):
+            "The backup has a topic with the setting `archive`, which tiering has replaced. With"
+                + " the previous release, run `wiber topic edit --no-archive` and take a new backup."
         case .damaged(let error):
             "The backup is damaged: \(error). Use another copy."
         case .misplaced(let kind):

@@ -54,7 +54,7 @@ extension CheckpointPiece {
         return Position(number: try reader.integer(), isLast: try reader.flag())
     }
 
-    private static func decode(_ reader: inout ByteReader) throws(CodecError) -> CheckpointPiece {
+    static func decode(_ reader: inout ByteReader) throws(CodecError) -> CheckpointPiece {
         var piece = CheckpointPiece(position: try decodePosition(&reader))
         if piece.position.number == 0 { piece.cluster = try MetaState.decodeCluster(&reader) }
         for _ in 0..<(try reader.integer(UInt32.self)) {

@@ -1,6 +1,6 @@
 import WiberBase
 
-/// The encoding of a topic's account and JetStream settings, in which defaults are left out.
+/// The encoding of a topic's account, local limits and JetStream settings, without the defaults.
 ///
 ///     byte  size  field
 ///     0     4     count   of the settings that follow
@@ -28,6 +28,12 @@ extension MetaCommand {
         ]
     }
 
+    private static var localLimits:
+        [(tag: UInt8, path: WritableKeyPath<TopicConfiguration, UInt64?>)]
+    {
+        [(71, \.localRetention.maxAge), (72, \.localRetention.maxBytes)]
+    }
+
     /// The tag of one key and its value, which repeats for each key.
     private static let metadataTag: UInt8 = 128
     /// The tag of the retention policy, whose value is one byte.
@@ -47,6 +53,12 @@ extension MetaCommand {
         for (tag, path) in numbers where stream[keyPath: path] != 0 {
             var value: [UInt8] = []
             value.appendInteger(stream[keyPath: path])
+            settings.append((tag, value))
+        }
+        for (tag, path) in localLimits {
+            guard let limit = topic[keyPath: path] else { continue }
+            var value: [UInt8] = []
+            value.appendInteger(limit)
             settings.append((tag, value))
         }
         if stream.retentionPolicy != .limits {
@@ -103,6 +115,8 @@ extension MetaCommand {
                 stream[keyPath: flag.path] = true
             } else if let number = numbers.first(where: { $0.tag == tag }) {
                 stream[keyPath: number.path] = try value.integer()
+            } else if let limit = localLimits.first(where: { $0.tag == tag }) {
+                topic[keyPath: limit.path] = try value.integer(UInt64.self)
             } else {
                 throw .invalid(field: "setting", value: UInt64(tag))
             }

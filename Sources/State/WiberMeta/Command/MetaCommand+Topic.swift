@@ -14,9 +14,8 @@ public import WiberBase
 ///     ownSubject                      a string, only with its flag
 ///     timeToLiveDefault, keepFrom     64 bits each
 ///     placement, quota                see `encode(_:_:into:)`
-///     localRetention                  maxAge and maxBytes, only with its flag
 ///     replicaGoal                     8 bits, only with its flag; 0 is the cluster's default
-///     account, stream                 see `decodeSettings(of:_:)`
+///     account, stream, local limits   see `decodeSettings(of:_:)`
 ///
 /// An optional 64-bit field is all ones when it is `nil`.
 extension MetaCommand {
@@ -26,8 +25,14 @@ extension MetaCommand {
     private static let isRestoringFlag: UInt8 = 8
     private static let timeToLiveFlag: UInt8 = 16
     private static let zstdFlag: UInt8 = 32
-    private static let tieredFlag: UInt8 = 64
+    /// The removed setting `archive`, which is refused.
+    private static let oldArchiveFlag: UInt8 = 64
     private static let replicaGoalFlag: UInt8 = 128
+
+    /// The error for a topic with the removed setting `archive`.
+    ///
+    /// Without that setting, the topic's limits would delete the messages that it meant to keep.
+    public static let oldArchiveError = CodecError.invalid(field: "archive", value: 1)
 
     /// Encodes a topic's configuration without a version, as nodes send it to the meta leader.
     public static func encode(_ topic: TopicConfiguration) -> [UInt8] {
@@ -52,7 +57,6 @@ extension MetaCommand {
         if topic.isRestoring { flags |= Self.isRestoringFlag }
         if topic.allowsTimeToLive { flags |= Self.timeToLiveFlag }
         if topic.compression == .zstd { flags |= Self.zstdFlag }
-        if topic.isTiered { flags |= Self.tieredFlag }
         if topic.replicaGoal != .current { flags |= Self.replicaGoalFlag }
         bytes.append(flags)
         topic.restoredFrom?.encode(into: &bytes)
@@ -63,10 +67,6 @@ extension MetaCommand {
         bytes.appendInteger(topic.timeToLiveDefault ?? .max)
         bytes.appendInteger(topic.keepFrom ?? .max)
         encode(topic.placement, topic.quota, into: &bytes)
-        if topic.isTiered {
-            bytes.appendInteger(topic.localRetention.maxAge ?? .max)
-            bytes.appendInteger(topic.localRetention.maxBytes ?? .max)
-        }
         switch topic.replicaGoal {
         case .current: break
         case .clusterDefault: bytes.append(0)
@@ -130,6 +130,7 @@ extension MetaCommand {
         topic.deleteAfterIdle = try limit(&reader)
         topic.retention.maxPerSubject = try limit(&reader)
         let flags = try reader.integer(UInt8.self)
+        guard flags & oldArchiveFlag == 0 else { throw oldArchiveError }
         topic.allowsRollup = flags & rollupFlag != 0
         topic.allowsTimeToLive = flags & timeToLiveFlag != 0
         topic.compression = flags & zstdFlag != 0 ? .zstd : .none
@@ -138,10 +139,6 @@ extension MetaCommand {
         topic.timeToLiveDefault = try limit(&reader)
         topic.keepFrom = try limit(&reader)
         try decodePlacement(&topic, &reader)
-        if flags & tieredFlag != 0 {
-            topic.localRetention.maxAge = try limit(&reader)
-            topic.localRetention.maxBytes = try limit(&reader)
-        }
         if flags & replicaGoalFlag != 0 {
             let count = Int(try reader.integer(UInt8.self))
             topic.replicaGoal = count == 0 ? .clusterDefault : .count(count)

@@ -1,6 +1,7 @@
 import Testing
 import WiberBase
 import WiberJSON
+import WiberPeerProtocol
 
 @testable import WiberClientProtocols
 
@@ -42,8 +43,27 @@ struct StatusTests {
                 + #""subscribers":2,"consumers":0,"#
                 + #""publish_rate":12.500,"retention":{"policy":"limits","max_age_ms":86400000,"#
                 + #""max_bytes":null,"max_messages":1000,"max_per_subject":null},"#
-                + #""compression":"none","archive":false,"rollup":false,"message_ttl":false,"dedup":{"by":"id","window_ms":120000}}"#
+                + #""compression":"none","rollup":false,"message_ttl":false,"dedup":{"by":"id","window_ms":120000}}"#
         )
+    }
+
+    @Test func `a tiered topic reports its local limits and its archive`() {
+        var configuration = TopicConfiguration(name: "t", replicas: 1)
+        configuration.localRetention.maxAge = 2_000_000_000
+        var topic = TopicStatus(configuration: configuration)
+        var archive = ArchiveStatus(objects: 2, bytes: 300, end: Sequence(11))
+        (archive.localBytes, archive.backlogMessages, archive.backlogBytes) = (40, 5, 60)
+        (archive.restorableEnd, archive.lag) = (Sequence(8), .seconds(301))
+        topic.archive = archive
+        var json = JSONWriter()
+        topic.write(into: &json)
+        let text = String(decoding: json.bytes, as: UTF8.self)
+        #expect(text.contains(#""local_max_age_ms":2000,"local_max_bytes":null}"#))
+        let expected =
+            #""tiering":{"state":"behind","local_bytes":40,"archived_bytes":300,"objects":2,"#
+            + #""archived_sequence":10,"restorable_sequence":7,"backlog_messages":5,"#
+            + #""backlog_bytes":60,"lag_ms":301000,"error":null}"#
+        #expect(text.contains(expected))
     }
 
     @Test func `a topic reports its placement and quota`() throws {

@@ -88,6 +88,18 @@ struct StreamConfigurationTests {
         (#""placement":{"tags":["a b"]}"#, "Invalid tag"),
         (#""metadata":{"wiber.keep_from":"x"}"#, "Invalid metadata wiber.keep_from"),
         (#""metadata":{"wiber.default_ttl":"1ms"}"#, "Invalid metadata wiber.default_ttl"),
+        (#""metadata":{"wiber.local_max_bytes":"0"}"#, "Invalid metadata wiber.local_max_bytes"),
+        (#""metadata":{"wiber.local_max_bytes":"1.5G"}"#, "Invalid metadata wiber.local_max_bytes"),
+        (#""metadata":{"wiber.local_max_age":"1"}"#, "Invalid metadata wiber.local_max_age"),
+        (#""metadata":{"wiber.archive":"true"}"#, "Tiering has replaced the metadata"),
+        (
+            #""max_msgs_per_subject":1,"metadata":{"wiber.local_max_age":"1h"}"#,
+            "A topic with a limit per subject, such as a key-value bucket, cannot be tiered"
+        ),
+        (
+            #""allow_rollup_hdrs":true,"metadata":{"wiber.local_max_bytes":"1GiB"}"#,
+            "A topic with rollups, such as an object store, cannot be tiered"
+        ),
         (#""metadata":{"wiber.other":"x"}"#, "Unknown metadata key"),
         (
             #""retention":"interest","metadata":{"wiber.keep_from":"1"}"#,
@@ -140,7 +152,6 @@ struct StreamConfigurationTests {
         topic.timeToLiveDefault = 1_500_000_000
         topic.keepFrom = 4
         topic.placement.spread = "zone"
-        topic.isArchived = true
         return topic
     }
 
@@ -156,6 +167,23 @@ struct StreamConfigurationTests {
         let metadata = #""metadata":{"wiber.keep_from":"none","wiber.delete_after_idle":"1h"}"#
         (expected.keepFrom, expected.deleteAfterIdle) = (nil, 3_600_000_000_000)
         #expect(try Self.settings(metadata).updated(Self.native) == expected)
+    }
+
+    @Test func `the metadata sets local limits, which only the value none removes`() throws {
+        let topic = try Self.create(
+            #""metadata":{"wiber.local_max_age":"24h","wiber.local_max_bytes":"10240mib"}"#
+        )
+        #expect(topic.localRetention == .init(maxAge: 86_400_000_000_000, maxBytes: 10 << 30))
+        let shown = #""wiber.local_max_age":"24h0m0s","wiber.local_max_bytes":"10GiB""#
+        #expect(Self.json(topic).contains(shown) && topic.stream.metadata.isEmpty)
+        for update in ["", #""discard":"new""#, #""metadata":{\#(shown)}"#] {
+            #expect(try Self.settings(update).updated(topic).localRetention == topic.localRetention)
+        }
+        let removal = try Self.settings(#""metadata":{"wiber.local_max_bytes":"none"}"#)
+        #expect(try removal.updated(topic).localRetention == .init(maxAge: 86_400_000_000_000))
+        #expect(throws: APIError.self) {
+            try Self.settings(#""allow_msg_ttl":true"#).updated(topic)
+        }
     }
 
     @Test(arguments: [

@@ -10,7 +10,7 @@ struct UpgradeCheckTests {
         _ state: String = "alive",
         leaving: Bool = false,
         levels: String = #""feature_level_min":1,"feature_level_max":\#(LevelRange.testing.max)"#,
-        wire: String = #""wire_version_min":12,"wire_version_max":12"#
+        wire: String = #""wire_version_min":13,"wire_version_max":13"#
     ) -> String {
         """
         {"id":"\(id)","host":"h","port":1,"http_port":2,"state":"\(state)","drained":false,
@@ -110,14 +110,14 @@ struct UpgradeCheckTests {
     }
 
     @Test func `a node without a common protocol version blocks the upgrade`() throws {
-        let wire = #""wire_version_min":13,"wire_version_max":14"#
+        let wire = #""wire_version_min":14,"wire_version_max":15"#
         let check = try check(cluster([node("n1"), node("n2", wire: wire), node("n3")]))
         #expect(check.problems.count == 1, "\(check.problems)")
         #expect(
-            check.problems[0].contains("Node n2 supports peer protocol version 13 to 14"),
+            check.problems[0].contains("Node n2 supports peer protocol version 14 to 15"),
             "\(check.problems)"
         )
-        let odd = #""wire_version_min":13,"wire_version_max":300"#
+        let odd = #""wire_version_min":14,"wire_version_max":300"#
         #expect(try self.check(cluster([node("n1", wire: odd)])).problems == [])
     }
 

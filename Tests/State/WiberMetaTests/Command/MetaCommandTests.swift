@@ -59,7 +59,7 @@ struct MetaCommandTests {
         topic.timeToLiveDefault = 88
         topic.keepFrom = 99
         topic.compression = .zstd
-        topic.isArchived = true
+        topic.localRetention = .init(maxAge: 11, maxBytes: 22)
         return topic
     }
 
@@ -120,6 +120,17 @@ struct MetaCommandTests {
         let bytes = MetaCommand.encodeVersioned(Self.restored)
         #expect(try read(bytes) == Self.restored)
         #expect(throws: CodecError.invalid(field: "version", value: 9)) { try read([9] + bytes) }
+    }
+
+    @Test func `a topic with the removed setting archive is refused`() throws {
+        var topic = TopicConfiguration(name: "t", replicas: 1)
+        var bytes = MetaCommand.encode(topic)
+        topic.allowsRollup = true
+        let flags = try #require(
+            zip(bytes, MetaCommand.encode(topic)).map(==).firstIndex(of: false)
+        )
+        bytes[flags] = 64
+        #expect(throws: MetaCommand.oldArchiveError) { try MetaCommand.decodeTopic(bytes) }
     }
 
     @Test func `an excessive count is refused`() {

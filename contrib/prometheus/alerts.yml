@@ -171,12 +171,36 @@ groups:
           description: "Save them with `wiber data export`. The node's /healthz names the topic."
 
       - alert: WiberArchiveFailing
-        expr: rate(wiber_archive_failures_total[5m]) > 0
-        for: 15m
+        expr: wiber_archive_topics_failing > 0 or rate(wiber_archive_failures_total[5m]) > 0
+        for: 10m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot write to the archive."
-          description: "Retention waits for the archive, so archived topics keep growing."
+          description: "Tiered topics grow on disk until uploads resume. `wiber topic info` and the node's log give the reason."
+
+      - alert: WiberArchiveBehind
+        expr: wiber_archive_lag_seconds > 300
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is late with its uploads to the archive."
+          description: "A restore from the archive would lack the newest messages. Run `wiber topic ls` to find the topic."
+
+      - alert: WiberArchiveBacklogGrowing
+        expr: wiber_archive_backlog_bytes > 2^30 and deriv(wiber_archive_backlog_bytes[10m]) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} receives messages faster than it archives them."
+          description: "The disks will fill up. Check the speed of the archive, or run `wiber cluster balance`."
+
+      - alert: WiberArchiveReadsFailing
+        expr: rate(wiber_archive_read_failures_total[5m]) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot read from the archive."
+          description: "Consumers of old messages wait, and other reads of them fail. Check that the node reaches the archive."
 
   - name: wiber-time
     rules:

@@ -288,22 +288,85 @@ tests:
               summary: "a:8222 cannot repair a corrupt replica."
               description: "The replica is out of service. Check that the other replicas are up."
 
-  - name: an archive that keeps failing alerts
+  - name: an archive that keeps failing or is not configured alerts
     interval: 1m
     input_series:
       - series: 'wiber_archive_failures_total{job="wiber",instance="a:8222"}'
         values: 0+1x60
+      - series: 'wiber_archive_topics_failing{job="wiber",instance="a:8222"}'
+        values: 1x60
       - series: 'wiber_archive_failures_total{job="wiber",instance="b:8222"}'
         values: 0 1x59
+      - series: 'wiber_archive_topics_failing{job="wiber",instance="b:8222"}'
+        values: 0 1 0x58
+      - series: 'wiber_archive_topics_failing{job="wiber",instance="c:8222"}'
+        values: 1x60
     alert_rule_test:
-      - { eval_time: 10m, alertname: WiberArchiveFailing, exp_alerts: [] }
+      - { eval_time: 5m, alertname: WiberArchiveFailing, exp_alerts: [] }
       - eval_time: 20m
         alertname: WiberArchiveFailing
         exp_alerts:
           - exp_labels: { severity: warning, job: wiber, instance: "a:8222" }
             exp_annotations:
               summary: "a:8222 cannot write to the archive."
-              description: "Retention waits for the archive, so archived topics keep growing."
+              description: "Tiered topics grow on disk until uploads resume. `wiber topic info` and the node's log give the reason."
+          - exp_labels: { severity: warning, job: wiber, instance: "c:8222" }
+            exp_annotations:
+              summary: "c:8222 cannot write to the archive."
+              description: "Tiered topics grow on disk until uploads resume. `wiber topic info` and the node's log give the reason."
+
+  - name: an upload that stays overdue alerts
+    interval: 1m
+    input_series:
+      - series: 'wiber_archive_lag_seconds{job="wiber",instance="a:8222"}'
+        values: 0+60x30
+      - series: 'wiber_archive_lag_seconds{job="wiber",instance="b:8222"}'
+        values: 20x30
+    alert_rule_test:
+      - { eval_time: 10m, alertname: WiberArchiveBehind, exp_alerts: [] }
+      - eval_time: 20m
+        alertname: WiberArchiveBehind
+        exp_alerts:
+          - exp_labels: { severity: warning, job: wiber, instance: "a:8222" }
+            exp_annotations:
+              summary: "a:8222 is late with its uploads to the archive."
+              description: "A restore from the archive would lack the newest messages. Run `wiber topic ls` to find the topic."
+
+  - name: a large backlog alerts only while it grows
+    interval: 1m
+    input_series:
+      - series: 'wiber_archive_backlog_bytes{job="wiber",instance="a:8222"}'
+        values: 2e9+1e8x30
+      - series: 'wiber_archive_backlog_bytes{job="wiber",instance="b:8222"}'
+        values: 9e9-1e8x30
+      - series: 'wiber_archive_backlog_bytes{job="wiber",instance="c:8222"}'
+        values: 0+1e6x30
+    alert_rule_test:
+      - { eval_time: 10m, alertname: WiberArchiveBacklogGrowing, exp_alerts: [] }
+      - eval_time: 20m
+        alertname: WiberArchiveBacklogGrowing
+        exp_alerts:
+          - exp_labels: { severity: warning, job: wiber, instance: "a:8222" }
+            exp_annotations:
+              summary: "a:8222 receives messages faster than it archives them."
+              description: "The disks will fill up. Check the speed of the archive, or run `wiber cluster balance`."
+
+  - name: reads from the archive that keep failing alert
+    interval: 1m
+    input_series:
+      - series: 'wiber_archive_read_failures_total{job="wiber",instance="a:8222"}'
+        values: 0+1x30
+      - series: 'wiber_archive_read_failures_total{job="wiber",instance="b:8222"}'
+        values: 0 1x29
+    alert_rule_test:
+      - { eval_time: 5m, alertname: WiberArchiveReadsFailing, exp_alerts: [] }
+      - eval_time: 20m
+        alertname: WiberArchiveReadsFailing
+        exp_alerts:
+          - exp_labels: { severity: warning, job: wiber, instance: "a:8222" }
+            exp_annotations:
+              summary: "a:8222 cannot read from the archive."
+              description: "Consumers of old messages wait, and other reads of them fail. Check that the node reaches the archive."
 
   - name: an outlier clock alerts once
     interval: 1m

@@ -21,7 +21,7 @@ struct ConfigurationTests {
         let yaml = page.split(separator: "```yaml\n").last?.split(separator: "```").first ?? ""
         let cluster = try parse(String(yaml))
         #expect(cluster.warnings == [])
-        #expect(cluster.nodes.count == 3 && cluster.topics.map(\.name) == ["orders"])
+        #expect(cluster.nodes.count == 3 && cluster.topics.map(\.name) == ["orders", "events"])
         #expect(cluster.memory == MemoryLimits() && cluster.autoCreateTopics)
     }
 

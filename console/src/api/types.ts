@@ -97,6 +97,7 @@ export interface Stats {
   under_replicated_topics: number;
   leaderless_topics: number;
   stopped_copies: number;
+  archives_behind: number;
   lag_entries: Record<string, number | undefined>;
   latency: Record<LatencyKind, Histogram>;
 }
@@ -124,6 +125,8 @@ export interface Topic {
   publish_rate: number;
   retention: Record<"max_age_ms" | "max_bytes" | "max_messages" | "max_per_subject", number | null> & {
     policy: "limits" | "work-queue" | "interest";
+    local_max_age_ms?: number | null;
+    local_max_bytes?: number | null;
   };
   quota?: Record<"bytes" | "messages", number | null>;
   dedup: { by: string; window_ms: number };
@@ -132,10 +135,23 @@ export interface Topic {
   keep_from?: number;
   placement?: { tags?: string[]; spread?: string | null };
   compression: string;
-  archive: boolean;
   rollup: boolean;
   message_ttl: boolean;
   moving_to?: string[];
+  tiering?: Tiering;
+}
+
+/** The state of a topic's archive, as the leader last reported it. */
+export interface Tiering {
+  state: "ok" | "behind" | "failing";
+  local_bytes: number;
+  archived_bytes: number;
+  objects: number;
+  restorable_sequence: number | null;
+  backlog_messages: number;
+  backlog_bytes: number;
+  lag_ms: number;
+  error: string | null;
 }
 
 /** The settings of a consumer, with the names of the JetStream API. Durations are in nanoseconds. */

@@ -25,12 +25,14 @@ export function describeHealth({ cluster, nodes, stats }: Session): Health | und
   const leaderless = stats?.leaderless_topics ?? 0;
   const underReplicated = stats?.under_replicated_topics ?? 0;
   const stoppedCopies = stats?.stopped_copies ?? 0;
+  const archivesBehind = stats?.archives_behind ?? 0;
   const problems = [
     down.length > 0 && `${down.length === 1 ? "node" : "nodes"} ${joinWithAnd(down)} ${verb(down.length)} down`,
     !cluster.data.meta_leader && "the cluster has no meta leader",
     leaderless > 0 && `${plural(leaderless, "topic has", "topics have")} no leader`,
     underReplicated > 0 && `${plural(underReplicated, "topic")} ${verb(underReplicated)} under-replicated`,
     stoppedCopies > 0 && `${plural(stoppedCopies, "topic has", "topics have")} stopped copying`,
+    archivesBehind > 0 && `${plural(archivesBehind, "topic")} ${verb(archivesBehind)} behind with archiving`,
     wrongClocks.length > 0 && `the clock is wrong on ${joinWithAnd(wrongClocks)}`,
     expired !== "" && `a certificate has expired on ${expired}`,
     ...budgets.map(({ id, budget }) => `node ${id} has exhausted ${budget.name}`),

@@ -55,6 +55,11 @@ export function TopicDialog({ topic, onClose }: { topic?: Topic; onClose: () => 
         <small>The oldest messages are deleted when a limit is exceeded.</small>
       </div>
       {fields("Retention")}
+      <div className="wide">
+        <h3>Tiering</h3>
+        <small>Beyond a local limit, the oldest messages leave the disks and stay readable in the archive.</small>
+      </div>
+      {fields("Tiering")}
       <details className="wide">
         <summary>Advanced</summary>
         <div className="form-grid">{fields("Advanced")}</div>

@@ -12,23 +12,26 @@ import { Tail } from "../messages/Tail";
 import { MonitoringOnly } from "../shell/MonitoringOnly";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
+import { Archive, ArchiveNotice } from "./Archive";
 import { Replicas } from "./Replicas";
 import { TopicSettings } from "./TopicSettings";
 
-const tabs = [
+const allTabs = [
   { id: "messages", title: "Messages", View: MessageBrowser },
   { id: "tail", title: "Live tail", View: Tail },
   { id: "delayed", title: "Delayed", View: DelayedMessages },
   { id: "consumers", title: "Consumers", View: ConsumerTable },
   { id: "replicas", title: "Replicas", View: Replicas },
+  { id: "archive", title: "Archive", View: Archive },
   { id: "settings", title: "Settings", View: TopicSettings },
 ];
 
 export function TopicPage({ name, tab }: { name: string; tab?: string }) {
   const { canChange, info } = useSession();
   const isRefused = ({ id }: { id: string }) => info.monitoring_only && ["messages", "tail", "delayed"].includes(id);
-  const current = tabs.find(({ id }) => id === tab) ?? tabs.filter((entry) => !isRefused(entry))[0];
   const polled = usePoll(name, (signal) => get<Topic>(endpoint(["topics", name]), signal), { intervalMs: 500 });
+  const tabs = allTabs.filter(({ id }) => id !== "archive" || polled.data?.tiering);
+  const current = tabs.find(({ id }) => id === tab) ?? tabs.filter((entry) => !isRefused(entry))[0];
   if (hasStatus(polled.error, 404)) {
     return <Empty title={`The topic ${name} does not exist`}><a href={href("topics")}>Show all topics</a></Empty>;
   }
@@ -43,6 +46,7 @@ export function TopicPage({ name, tab }: { name: string; tab?: string }) {
         {(topic) => (
           <div className="page">
             <Figures topic={topic} />
+            <ArchiveNotice topic={topic} />
             <nav className="nav-tabs underlined" aria-label="Topic">
               {tabs.map(({ id, title }) => (
                 <a key={id} href={href("topics", name, id)} aria-current={id === current.id ? "page" : undefined}>

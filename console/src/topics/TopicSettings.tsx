@@ -31,7 +31,10 @@ export function TopicSettings({ topic }: { topic: Topic }) {
             <h3>General</h3><Facts layout="rows" facts={general} />
             <h3>Retention</h3><Facts layout="rows" facts={facts("Retention")} />
           </div>
-          <div><h3>Advanced</h3><Facts layout="rows" facts={facts("Advanced")} /></div>
+          <div>
+            <h3>Tiering</h3><Facts layout="rows" facts={facts("Tiering")} />
+            <h3>Advanced</h3><Facts layout="rows" facts={facts("Advanced")} />
+          </div>
         </div>
       </Panel>
       {canChange && (

@@ -6,7 +6,7 @@ export interface Setting {
   /** The key in the request. A dot separates an object from its key. */
   key: string;
   label: string;
-  group: "General" | "Retention" | "Advanced";
+  group: "General" | "Retention" | "Tiering" | "Advanced";
   kind: "text" | "list" | "count" | "choice" | "switch";
   /** The current value as the form shows it. An empty string means that the setting has no value. */
   read: (topic: Topic) => string;
@@ -58,6 +58,14 @@ export const settings: Setting[] = [
     placeholder: noLimit, read: (topic) => String(topic.retention.max_per_subject ?? ""),
   },
   {
+    key: "retention.local_max_age", label: "Local maximum age", group: "Tiering", kind: "text", placeholder: noLimit,
+    read: (topic) => duration(topic.retention.local_max_age_ms),
+  },
+  {
+    key: "retention.local_max_bytes", label: "Local maximum size", group: "Tiering", kind: "text", placeholder: noLimit,
+    read: (topic) => size(topic.retention.local_max_bytes),
+  },
+  {
     key: "dedup.by", label: "Detect duplicates", group: "Advanced", kind: "choice", isFixed: true,
     choices: [["id", "By message ID"], ["content", "By content"], ["none", "Off"]], read: (topic) => topic.dedup.by,
   },
@@ -96,10 +104,6 @@ export const settings: Setting[] = [
   {
     key: "rollup", label: "Allow the Nats-Rollup header", group: "Advanced", kind: "switch", choices: offOn,
     read: (topic) => String(topic.rollup),
-  },
-  {
-    key: "archive", label: "Archive expired messages", group: "Advanced", kind: "switch", choices: offOn,
-    read: (topic) => String(topic.archive),
   },
 ];
 

@@ -84,7 +84,7 @@ enum SnapshotProbe {
             _ = try consumers.records.withUnsafeBytes {
                 try CheckpointPiece($0, nextSequence: consumers.nextSequence)
             }
-        case .end, .topic, .contents, .archive: _ = try EndBlock(block)
+        case .end, .topic, .contents: _ = try EndBlock(block)
         }
     }
 }

@@ -6,6 +6,7 @@ The steps share one cluster and build on each other, so they run in the order of
 import base64
 import re
 import socket
+import tempfile
 import time
 
 from harness import PHONE, Browser, Cluster, assert_no_horizontal_overflow, until, wiber
@@ -102,7 +103,7 @@ class Steps:
         dialog = fill_dialog(self.page, "Create topic", {"Name": "orders", "Maximum age": "soon"})
         button(dialog, "Create").click()
         expect(dialog.get_by_role("alert")).to_contain_text("max_age")
-        dialog.get_by_label("Maximum age").fill("7d")
+        dialog.get_by_label("Maximum age", exact=True).fill("7d")
         self.page.keyboard.press("Enter")
         expect(self.page.get_by_role("heading", level=1)).to_contain_text("orders")
         expect(self.page.get_by_text("No messages", exact=True)).to_be_visible()
@@ -184,6 +185,18 @@ class Steps:
         expect(figure(self.page, "Description")).to_have_text(HOSTILE * 5)
         expect(figure(self.page, "Maximum age")).to_have_text("No limit")
         expect(figure(self.page, "Maximum size")).to_have_text("1GiB")
+
+    def test_a_tiered_topic_shows_its_archive(self):
+        with tempfile.TemporaryDirectory() as archive:
+            with Cluster(nodes=1, config=f"archive: {{ directory: {archive} }}") as cluster:
+                page = self.browser.open(cluster.console + "/#/topics")
+                fields = {"Name": "events", "Local maximum size": "1GiB"}
+                submit(fill_dialog(page, "Create topic", fields), "Create")
+                page.get_by_role("link", name="Archive").click()
+                expect(figure(page, "Uploads")).to_have_text("Working")
+                page.get_by_role("link", name="Settings").click()
+                expect(figure(page, "Local maximum size")).to_have_text("1GiB")
+                page.context.close()
 
     def test_topics_are_paged_and_searched(self):
         for number in range(5):

@@ -131,6 +131,11 @@ struct MetaCommandTests {
         )
         bytes[flags] = 64
         #expect(throws: MetaCommand.oldArchiveError) { try MetaCommand.decodeTopic(bytes) }
+        var header = ChunkHeader()
+        header.kind = .meta
+        let start = MetaCommand.createTopic(topic, replicas: []).encoded.prefix(2)
+        #expect(MetaCommand.hasOldArchive(.control(header, bytes: Array(start) + bytes)))
+        #expect(!MetaCommand.hasOldArchive(.control(header, bytes: Array(start))))
     }
 
     @Test func `an excessive count is refused`() {

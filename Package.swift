@@ -367,6 +367,13 @@ targets += folder(
             ]
         ),
         library(
+            "WiberArchiveStore",
+            [
+                "WiberBackup", "WiberBase", "WiberConfig", "AsyncHTTPClient", "Crypto", "NIOCore",
+                "NIOHTTP1", "NIOPosix", "NIOSSL",
+            ]
+        ),
+        library(
             "WiberAdminClient",
             [
                 "WiberBackup", "WiberBase", "WiberClient", "WiberConfig", "WiberConsumer",
@@ -394,7 +401,8 @@ targets += folder(
         library(
             "WiberServer",
             [
-                "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
+                "CWiber", "WiberAdminClient", "WiberArchiveStore", "WiberAuth", "WiberBackup",
+                "WiberBase",
                 "WiberConfig", "WiberCredentials", "WiberDedup", "WiberFrontend", "WiberHTTP",
                 "WiberJSON",
                 "WiberLog", "WiberNIO", "WiberNode", "WiberRemote", "WiberShardContext",

@@ -3,8 +3,9 @@ import WiberConsole
 import WiberServer
 
 extension NodeRunner {
-    /// Adds the web console, and the settings of `cluster` that a reload needs.
+    /// Adds the web console, and the settings of `cluster` that the shard does not get.
     mutating func complete(from cluster: ClusterConfiguration) {
+        archive = cluster.archive?.location
         limits = cluster.limits
         remotes = cluster.remotes
         startupSettings = cluster.startupSettings

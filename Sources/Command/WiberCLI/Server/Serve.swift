@@ -84,7 +84,7 @@ struct Serve: AsyncParsableCommand {
             var runner = NodeRunner(
                 configuration: configuration,
                 directory: directory,
-                archive: cluster.archiveDirectory,
+
                 logFormat: logFormat == .json ? .json : .text,
                 configurationPath: config,
                 warnings: cluster.warnings + cluster.exposureWarnings,

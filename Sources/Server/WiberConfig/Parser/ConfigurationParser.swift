@@ -50,7 +50,7 @@ struct ConfigurationParser {
         configuration.diskQuota = parseDiskQuota(fields["disk_quota"])
         configuration.memory = parseMemory(fields)
         configuration.levelMax = parseLevel(fields["feature_level_max"])
-        configuration.archiveDirectory = parseArchive(fields["archive"])
+        configuration.archive = ArchiveParser.parse(fields["archive"], &reader)
         parseDurability(fields)
         configuration.clock = parseClock(fields["clock"])
         configuration.http = parseHTTP(fields["http"])
@@ -87,26 +87,6 @@ struct ConfigurationParser {
         let lowest = Int(LevelRange.supported.min.rawValue)
         return reader.integer(node, "feature_level_max", in: lowest...Int(UInt16.max))
             .flatMap { UInt16(exactly: $0) }.map { FeatureLevel(rawValue: $0) }
-    }
-
-    private mutating func parseArchive(_ node: Node?) -> String? {
-        guard let node, let fields = reader.fields(node, "archive", known: ["directory"]) else {
-            return nil
-        }
-        guard let path = reader.text(fields["directory"], "archive.directory", limit: 1_024) else {
-            if fields["directory"] == nil {
-                reader.error(
-                    node,
-                    "`archive` needs a directory that all nodes share, such as { directory:"
-                        + " /mnt/share/wiber }."
-                )
-            }
-            return nil
-        }
-        if path.isEmpty {
-            reader.error(fields["directory"], "`archive.directory` is empty. Specify a directory.")
-        }
-        return path
     }
 
     private mutating func parseDurability(_ fields: [String: Node]) {

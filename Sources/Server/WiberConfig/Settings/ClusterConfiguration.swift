@@ -33,8 +33,8 @@ package struct ClusterConfiguration: Sendable {
     package var limits = ClientLimits()
     /// A hash of each top-level setting that a reload cannot change, comparable within one process.
     package var startupSettings: [String: Int] = [:]
-    /// The archive directory that all nodes share; `nil` disables archiving.
-    package var archiveDirectory: String?
+    /// The archive that all nodes share; `nil` if no topic can be tiered.
+    package var archive: ArchiveConfiguration?
     /// The placement tags of each node, by node ID.
     package var tags: [String: [String]] = [:]
     /// The highest feature level that the nodes may use; `nil` allows every supported level.
@@ -131,6 +131,20 @@ package struct ClusterConfiguration: Sendable {
             throw ConfigurationError(path: path, problems: parser.reader.sortedErrors)
         }
         return remotes
+    }
+
+    /// Reads only the archive of a configuration file, which needs no other settings.
+    package static func archive(in path: String) throws(ConfigurationError) -> ArchiveConfiguration?
+    {
+        var reader = ConfigurationReader()
+        let root = try root(of: contents(of: path), path: path)
+        let node = root.mapping?["archive"]
+        if node == nil { reader.error(root, "The file has no `archive` setting. Add one.") }
+        let archive = ArchiveParser.parse(node, &reader)
+        guard reader.errors.isEmpty else {
+            throw ConfigurationError(path: path, problems: reader.sortedErrors)
+        }
+        return archive
     }
 
     private static func contents(of path: String) throws(ConfigurationError) -> Data {
@@ -255,7 +269,7 @@ package struct ClusterConfiguration: Sendable {
             node.webSocket?.port = port
         }
         edge.apply(to: &node)
-        node.archive = archiveDirectory.map { _ in ArchiveSettings() }
+        node.archive = archive?.settings
         node.tags = tags[name] ?? []
         node.advertisesNodes = advertisesNodes
         node.onlyJoins = onlyJoins

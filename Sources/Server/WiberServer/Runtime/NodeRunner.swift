@@ -2,6 +2,7 @@ import CWiber
 import Glibc
 import Logging
 import UnixSignals
+import WiberArchiveStore
 import WiberAuth
 import WiberBase
 package import WiberConfig
@@ -21,8 +22,8 @@ package struct NodeRunner: Sendable {
     package var configuration: NodeConfiguration
     /// The directory of this node's files.
     package var directory: String
-    /// The directory of the archive that all nodes share.
-    package var archive: String?
+    /// The archive that all nodes share.
+    package var archive: ArchiveLocation?
     /// The format of log lines.
     package var logFormat: LogFormat
     /// Whether each connection is logged.
@@ -69,7 +70,7 @@ package struct NodeRunner: Sendable {
     package init(
         configuration: NodeConfiguration,
         directory: String,
-        archive: String? = nil,
+
         logFormat: LogFormat = .text,
         isVerbose: Bool = false,
         configurationPath: String? = nil,
@@ -79,7 +80,6 @@ package struct NodeRunner: Sendable {
     ) {
         self.configuration = configuration
         self.directory = directory
-        self.archive = archive
         self.logFormat = logFormat
         self.isVerbose = isVerbose
         self.configurationPath = configurationPath
@@ -294,6 +294,8 @@ package struct NodeRunner: Sendable {
         let resolver = try AccountResolver(configuration.access, hasMetaLog: !configuration.isMesh)
         if let resolver { configuration.access = resolver.policy(at: Int64(time(nil))).policy }
         let tls = try loadCertificates()
+        let archive = try openArchive(logger)
+        if let archive { configuration.archive?.key = archive.key }
         let remotes = RemotePool(remotes, clientName: "wiber \(own.name)", logger: logger)
         var callbacks = ShardHost.Callbacks(
             trace: { event in
@@ -313,7 +315,7 @@ package struct NodeRunner: Sendable {
         let host = ShardHost(
             core: try openShard(configuration, data.disk, logger, clientsMax),
             disk: data.disk,
-            archive: archive.map { DirectoryArchive($0) },
+            archive: archive?.store,
             clientsMax: clientsMax,
             clock: clock,
             authenticator: Authenticator(configuration.access, server: serverFacts),
@@ -338,6 +340,15 @@ package struct NodeRunner: Sendable {
             events: events,
             queries: queries.stream
         )
+    }
+
+    /// Reads the archive's files without contacting the store, which may be down.
+    private func openArchive(_ logger: Logger) throws -> OpenArchive? {
+        guard let archive else { return nil }
+        let opened = try archive.open()
+        let key = opened.key == .plain ? "none" : "\(opened.key)"
+        logger.info("archive configured", metadata: ["at": "\(archive)", "key_id": "\(key)"])
+        return opened
     }
 
     private var serverFacts: ServerFacts {

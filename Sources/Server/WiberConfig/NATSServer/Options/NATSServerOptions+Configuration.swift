@@ -64,14 +64,25 @@ extension NATSServerOptions {
             )
         }
         try self.cluster.apply(to: &cluster, serverName: serverName)
+        try readFiles(into: &cluster)
+        return cluster
+    }
+
+    /// Adds the settings that are in YAML files, because nats-server has no syntax for them.
+    private func readFiles(into cluster: inout ClusterConfiguration) throws(OptionError) {
         do {
+            if let archiveFile {
+                cluster.archive = try ClusterConfiguration.archive(in: archiveFile)
+            }
+            cluster.startupSettings["archive_file"] =
+                String(describing: cluster.archive?.settings).hashValue
+                ^ cluster.archive.map(\.location).hashValue
             if let remotesFile {
                 cluster.remotes = try ClusterConfiguration.remotes(in: remotesFile)
             }
         } catch {
             throw OptionError("\(error)")
         }
-        return cluster
     }
 
     private static func hasPlainPassword(_ user: User) -> Bool {

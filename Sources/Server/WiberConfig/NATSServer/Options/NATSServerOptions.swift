@@ -18,6 +18,8 @@ package struct NATSServerOptions: Equatable, Sendable {
     var opensHTTPAPI = false
     /// The YAML file with the `remotes`, which nats-server has no key for.
     var remotesFile: String?
+    /// The YAML file with the `archive`, which nats-server has no key for.
+    var archiveFile: String?
     package var serverName: String?
     package var hasJetStream = false
     var domain = ""
@@ -67,6 +69,7 @@ package struct NATSServerOptions: Equatable, Sendable {
             }
         case "http_api": opensHTTPAPI = try value.flag()
         case "remotes_file": remotesFile = try value.optionalString()
+        case "archive_file": archiveFile = try value.optionalString()
         case "server_name": serverName = try value.optionalString()
         case "server_tags": for item in value.items { addTag(try item.string().lowercased()) }
         case "jetstream":

@@ -15,6 +15,7 @@ extension OptionBlock {
         .honored("https_port", "As `http_port`, with the certificate of the `tls` block."),
         .honored("http_api", "Serve the whole HTTP API without users. Only Wiber has this key."),
         .honored("remotes_file", "A YAML file with `remotes`. Only Wiber has this key."),
+        .honored("archive_file", "A YAML file with `archive`. Only Wiber has this key."),
         .ignored("http_base_path", "The monitoring pages are always directly below `/`."),
         .honored("tls", "TLS on the client port.", .tls),
         .honored("allow_non_tls", "Also accept clients without TLS."),

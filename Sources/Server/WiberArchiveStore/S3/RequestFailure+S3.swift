@@ -1,0 +1,52 @@
+import NIOHTTP1
+import WiberConfig
+
+extension RequestFailure {
+    /// Explains an error reply of S3.
+    init(_ reply: HTTPReply, from address: S3Address) {
+        let code = reply.errorCode
+        let isBusy =
+            [408, 429, 500, 502, 503, 504].contains(reply.status) || reply.isSuccess
+            || ["RequestTimeout", "OperationAborted"].contains(code)
+        self.init(
+            reason: "\(address.endpoint) answered with \(reply.summary). "
+                + Self.remedy(reply, address, isBusy: isBusy),
+            isTransient: isBusy,
+            code: code,
+            status: reply.status
+        )
+    }
+
+    private static func remedy(_ reply: HTTPReply, _ address: S3Address, isBusy: Bool) -> String {
+        let region = reply.headers.first(name: "x-amz-bucket-region") ?? reply.xml["Region"]
+        if [301, 307, 400].contains(reply.status), let region, region != address.region,
+            (try? ArchiveLocation.check(region: region)) != nil
+        {
+            return "The bucket is in the region \(region), not \(address.region). Set that region."
+        }
+        return switch reply.errorCode {
+        case "InvalidAccessKeyId":
+            "The access key ID is unknown. Check the credentials and the endpoint."
+        case "SignatureDoesNotMatch":
+            "The secret access key is wrong, or a proxy changes the requests. Check the credentials."
+        case "ExpiredToken", "InvalidToken", "InvalidTokenId", "TokenRefreshRequired":
+            "The session token has expired or is invalid. Renew the credentials."
+        case "RequestTimeTooSkewed":
+            "This machine's clock differs from the server's. Synchronize it."
+        case "NoSuchBucket":
+            "The bucket \(address.bucket) does not exist. Create it, or correct the URL."
+        case "PermanentRedirect", "TemporaryRedirect", "AuthorizationHeaderMalformed",
+            "InvalidRegion":
+            "The bucket is not in the region \(address.region). Check the region and the endpoint."
+        case "InvalidObjectState":
+            "The object is in a storage class that cannot be read directly. Restore it, and change"
+                + " the bucket's lifecycle rules."
+        case _ where reply.status == 403:
+            "Access is denied. Allow these credentials s3:GetObject, s3:PutObject, s3:DeleteObject,"
+                + " s3:ListBucket, s3:ListBucketMultipartUploads and s3:AbortMultipartUpload."
+        case "" where reply.status < 500: "Check that the endpoint is the address of an S3 API."
+        case _ where isBusy: "The server is overloaded or failing. Check its status."
+        case _: "Look up this error in the server's log or documentation."
+        }
+    }
+}

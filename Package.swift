@@ -442,7 +442,10 @@ targets += folder(
         ),
         tests(
             "WiberAdminClientTests",
-            ["WiberAdminClient", "WiberBackup", "WiberBase", "WiberBench", "WiberClient"]
+            [
+                "WiberAdminClient", "WiberBackup", "WiberBase", "WiberBench", "WiberClient",
+                "WiberTopic",
+            ]
         ),
         tests(
             "WiberHTTPTests",
@@ -561,7 +564,8 @@ targets += folder(
         library(
             "WiberCLI",
             [
-                "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase", "WiberBench",
+                "CWiber", "WiberAdminClient", "WiberArchiveStore", "WiberAuth", "WiberBackup",
+                "WiberBase", "WiberBench",
                 "WiberClient", "WiberClientProtocols", "WiberConfig", "WiberConsole",
                 "WiberConsumer", "WiberCredentials", "WiberHTTP", "WiberJSON", "WiberJetStream",
                 "WiberLog", "WiberMeta", "WiberNIO", "WiberNode", "WiberPeerProtocol",

@@ -51,7 +51,7 @@ struct Wiber: AsyncParsableCommand {
             CommandGroup(
                 name: "Storage",
                 subcommands: [
-                    BackupCommand.self, RestoreCommand.self, DataCommand.self,
+                    BackupCommand.self, RestoreCommand.self, ArchiveCommand.self, DataCommand.self,
                     MigrateCommand.self,
                 ]
             ),

@@ -85,29 +85,28 @@ extension EndToEnd {
             )
             try tenants.node.terminate()
             try tenants.cluster.configure(
-                TenantCluster.settings + "archive: { directory: \(archive) }\n"
+                TenantCluster.settings + "archive: { directory: \(archive), interval: 1s }\n"
             )
             try tenants.node.startAndWait()
-            let filler = tenants.path("filler")
-            try Data(repeating: 65, count: 1_000_000).write(to: URL(filePath: filler))
             let users = ["root", "blue", "other"]
             for user in users {
-                try tenants.run("topic add orders --archive --max-msgs 1", as: user)
+                try tenants.run("topic add orders --local-max-age 1d", as: user)
                 try tenants.run("pub orders old-\(user)", as: user)
-                // A small amount would wait a minute for the archive.
-                try tenants.run("pub orders --file \(filler) --count 6", as: user)
             }
-            for user in users {
-                try eventually("the expiry of a message") {
-                    let report = try tenants.send("GET /api/topics/orders", as: user).body
-                    return try JSON.decode(TopicReport.self, from: report).firstSequence > 1
-                }
-                #expect(try tenants.run("topic get orders 1", as: user).contains("old-\(user)"))
+            try eventually("three manifests with a message") {
+                let output = try Command.wiber(["archive", archive, "--json"]).output
+                return output.ranges(of: #""messages":1,"#).count == 3
             }
             let listing = try Command.wiber(["archive", archive]).output
-            #expect(
-                ["blue/orders: ", "CLOAKED/orders: ", "3 topics"].allSatisfy(listing.contains)
-            )
+            #expect(["blue/orders ", "CLOAKED/orders ", "3 topics"].allSatisfy(listing.contains))
+
+            // The cluster deletes the folder of a deleted topic only later.
+            try tenants.run("topic rm orders --yes", as: "blue")
+            #expect(try tenants.failure(of: "restore \(archive)", as: "blue").contains("accounts"))
+            try tenants.run("restore \(archive) --from-account blue", as: "blue")
+            #expect(try tenants.run("topic get orders 1", as: "blue").contains("old-blue"))
+            let files = try FileManager.default.subpathsOfDirectory(atPath: archive)
+            #expect(!files.contains { $0.hasSuffix("/keep") })
         }
     }
 }

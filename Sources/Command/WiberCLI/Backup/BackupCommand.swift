@@ -16,14 +16,17 @@ struct BackupCommand: AsyncParsableCommand {
             An interrupted backup is never mistaken for a complete one. To restore topics, use \
             `wiber restore`.
 
-            --verify accepts a backup directory, one topic-NAME.wbk file from such a directory, or \
-            a file that was written with `--to -`.
+            With --key-file, a backup in a directory or a bucket is encrypted.
+
+            --verify accepts a backup directory or bucket, one topic-NAME.wbk file from such a \
+            directory, or a file that was written with `--to -`.
 
             Examples:
               wiber backup orders notifications --to backup-monday
               wiber backup --all --to backup-monday
               wiber backup --all-accounts --to backup-monday
               wiber backup --all --to - > monday.wbk
+              wiber backup --all --to s3://backups/monday --key-file backup.keys
               wiber backup --verify backup-monday
               wiber backup --verify monday.wbk
             """
@@ -31,9 +34,15 @@ struct BackupCommand: AsyncParsableCommand {
     @Argument(help: "The topics to back up.") var topics: [ProtocolToken] = []
     @Flag(help: "Back up all topics of the account.") var all = false
     @Flag(help: "Back up all topics of all accounts.") var allAccounts = false
-    @Option(help: "A new or empty directory, or - for standard output.") var to: String?
-    @Option(help: "Verify this backup: a directory, a file, or - for standard input.") var verify:
+    @Option(help: "A new or empty directory, s3://bucket/prefix, or - for standard output.") var to:
         String?
+    @Option(
+        help:
+            "Verify this backup: a directory, s3://bucket/prefix, a file, or - for standard input."
+    ) var verify: String?
+    @Flag(help: "Verify a backup that is not encrypted, although a key is given.")
+    var allowUnencrypted = false
+    @OptionGroup(title: "Storage options") var store: StoreOptions
     @OptionGroup var client: ClientOptions
 
     func validate() throws {
@@ -46,7 +55,8 @@ struct BackupCommand: AsyncParsableCommand {
         }
         guard to != nil else {
             throw ValidationError(
-                "Pass a destination: --to DIRECTORY, or --to - for standard output."
+                "Pass a destination: --to DIRECTORY, --to s3://BUCKET/PREFIX, or --to - for"
+                    + " standard output."
             )
         }
         guard all != !topics.isEmpty else {
@@ -59,8 +69,16 @@ struct BackupCommand: AsyncParsableCommand {
 
     func run() async throws {
         try await client.guarded {
-            if let verify { return try await check(BackupSource(verify)) }
-            try await backUp(to: to ?? "-")
+            guard let verify else { return try await backUp(to: to ?? "-") }
+            switch try await store.find(verify, allowsUnencrypted: allowUnencrypted) {
+            case .backup(let backup): try await check(backup)
+            case .nothing: throw ClientError.nothingSaved(at: verify)
+            case .archive:
+                throw ClientError.file(
+                    path: verify,
+                    reason: "This is an archive. Check it with `wiber archive --verify`."
+                )
+            }
         }
     }
 
@@ -84,8 +102,7 @@ struct BackupCommand: AsyncParsableCommand {
             wanted.filter { $0.name.text.hasPrefix(DelayQueue.namePrefix) }
             + wanted.filter { !$0.name.text.hasPrefix(DelayQueue.namePrefix) }
         guard !names.isEmpty else { throw ClientError.refused("There are no topics to back up.") }
-        let target =
-            isStream ? BackupTarget(stream: STDOUT_FILENO) : try BackupTarget(folder: destination)
+        let target = try target(at: destination)
         var report = BackupReport(doing: "Backing up")
         var run = BackupOperation(client: line, target: target) { report.show($0) }
         let saved = try await run.run(names, areOptional: topics.isEmpty)
@@ -98,6 +115,22 @@ struct BackupCommand: AsyncParsableCommand {
         } else {
             say(summary)
         }
+    }
+
+    private func target(at destination: String) throws -> BackupTarget {
+        if SavedData.isBucket(destination) {
+            return try BackupTarget(objects: try store.open(destination))
+        }
+        let isEncrypted = try store.hasKey
+        guard destination != "-" else {
+            guard isEncrypted else { return BackupTarget(stream: STDOUT_FILENO) }
+            throw ClientError.refused(
+                "Cannot encrypt a backup on standard output. Write it to a directory or a bucket."
+            )
+        }
+        // This also creates the directory for an encrypted backup.
+        let plain = try BackupTarget(folder: destination)
+        return isEncrypted ? try BackupTarget(objects: try store.open(destination)) : plain
     }
 
     private func check(_ source: BackupSource) async throws {

@@ -73,4 +73,30 @@ struct BackupReport {
         if let destination { fields["to"] = destination }
         return Summary(text: lines.joined(separator: "\n"), fields: fields)
     }
+
+    /// The report of a restore from an archive, with the messages that the archive lacked.
+    func summary(of outcome: RestoreOperation.ArchiveOutcome) -> Summary {
+        let all = summary("Restored", outcome.topics.map(\.entry), to: nil)
+        var lines = [all.text]
+        var losses: [[String: Any]] = []
+        for (entry, origin) in outcome.topics where !origin.unarchived.isEmpty {
+            let (first, last) = (
+                origin.unarchived.lowerBound, origin.unarchived.upperBound.previous
+            )
+            lines.append(
+                "Topic \(entry.name) lacks the messages \(first) to \(last), which were not archived yet."
+            )
+            losses.append([
+                "topic": entry.name.text, "first": first.rawValue, "last": last.rawValue,
+            ])
+        }
+        if let age = outcome.topics.map(\.origin.ageSeconds).min() {
+            lines.append(
+                "The newest manifest of cluster \(outcome.cluster) is \(Units.age(seconds: age)) old. Messages that"
+                    + " were published after a topic's manifest are missing."
+            )
+        }
+        let more: [String: Any] = ["cluster_id": outcome.cluster, "not_archived": losses]
+        return Summary(text: lines.joined(separator: "\n"), fields: all.fields.merging(more) { $1 })
+    }
 }

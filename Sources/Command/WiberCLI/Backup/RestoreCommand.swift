@@ -7,7 +7,7 @@ import WiberBase
 struct RestoreCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "restore",
-        abstract: "Restore topics from a backup, into any cluster.",
+        abstract: "Restore topics from a backup or an archive, into any cluster.",
         discussion: """
             Each topic is created with its saved configuration. Its messages keep their sequences, \
             times, subjects, headers and IDs, and its consumers keep their positions. An existing \
@@ -28,6 +28,10 @@ struct RestoreCommand: AsyncParsableCommand {
             With --keep-all, a work queue or an interest topic gets limits retention. So does an \
             interest topic with --no-consumers, because it would otherwise delete all its messages.
 
+            An archive has the tiered topics as of their newest manifests. The command reports \
+            the messages that were not archived yet. If several clusters have written to the \
+            archive, choose one with --cluster.
+
             Examples:
               wiber restore backup-monday
               wiber restore backup-monday --all-accounts
@@ -35,9 +39,11 @@ struct RestoreCommand: AsyncParsableCommand {
               wiber restore monday.wbk --topic orders --replicas 1 --keep-all
               wiber restore monday.wbk --topic orders --as orders-old --no-subjects --no-consumers
               gunzip < monday.wbk.gz | wiber restore -
+              wiber restore s3://history/prod --all-accounts --key-file archive.keys
             """
     )
-    @Argument(help: "The backup: a directory, a file, or - for standard input.") var source: String
+    @Argument(help: "A directory, s3://bucket/prefix, a file, or - for standard input.") var source:
+        String
     @Option(help: "Restore only this topic.") var topic: ProtocolToken?
     @Option(
         help: ArgumentHelp("Restore only the topics that were in this account.", valueName: "name")
@@ -55,6 +61,16 @@ struct RestoreCommand: AsyncParsableCommand {
     @Option(help: "Number of replicas. (default: the saved number)") var replicas: Int?
     @Flag(help: "Keep all messages until you run `wiber topic edit TOPIC --keep-from none`.")
     var keepAll = false
+    @Option(
+        help: ArgumentHelp(
+            "In an archive, use the cluster whose ID starts with this.",
+            valueName: "id"
+        )
+    )
+    var cluster: String?
+    @Flag(help: "Restore data that is not encrypted, although a key is given.")
+    var allowUnencrypted = false
+    @OptionGroup(title: "Storage options") var store: StoreOptions
     @OptionGroup var client: ClientOptions
 
     func validate() throws {
@@ -71,7 +87,6 @@ struct RestoreCommand: AsyncParsableCommand {
 
     func run() async throws {
         try await client.guarded {
-            let backup = BackupSource(source)
             var changes = RestoreOperation.Changes()
             guard try !allAccounts || client.serverWithAccount.account == nil else {
                 throw ClientError.bothAccountOptions
@@ -85,28 +100,32 @@ struct RestoreCommand: AsyncParsableCommand {
             changes.keepsAll = keepAll
             changes.omitsConsumers = noConsumers
             changes.omitsTiering = noTiering
-            if backup.isRereadable {
-                // Verify first, so that a damaged backup creates no topic.
-                var report = BackupReport(doing: "Verifying")
-                var selection = changes.selection
-                try await backup.forEachBlock(of: changes.selection) { item, _ in
-                    if case .topic(let topic) = item {
-                        _ = try selection.admit(topic.configuration.qualifiedName)
-                    }
-                    report.show(item)
-                }
-            }
+            let saved = try await store.find(source, allowsUnencrypted: allowUnencrypted)
+            if case .backup(let backup) = saved { try await Self.verify(backup, changes.selection) }
             var report = BackupReport(doing: "Restoring")
             var run = RestoreOperation(servers: try client.serverWithAccount, changes: changes) {
                 report.show($0)
             }
-            let restored = try await run.run(backup)
+            run.onWait = { Terminal.printError(Terminal.safe($0)) }
+            let summary: BackupReport.Summary
+            switch saved {
+            case .nothing: throw ClientError.nothingSaved(at: source)
+            case .backup(let backup):
+                let restored = try await run.run(backup)
+                summary = report.summary("Restored", restored, to: nil)
+            case .archive(var scope):
+                scope.cluster = scope.cluster ?? cluster
+                let outcome = try await run.run(
+                    scope,
+                    requiresEncryption: try store.hasKey && !allowUnencrypted
+                )
+                summary = report.summary(of: outcome)
+            }
             for topic in run.alreadyRestored {
                 Terminal.printError(
                     "Skipped topic \(topic), which was already restored from this backup."
                 )
             }
-            let summary = report.summary("Restored", restored, to: nil)
             switch client.output {
             case .text: Terminal.say(summary.text)
             case .json: Terminal.printJSON(summary.fields)
@@ -114,6 +133,19 @@ struct RestoreCommand: AsyncParsableCommand {
             guard run.refused.isEmpty else {
                 throw ClientError.refused(run.refused.joined(separator: "\n"))
             }
+        }
+    }
+
+    /// Reads a backup in advance if that is possible, so that a damaged one creates no topic.
+    private static func verify(_ backup: BackupSource, _ selection: BackupSelection) async throws {
+        guard backup.isRereadable else { return }
+        var report = BackupReport(doing: "Verifying")
+        var admitted = selection
+        try await backup.forEachBlock(of: selection) { item, _ in
+            if case .topic(let topic) = item {
+                _ = try admitted.admit(topic.configuration.qualifiedName)
+            }
+            report.show(item)
         }
     }
 }

@@ -1,3 +1,4 @@
+import CoreFoundation
 import Glibc
 import NIOPosix
 import WiberAdminClient

@@ -16,7 +16,7 @@ struct SalvageReport {
                     ? ", \(Units.count(topic.consumerCount, "consumer"))" : "")
         }
         lines += salvage.lostTopics.map { "\($0.qualifiedName): no local replica" }
-        lines += salvage.topics.flatMap(Self.losses) + salvage.warnings
+        lines += salvage.topics.flatMap(Self.losses) + salvage.warnings + archiveAdvice
         return lines.isEmpty ? "There are no topics." : lines.joined(separator: "\n")
     }
 
@@ -25,7 +25,12 @@ struct SalvageReport {
             let gaps = topic.gaps.map {
                 ["first": $0.lowerBound.rawValue, "last": $0.upperBound.rawValue]
             }
+            let archived = [
+                "first": topic.archived.lowerBound.rawValue,
+                "last": topic.archived.upperBound.previous.rawValue,
+            ]
             return [
+                "only_in_archive": topic.archived.isEmpty ? [] : [archived],
                 "topic": topic.configuration.qualifiedName.description,
                 "messages": topic.totals.messages,
                 "bytes": topic.totals.bytes, "last_sequence": topic.nextSequence.previous.rawValue,
@@ -37,6 +42,20 @@ struct SalvageReport {
             "topics": topics,
             "no_local_replica": salvage.lostTopics.map(\.qualifiedName.description),
             "warnings": salvage.warnings, "intact": salvage.isIntact,
+            "cluster_id": salvage.clusterID?.description ?? "",
+        ]
+    }
+
+    /// How to get the messages of tiered topics that this node does not have.
+    private var archiveAdvice: [String] {
+        guard
+            salvage.topics.contains(where: { !$0.archived.isEmpty })
+                || salvage.lostTopics.contains(where: \.isTiered)
+        else { return [] }
+        let cluster = salvage.clusterID?.description ?? "ID"
+        return [
+            "The archive keeps the messages of tiered topics, and a recovered cluster neither reads nor"
+                + " deletes them. Restore them with `wiber restore ARCHIVE --cluster \(cluster) --topic NAME`."
         ]
     }
 
@@ -62,8 +81,11 @@ struct SalvageReport {
         if topic.configuration.isRestoring {
             lines.append("Topic \(name) is incomplete, because it was being restored.")
         }
-        if topic.configuration.isTiered {
-            lines.append("The archived messages of topic \(name) are not included.")
+        if !topic.archived.isEmpty {
+            lines.append(
+                "Topic \(name) lacks the messages \(topic.archived.lowerBound) to"
+                    + " \(topic.archived.upperBound.previous), which are only in the archive."
+            )
         }
         return lines
     }

@@ -127,6 +127,11 @@ extension BackupProgress {
         case .consumers, .end, .contents: break
         }
     }
+
+    mutating func add(_ totals: BackupTotals) {
+        messages.done += totals.messages
+        bytes.done += totals.bytes
+    }
 }
 
 extension String {

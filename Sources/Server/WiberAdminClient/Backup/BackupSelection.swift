@@ -1,7 +1,7 @@
 package import WiberBase
 
 /// Chooses the topics of a backup that a restore uses.
-package struct BackupSelection {
+package struct BackupSelection: CustomStringConvertible {
     /// The only topic, as `name` or `account/name`; `nil` for all.
     package var topic: String?
     /// The only account of the backup; `nil` for all.
@@ -12,6 +12,11 @@ package struct BackupSelection {
 
     /// Selects all topics.
     package init() {}
+
+    /// The wanted topics, for a sentence that says that there are none.
+    package var description: String {
+        (topic.map { "topic \($0)" } ?? "any topics") + (account.map { " of account \($0)" } ?? "")
+    }
 
     /// Returns whether a topic of the backup is wanted.
     package func includes(_ name: TopicName) -> Bool {

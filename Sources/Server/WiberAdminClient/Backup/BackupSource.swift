@@ -3,10 +3,14 @@ import Glibc
 package import WiberBackup
 import WiberBase
 
-/// A backup to read: a directory, a single file, or standard input.
+/// A backup to read: a directory, the objects in a store, a single file, or standard input.
 package struct BackupSource {
+    /// A function that returns the next bytes of a file, or `nil` at its end.
+    typealias Pieces = () async throws -> ArraySlice<UInt8>?
+
     private enum Location {
         case folder(String)
+        case objects(BackupObjects)
         /// A regular file, or a named pipe, which can be read only once.
         case file(isRegular: Bool)
         case stream(Int32)
@@ -35,10 +39,20 @@ package struct BackupSource {
         }
     }
 
+    init(_ objects: BackupObjects) {
+        (location, path) = (.objects(objects), objects.access.location)
+    }
+
+    /// Whether the backup is encrypted, and therefore authenticated.
+    package var isEncrypted: Bool {
+        guard case .objects(let objects) = location else { return false }
+        return objects.key != .plain
+    }
+
     /// Whether the backup can be read more than once.
     package var isRereadable: Bool {
         switch location {
-        case .folder: true
+        case .folder, .objects: true
         case .file(let isRegular): isRegular
         case .stream: false
         }
@@ -56,10 +70,11 @@ package struct BackupSource {
         do {
             switch location {
             case .folder(let folder): try await visitFolder(folder, selection, visit)
+            case .objects: try await visitFolder(path, selection, visit)
             case .file: try await visitFile(visit)
             case .stream(let descriptor):
                 var check = BackupCheck()
-                try await Self.visit(descriptor, path, &check, visit)
+                try await Self.visit({ try Self.read(descriptor, path) }, &check, visit)
                 guard check.isComplete else { throw BackupError.incomplete }
             }
         } catch let error as BackupError {
@@ -72,7 +87,7 @@ package struct BackupSource {
         _ visit: (BackupItem, ArraySlice<UInt8>) async throws -> Void
     ) async throws {
         var check = BackupCheck()
-        try await Self.open(path) { try await Self.visit($0, path, &check, visit) }
+        try await Self.open(path) { try await Self.visit($0, &check, visit) }
         if check.isComplete { return }
         guard check.isBetweenTopics, check.topics.count == 1 else { throw BackupError.incomplete }
         // A topic's file has the same bytes as a stream that was interrupted after its first topic.
@@ -98,21 +113,23 @@ package struct BackupSource {
         let contents = try await contents(of: folder)
         for (index, entry) in contents.topics.enumerated()
         where selection.includes(TopicName(qualified: entry.name)) {
-            let path = folder + "/" + BackupFile.name(of: entry.name, index: index)
+            let name = BackupFile.name(of: entry.name, index: index)
             do {
                 var check = BackupCheck()
-                try await Self.open(path) { try await Self.visit($0, path, &check, visit) }
+                try await open(name, in: folder) { try await Self.visit($0, &check, visit) }
                 guard check.isBetweenTopics else { throw BackupError.incomplete }
                 guard check.topics == [entry] else { throw BackupError.otherTopics }
             } catch let error as BackupError {
-                throw ClientError.backup(path: path, error)
+                throw ClientError.backup(path: folder + "/" + name, error)
             }
         }
     }
 
     private func contents(of folder: String) async throws -> ContentsBlock {
         let path = folder + "/" + BackupFile.contents
-        guard access(path, F_OK) == 0 else {
+        var exists = access(path, F_OK) == 0
+        if case .objects(let objects) = location { exists = objects.has(BackupFile.contents) }
+        guard exists else {
             throw ClientError.file(
                 path: path,
                 reason:
@@ -121,9 +138,9 @@ package struct BackupSource {
             )
         }
         var found: ContentsBlock?
-        try await Self.open(path) { descriptor in
+        try await open(BackupFile.contents, in: folder) { next in
             var splitter = BlockSplitter()
-            while let piece = try Self.read(descriptor, path) {
+            while let piece = try await next() {
                 guard found == nil else { throw BackupError.tooMuch }
                 splitter.append(piece)
                 if let (block, _) = try splitter.next() { found = try ContentsBlock(block) }
@@ -136,13 +153,12 @@ package struct BackupSource {
     }
 
     private static func visit(
-        _ descriptor: Int32,
-        _ path: String,
+        _ next: Pieces,
         _ check: inout BackupCheck,
         _ visit: (BackupItem, ArraySlice<UInt8>) async throws -> Void
     ) async throws {
         var splitter = BlockSplitter()
-        while let piece = try read(descriptor, path) {
+        while let piece = try await next() {
             splitter.append(piece)
             while let (block, bytes) = try splitter.next() {
                 try await visit(try check.take(block), bytes)
@@ -151,11 +167,25 @@ package struct BackupSource {
         guard !splitter.hasRest else { throw BackupError.incomplete }
     }
 
-    private static func open(_ path: String, _ body: (Int32) async throws -> Void) async throws {
+    private func open(
+        _ name: String,
+        in folder: String,
+        _ body: (@escaping Pieces) async throws -> Void
+    ) async throws {
+        guard case .objects(let objects) = location else {
+            return try await Self.open(folder + "/" + name, body)
+        }
+        try await body(objects.pieces(of: name))
+    }
+
+    private static func open(
+        _ path: String,
+        _ body: (@escaping Pieces) async throws -> Void
+    ) async throws {
         let descriptor = Glibc.open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { throw OutputFile.failure(path) }
         defer { close(descriptor) }
-        try await body(descriptor)
+        try await body { try read(descriptor, path) }
     }
 
     private static func read(_ descriptor: Int32, _ path: String) throws -> ArraySlice<UInt8>? {

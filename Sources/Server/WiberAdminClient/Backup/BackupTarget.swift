@@ -2,15 +2,25 @@ import Foundation
 import Glibc
 package import WiberBackup
 
-/// The destination of a backup: a directory with one file per topic, or a single stream.
+/// A file of a backup that is being written.
+protocol BackupOutput {
+    func write(_ bytes: ArraySlice<UInt8>) throws
+    /// Makes the file complete and durable.
+    func finish() throws
+}
+
+extension OutputFile: BackupOutput {}
+
+/// The destination of a backup: a directory or a store with one file per topic, or a single stream.
 package final class BackupTarget {
     private enum Location {
         case folder(String)
+        case objects(StoreAccess)
         case stream(Int32)
     }
 
     private let location: Location
-    private var file: OutputFile?
+    private var file: (any BackupOutput)?
     private var count = 0
 
     /// Uses an empty directory, and creates it if necessary.
@@ -38,22 +48,30 @@ package final class BackupTarget {
         location = .folder(folder)
     }
 
+    /// Uses a store without objects, and encrypts the backup if the store has a key.
+    ///
+    /// - Throws: `ArchiveError`, or ``ClientError/file(path:reason:)`` if the store is not empty.
+    package init(objects access: StoreAccess) throws {
+        guard try access.store.list("").isEmpty else {
+            throw ClientError.file(
+                path: access.location,
+                reason: "The location is not empty. Choose a new or empty one."
+            )
+        }
+        location = .objects(access)
+    }
+
     /// Writes to an open file or pipe, which the caller must close.
     package init(stream descriptor: Int32) { location = .stream(descriptor) }
 
     package func begin(_ topic: String) throws {
-        guard case .folder(let folder) = location else { return }
-        file = try OutputFile(
-            BackupFile.name(of: topic, index: count),
-            in: folder,
-            temporarySuffix: BackupFile.temporarySuffix
-        )
+        file = try create(BackupFile.name(of: topic, index: count))
         count += 1
     }
 
     package func write(_ bytes: ArraySlice<UInt8>) throws {
         switch location {
-        case .folder: try file?.write(bytes)
+        case .folder, .objects: try file?.write(bytes)
         case .stream(let descriptor):
             try OutputFile.write(bytes, to: descriptor, path: "standard output")
         }
@@ -67,16 +85,17 @@ package final class BackupTarget {
 
     /// Completes the backup by writing its table of contents.
     package func finish(_ contents: ContentsBlock) throws {
+        file = try create(BackupFile.contents)
+        try write(contents.encoded[...])
+        try end()
+    }
+
+    private func create(_ name: String) throws -> (any BackupOutput)? {
         switch location {
-        case .stream: try write(contents.encoded[...])
         case .folder(let folder):
-            let file = try OutputFile(
-                BackupFile.contents,
-                in: folder,
-                temporarySuffix: BackupFile.temporarySuffix
-            )
-            try file.write(contents.encoded[...])
-            try file.finish()
+            try OutputFile(name, in: folder, temporarySuffix: BackupFile.temporarySuffix)
+        case .objects(let access): ObjectOutput(name, in: access)
+        case .stream: nil
         }
     }
 }

@@ -1,7 +1,8 @@
 package import WiberBackup
 import WiberBase
+import WiberConfig
 
-/// Restores topics from a backup.
+/// Restores topics from a backup, or from an archive that it converts into one.
 ///
 /// Each topic is created, receives its messages and consumers block by block, and is then opened to
 /// clients.
@@ -30,23 +31,26 @@ package struct RestoreOperation {
     /// How long a request is retried while the cluster is unreachable or busy, in seconds.
     private static let retrySeconds = 60.0
 
-    private var servers: Servers
-    private var changes: Changes
+    var servers: Servers
+    private(set) var changes: Changes
     private let observer: BackupObserver
-    private var progress = BackupProgress(topic: "")
+    var progress = BackupProgress(topic: "")
     /// The name of the topic being restored; `nil` while a topic is skipped.
-    private var target: String?
+    var target: String?
     /// The account that has received the topic.
     private var account = AccountName.global
     /// The last sequence that the topic already has from an earlier attempt.
-    private var restored: UInt64 = 0
+    private(set) var restored: UInt64 = 0
     /// The retention policy that the topic has in the backup.
     private var policy = TopicConfiguration.RetentionPolicy.limits
-    private var done: [ContentsBlock.Entry] = []
+
+    private(set) var done: [ContentsBlock.Entry] = []
     /// The topics that were skipped because they were already restored from this backup.
     package private(set) var alreadyRestored: [String] = []
-    /// One error message for each topic that the cluster refused to create.
-    package private(set) var refused: [String] = []
+    /// One error message for each topic that the cluster refused, or that the archive cannot supply.
+    package internal(set) var refused: [String] = []
+    /// Called every few seconds with the reason why the restore is waiting.
+    package var onWait: (String) -> Void = { _ in }
 
     /// Creates a restore to the first of the servers that answers.
     package init(servers: Servers, changes: Changes, observer: @escaping BackupObserver) {
@@ -66,18 +70,15 @@ package struct RestoreOperation {
             try await take(item, bytes)
         }
         guard !done.isEmpty || !alreadyRestored.isEmpty || !refused.isEmpty else {
-            let what =
-                (changes.selection.topic.map { "topic \($0)" } ?? "any topics")
-                + (changes.selection.account.map { " of account \($0)" } ?? "")
             throw ClientError.file(
                 path: source.path,
-                reason: "The backup does not contain \(what)."
+                reason: "The backup does not contain \(changes.selection)."
             )
         }
         return done
     }
 
-    private mutating func take(_ item: BackupItem, _ bytes: ArraySlice<UInt8>) async throws {
+    mutating func take(_ item: BackupItem, _ bytes: ArraySlice<UInt8>) async throws {
         progress.add(item)
         switch item {
         case .topic(let topic): try await begin(topic, bytes)
@@ -107,6 +108,7 @@ package struct RestoreOperation {
         progress = BackupProgress(topic: topic.configuration.qualifiedName.description)
         progress.add(.topic(topic))
         policy = topic.configuration.stream.retentionPolicy
+
         guard let name = target else { return }
         if changes.selection.keepsAccounts { servers.account = topic.configuration.account }
         if let existing = try await status(of: name),
@@ -172,7 +174,18 @@ package struct RestoreOperation {
         return found
     }
 
+    /// Sends a block, and waits without a limit for a leader that is uploading earlier ones.
     private func post(_ what: String, _ bytes: ArraySlice<UInt8>, _ topic: String) async throws {
+        while true {
+            do {
+                return try await send(what, bytes, topic)
+            } catch let lag as UploadsLag {
+                onWait(lag.text)
+            }
+        }
+    }
+
+    private func send(_ what: String, _ bytes: ArraySlice<UInt8>, _ topic: String) async throws {
         try await withRetries { client in
             let path = "/api/topics/\(topic.inURL)/\(what)"
             let answer = try await client.http()
@@ -180,6 +193,10 @@ package struct RestoreOperation {
             let body = try await answer.text()
             guard answer.status != 200 else { return }
             let text = NodeResponse.errorMessage(in: body)
+            if answer.status == 504, let lag = try await status(of: topic).flatMap(UploadsLag.init)
+            {
+                throw lag
+            }
             guard answer.status == 400 || answer.status == 404 else {
                 throw ClientError.unexpected(text ?? "HTTP \(answer.status)")
             }
@@ -193,7 +210,7 @@ package struct RestoreOperation {
     /// Retries `body` until a node answers.
     ///
     /// Every request of a restore is idempotent.
-    private func withRetries(_ body: (LineClient) async throws -> Void) async throws {
+    func withRetries(_ body: (LineClient) async throws -> Void) async throws {
         let start = ContinuousClock.now
         while true {
             do {
@@ -206,5 +223,19 @@ package struct RestoreOperation {
                 try await Task.sleep(for: .milliseconds(200))
             }
         }
+    }
+}
+
+/// The leader of a tiered topic takes no block until its uploads have caught up.
+private struct UploadsLag: Error {
+    let text: String
+
+    init?(_ topic: TopicReport) {
+        guard topic.restoring != nil, topic.leader != nil, let tiering = topic.tiering,
+            tiering.backlogMessages > 0
+        else { return nil }
+        text =
+            "Waiting until the cluster has uploaded \(Plural.of(Int(clamping: tiering.backlogMessages), "message")) of"
+            + " \(topic.qualifiedName) to its archive." + (tiering.error.map { " " + $0 } ?? "")
     }
 }

@@ -1,3 +1,4 @@
+import WiberBackup
 package import WiberClient
 
 extension ClientError {
@@ -7,6 +8,8 @@ extension ClientError {
             self.init(error)
         } else if let error = error as? ClientError {
             self = error
+        } else if let error = error as? ArchiveError {
+            self = .unavailable("\(error)")
         } else {
             return nil
         }

@@ -18,6 +18,8 @@ public struct TopicSalvage {
     public private(set) var totals = BackupTotals()
     /// The sequences that were lost to damage, in order.
     public private(set) var gaps: [ClosedRange<Sequence>] = []
+    /// The sequences whose messages had left this disk, and are only in the archive.
+    public let archived: Range<Sequence>
     /// Whether damage has moved the consumers back to their ack floors, or may have lost some.
     public let areConsumersDamaged: Bool
     let consumers: ConsumerState
@@ -33,16 +35,17 @@ public struct TopicSalvage {
     init?(_ log: GroupSalvage, _ configuration: TopicConfiguration) throws {
         var state = TopicState.offline(configuration)
         var replay = ConsumerSalvage()
-        var isEmpty = true
+        var logStart: Sequence?
         let end = try log.forEachChunk { chunk in
             state.adopt(chunk)
             replay.add(chunk)
-            isEmpty = false
+            logStart = logStart ?? chunk.header.baseSequence
         }
-        guard !isEmpty else { return nil }
+        guard let logStart else { return nil }
         self.log = log
         self.configuration = configuration
         contents = state.contents
+        archived = state.firstSequence..<max(state.firstSequence, min(logStart, state.archive.end))
         nextSequence = max(
             state.appliedNextSequence,
             end.nextSequence,
@@ -129,14 +132,14 @@ public struct TopicSalvage {
         }
     }
 
-    /// Counts the messages; a sequence that is neither deleted nor readable is in a gap.
+    /// Counts the messages; a sequence that is not deleted, archived or readable is in a gap.
     private func survey() throws -> (BackupTotals, [ClosedRange<Sequence>]) {
         var totals = BackupTotals()
         var gaps: [ClosedRange<Sequence>] = []
-        var expected = contents.firstKept(from: contents.firstSequence)
+        var expected = contents.firstKept(from: archived.upperBound)
         try forEachMessage { message in
             if expected < message.sequence { gaps.append(expected...message.sequence.previous) }
-            expected = contents.firstKept(from: message.sequence.next)
+            expected = contents.firstKept(from: max(message.sequence.next, archived.upperBound))
             totals.messages += 1
             totals.bytes += UInt64(message.length)
         }

@@ -1,0 +1,84 @@
+import Foundation
+import WiberAdminClient
+import WiberBackup
+import WiberBase
+
+/// The output of `wiber archive`.
+struct ArchiveListing {
+    let location: String
+    let isVerified: Bool
+    var topics: [(topic: ArchivedTopic, problems: [String])] = []
+    var unreadable: [ArchiveCatalog.Unreadable] = []
+
+    var problemCount: Int { topics.reduce(unreadable.count) { $0 + $1.problems.count } }
+
+    var text: String {
+        guard !topics.isEmpty || !unreadable.isEmpty else {
+            return "No topics found in \(location)."
+        }
+        var lines: [String] = []
+        let head = ["TOPIC", "MESSAGES", "SIZE", "SEQUENCES", "AGE", "NOT ARCHIVED", "ENCRYPTED"]
+        for cluster in Set(topics.map(\.topic.cluster)).sorted() {
+            let own = topics.map(\.topic).filter { $0.cluster == cluster }
+            let table = Table(
+                columns: [.text, .number, .number, .label, .number, .number, .label],
+                rows: [head] + own.sorted { $0.name < $1.name }.map(Self.row)
+            )
+            lines += ["Cluster \(cluster)"] + table.lines + [""]
+        }
+        var notes = topics.filter(\.topic.isReplaced).map { topic, _ in
+            "To restore the replaced topic \(topic.name), add /\(topic.folder) to the location."
+        }
+        notes += unreadable.map(\.description)
+        notes += topics.flatMap { topic, problems in problems.map { "\(topic.name): \($0)" } }
+        return (lines + notes.map(Terminal.safe) + [summary]).joined(separator: "\n")
+    }
+
+    private var summary: String {
+        guard problemCount == 0 else { return "Found \(Units.count(problemCount, "problem"))." }
+        let objects = topics.flatMap(\.topic.objects)
+        let size = Units.bytes(objects.reduce(0) { $0 + UInt64($1.size) })
+        return (isVerified ? "The archive is intact. Verified " : "Found ")
+            + "\(Units.count(topics.count, "topic")) (\(Units.count(objects.count, "object")), \(size))."
+    }
+
+    var fields: [String: Any] {
+        [
+            "topics": topics.map(Self.fields), "verified": isVerified, "problems": problemCount,
+            "unreadable": unreadable.map { ["folder": $0.folder, "error": $0.reason] },
+        ]
+    }
+
+    private static func row(_ topic: ArchivedTopic) -> [String] {
+        let (totals, sequences) = (topic.estimate, topic.sequences)
+        return [
+            topic.name.description + (topic.isReplaced ? " (replaced)" : ""),
+            Units.count(totals.messages), Units.bytes(totals.bytes),
+            sequences.isEmpty ? "-" : "\(sequences.lowerBound)-\(sequences.upperBound.previous)",
+            Units.age(seconds: topic.ageSeconds), Units.count(topic.unarchived.sequenceCount),
+            topic.encryption.rawValue,
+        ]
+    }
+
+    private static func fields(_ topic: ArchivedTopic, _ problems: [String]) -> [String: Any] {
+        let (totals, objects) = (topic.estimate, topic.objects)
+        return [
+            "cluster_id": topic.cluster, "folder": topic.folder, "topic": topic.name.description,
+            "replaced": topic.isReplaced, "messages": totals.messages, "bytes": totals.bytes,
+            "first_sequence": topic.sequences.lowerBound.rawValue,
+            "last_sequence": topic.sequences.upperBound.previous.rawValue,
+            "not_archived": topic.unarchived.sequenceCount, "age_seconds": topic.ageSeconds,
+            "consumers": topic.manifest.consumerCount, "objects": objects.count,
+            "stored_bytes": objects.reduce(0) { $0 + UInt64($1.size) },
+            "encrypted": topic.encryption.rawValue, "problems": problems,
+        ]
+    }
+}
+
+extension ArchivedTopic {
+    /// The time since the manifest was written.
+    var ageSeconds: UInt64 {
+        let now = UInt64(max(0, Date().timeIntervalSince1970))
+        return now - min(now, manifest.takenAt.rawValue / 1_000_000_000)
+    }
+}

@@ -1,0 +1,88 @@
+package import WiberBackup
+import WiberBase
+
+extension RestoreOperation {
+    /// The outcome of a restore from an archive.
+    package struct ArchiveOutcome {
+        /// The ID of the cluster that has written the topics.
+        package let cluster: String
+        /// The summary of each restored topic under its new name, and its origin.
+        package var topics: [(entry: ContentsBlock.Entry, origin: ArchivedTopic)] = []
+    }
+
+    /// Restores topics from an archive.
+    ///
+    /// A topic that cannot be read is added to ``refused``, and does not hold up the others.
+    ///
+    /// - Throws: ``ClientError`` or `ArchiveError`. Running the restore again resumes it.
+    package mutating func run(
+        _ scope: ArchiveScope,
+        requiresEncryption: Bool
+    ) async throws -> ArchiveOutcome {
+        var scope = scope
+        scope.topic = changes.selection.topic
+        let catalog = try await ArchiveCatalog(scope)
+        let cluster = try await describeTarget()
+        let choice = try ArchiveChoice(catalog, changes.selection, into: cluster)
+        refused += choice.unreadable.map(\.description)
+        var marked: Set<String> = []
+        for topic in choice.topics where try await choice.keep(topic) {
+            marked.insert(topic.folder)
+        }
+        var outcome = ArchiveOutcome(cluster: choice.cluster)
+        for topic in choice.topics {
+            let (doneCount, refusedCount) = (done.count, refused.count)
+            target = nil
+            do {
+                try await restore(topic, from: choice.access, requiresEncryption)
+            } catch let error as ArchiveError {
+                if case .failed = error { throw error }
+                refused.append("Cannot restore topic \(topic.name). \(error)")
+            } catch ClientError.refused(let text) {
+                refused.append(text)
+            }
+            outcome.topics += done[doneCount...].map { ($0, topic) }
+            // After a failure, the next attempt needs the folder, unless the topic still exists.
+            let isUnused =
+                target == nil && marked.contains(topic.folder)
+                && cluster.topics.contains(topic.name)
+            if refused.count == refusedCount || isUnused { try await choice.release(topic) }
+        }
+        return outcome
+    }
+
+    private mutating func restore(
+        _ topic: ArchivedTopic,
+        from access: StoreAccess,
+        _ requiresEncryption: Bool
+    ) async throws {
+        var conversion = try await ArchiveConversion(
+            topic,
+            in: access,
+            requiresEncryption: requiresEncryption
+        )
+        let (first, bytes) = conversion.begin()
+        try await take(first, bytes)
+        guard target != nil else { return }
+        progress.add(conversion.skip(through: Sequence(restored)))
+        do {
+            try await conversion.finish { try await take($0, $1) }
+        } catch let error as BackupError {
+            throw ArchiveError.damaged(object: topic.folder, reason: "\(error)")
+        }
+    }
+
+    private func describeTarget() async throws -> ArchiveChoice.Target {
+        var target = ArchiveChoice.Target(cluster: "", topics: [])
+        var own = self
+        own.servers.account = nil
+        try await own.withRetries { client in
+            let cluster = try ClusterReport(json: try await client.read("/api/cluster"))
+            let path = cluster.account == nil ? LineClient.topicsOfAllAccounts : "/api/topics"
+            let topics = try [TopicReport](json: try await client.read(path))
+                .filter { $0.restoring == nil && $0.lost == nil }
+            target = .init(cluster: cluster.clusterId, topics: Set(topics.map(\.qualifiedName)))
+        }
+        return target
+    }
+}

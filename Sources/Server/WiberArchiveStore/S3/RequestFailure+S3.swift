@@ -19,7 +19,10 @@ extension RequestFailure {
 
     private static func remedy(_ reply: HTTPReply, _ address: S3Address, isBusy: Bool) -> String {
         let region = reply.headers.first(name: "x-amz-bucket-region") ?? reply.xml["Region"]
-        if [301, 307, 400].contains(reply.status), let region, region != address.region,
+        let isMisplaced =
+            [301, 307].contains(reply.status)
+            || ["AuthorizationHeaderMalformed", "InvalidRegion"].contains(reply.errorCode)
+        if isMisplaced, let region, region != address.region,
             (try? ArchiveLocation.check(region: region)) != nil
         {
             return "The bucket is in the region \(region), not \(address.region). Set that region."
@@ -35,8 +38,7 @@ extension RequestFailure {
             "This machine's clock differs from the server's. Synchronize it."
         case "NoSuchBucket":
             "The bucket \(address.bucket) does not exist. Create it, or correct the URL."
-        case "PermanentRedirect", "TemporaryRedirect", "AuthorizationHeaderMalformed",
-            "InvalidRegion":
+        case _ where isMisplaced:
             "The bucket is not in the region \(address.region). Check the region and the endpoint."
         case "InvalidObjectState":
             "The object is in a storage class that cannot be read directly. Restore it, and change"

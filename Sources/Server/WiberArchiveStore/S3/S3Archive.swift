@@ -21,7 +21,7 @@ struct S3Archive: ArchiveStore {
         var names: [String] = []
         try attempt("list \(folder)/") { () throws(RequestFailure) in
             try forEachPage(
-                of: S3Request(method: .GET, query: query, root: "ListBucketResult"),
+                of: S3Request(method: .GET, query: query, element: "ListBucketResult"),
                 markers: ["continuation-token": "NextContinuationToken"]
             ) { page in
                 let keys =
@@ -83,7 +83,7 @@ struct S3Archive: ArchiveStore {
                 of: S3Request(
                     method: .GET,
                     query: query,
-                    root: "ListMultipartUploadsResult",
+                    element: "ListMultipartUploadsResult",
                     harmlessCode: "NotImplemented"
                 ),
                 markers: ["key-marker": "NextKeyMarker", "upload-id-marker": "NextUploadIdMarker"]
@@ -101,7 +101,7 @@ struct S3Archive: ArchiveStore {
     }
 
     private func upload(_ bytes: [UInt8], as key: String, parts: Int) throws(RequestFailure) {
-        let begin = S3Request(method: .POST, key: key, query: ["uploads": ""], root: "UploadId")
+        let begin = S3Request(method: .POST, key: key, query: ["uploads": ""], element: "UploadId")
         let id = try client.send(begin).xml["UploadId"] ?? ""
         // Some servers require that all parts but the last have the same size.
         let size = (bytes.count + parts - 1) / parts
@@ -124,7 +124,7 @@ struct S3Archive: ArchiveStore {
                     key: key,
                     query: ["uploadId": id],
                     body: ByteBuffer(string: document),
-                    root: "CompleteMultipartUploadResult"
+                    element: "ETag"
                 )
             )
         } catch {

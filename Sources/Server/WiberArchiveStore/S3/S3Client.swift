@@ -12,8 +12,8 @@ struct S3Request {
     var body: ByteBuffer?
     /// The bytes to read, of which there is at least one.
     var range: Range<Int>?
-    /// The root element that a successful reply has.
-    var root: String?
+    /// An element that every successful reply has; `nil` if the reply is not XML.
+    var element: String?
     /// An error code that means that there is nothing left to do.
     var harmlessCode: String?
 }
@@ -62,7 +62,7 @@ struct S3Client: Sendable {
         headers["range"] = request.range.map { "bytes=\($0.lowerBound)-\($0.upperBound - 1)" }
         if request.body != nil {
             headers["content-type"] =
-                request.root == nil ? "application/octet-stream" : "application/xml"
+                request.element == nil ? "application/octet-stream" : "application/xml"
         }
         let hash = (request.body ?? ByteBuffer()).withUnsafeReadableBytes { SignatureV4.hash($0) }
         let signature = SignatureV4(
@@ -112,9 +112,10 @@ struct S3Client: Sendable {
         // The range starts at or after the end of the object.
         if reply.status == 416, request.range != nil { return HTTPReply(status: reply.status) }
         // CompleteMultipartUpload sends the status 200 before it knows its result.
-        if reply.isSuccess, request.root.map({ !reply.xml.all($0).isEmpty }) ?? true {
-            return reply
+        let isComplete = request.element.map {
+            reply.xml.all("Error").isEmpty && !reply.xml.all($0).isEmpty
         }
+        if reply.isSuccess, isComplete ?? true { return reply }
         if reply.errorCode == request.harmlessCode { return reply }
         var failure = RequestFailure(reply, from: address)
         if failure.code == "ExpiredToken", credentials.expire() { failure.isTransient = true }

@@ -428,7 +428,8 @@ targets += folder(
         tests(
             "WiberNIOTests",
             [
-                "WiberAuth", "WiberBase", "WiberCredentials", "WiberDedup", "WiberLog", "WiberNIO",
+                "WiberAuth", "WiberBackup", "WiberBase", "WiberCredentials", "WiberDedup",
+                "WiberLog", "WiberNIO",
                 "WiberNode", "WiberPeerProtocol", "WiberShardContext", "WiberTopic", "NIOCore",
                 "NIOPosix",
             ]
@@ -438,6 +439,13 @@ targets += folder(
             [
                 "WiberAuth", "WiberBase", "WiberConfig", "WiberNode", "WiberPeerProtocol",
                 "WiberShardContext", "WiberSubject", "WiberTime",
+            ]
+        ),
+        tests(
+            "WiberArchiveStoreTests",
+            [
+                "WiberArchiveStore", "WiberBackup", "WiberBase", "WiberConfig", "NIOCore",
+                "NIOHTTP1", "NIOPosix",
             ]
         ),
         tests(

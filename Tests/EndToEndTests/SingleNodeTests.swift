@@ -34,6 +34,51 @@ extension EndToEnd {
             #expect(try client.history("notes", from: 1_000).messages.isEmpty)
         }
 
+        @Test
+        func `a node starts while S3 hangs, then uploads encrypted objects and shows no secret`()
+            throws
+        {
+            let cluster = try Cluster(
+                nodes: 1,
+                topics: "  - { name: notes, retention: { local_max_age: 1h } }\n"
+            )
+            let (node, s3) = (cluster.nodes[0], try S3Server(in: cluster.folder))
+            try cluster.configure(
+                """
+                archive:
+                  url: s3://\(s3.bucket)/old
+                  endpoint: \(s3.endpoint)
+                  credentials_file: \(s3.credentialsFile)
+                  key_file: archive.keys
+                  interval: 1s
+
+                """
+            )
+            let (keyFile, key) = (
+                cluster.folder.appending(path: "archive.keys"), String(repeating: "c4", count: 32)
+            )
+            try Data(key.dropLast().utf8).write(to: keyFile)
+            try node.start()
+            #expect(try node.process?.wait(within: .seconds(60)) == .code(1))
+            #expect(node.log.contains("archive.keys:1: Invalid archive key"))
+
+            try Data(key.utf8).write(to: keyFile)
+            s3.pause()
+            try node.startAndWait()
+            try node.client().store("notes", "confidential")
+            s3.resume()
+            let object = try obtain("an upload", within: .seconds(60)) {
+                try s3.objects().keys.first { $0.contains(".messages.") }
+            }
+            #expect(object.hasPrefix("old/") && object.hasSuffix(".enc"))
+            #expect(try s3.read(object).range(of: Data("confidential".utf8)) == nil)
+            let shown = try node.log + HTTP.get("/varz", port: node.httpPort).text
+            for name in ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"] {
+                #expect(!shown.contains(try #require(s3.environment[name])))
+            }
+            #expect(!shown.contains(key.dropLast()))
+        }
+
         @Test func `every command of the text protocol is answered`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let client = try cluster.nodes[0].client()

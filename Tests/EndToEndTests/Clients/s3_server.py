@@ -171,6 +171,7 @@ def main(file):
     with open(file + ".new", "w") as output:
         json.dump(facts, output)
     os.rename(file + ".new", file)
+    print("ready", flush=True)
     while os.getppid() == parent:
         time.sleep(1)
 

@@ -123,20 +123,6 @@ struct ConfigurationTests {
         #expect(memory.timesToLive == MemoryLimits().timesToLive)
     }
 
-    @Test func `the archive needs a directory, and topics opt in`() throws {
-        let nodes = "nodes: [{ id: a, host: 10.0.0.1, port: 4222 }]\n"
-        #expect(try !parse(nodes).node("a").hasArchive)
-        let cluster = try parse(
-            nodes + "archive: { directory: /mnt/a }\ntopics: [{ name: t, archive: true }]"
-        )
-        #expect(cluster.archiveDirectory == "/mnt/a")
-        #expect(try cluster.node("a").hasArchive)
-        #expect(cluster.topics.map(\.isArchived) == [true])
-        for text in ["{}", "{ directory: '' }", "{ folder: /mnt/a }", "/mnt/a"] {
-            #expect(throws: ConfigurationError.self) { try parse(nodes + "archive: \(text)") }
-        }
-    }
-
     @Test func `feature_level_max caps the level, and may exceed the supported levels`()
         throws
     {

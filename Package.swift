@@ -279,7 +279,7 @@ targets += folder(
             [
                 "WiberAuth", "WiberBase", "WiberBroker", "WiberClientProtocols", "WiberCluster",
                 "WiberConsumer", "WiberDelivery", "WiberJSON", "WiberJetStream",
-                "WiberJetStreamService", "WiberMeta", "WiberPeerProtocol", "WiberRaft",
+                "WiberJetStreamService", "WiberLog", "WiberMeta", "WiberPeerProtocol", "WiberRaft",
                 "WiberRepair", "WiberReplica", "WiberShardContext", "WiberStorage", "WiberSubject",
                 "WiberTime", "WiberTopic", "WiberTransport",
             ]

@@ -10,7 +10,7 @@ package final class DiskReads {
     private let archive: ArchiveCache
     unowned var delegate: (any StorageDelegate)?
 
-    /// Plans the same read from the archive, after the segment has left the disk.
+    /// Plans the same read from the archive, if the segment has left the disk or is corrupt.
     package var findInArchive: (ReadPlan) -> ReadPlan? = { _ in nil }
 
     /// The error text for a client whose read from the disk has failed.
@@ -118,7 +118,12 @@ package final class DiskReads {
     private func handle(_ error: LogError, of read: PendingRead) {
         guard !log.groups.isRemoved(read.group) else { return read.fail() }
         if retryInReplacedFile(read) { return }
-        if !log.groups.isCurrent(read.plan), let plan = findInArchive(read.plan) {
+        if let plan = findInArchive(read.plan) {
+            // The reader need not wait for a repair, for which no other replica may have the entry.
+            if log.groups.isCurrent(read.plan) {
+                let repair = PendingRead(kind: .forPeer, plan: read.plan) { _ in }
+                _ = delegate?.holdForRepair(repair, failedWith: error)
+            }
             var read = read
             read.plan = read.plan.readsSummary ? plan.forSummary : plan
             return read.handler(.reissued(token: run(read)))

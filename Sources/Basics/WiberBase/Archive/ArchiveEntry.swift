@@ -40,6 +40,9 @@ public struct ArchiveEntry: Equatable, Sendable {
         (ranges.first?.sequences.lowerBound ?? .zero)..<(ranges.last?.sequences.upperBound ?? .zero)
     }
 
+    /// The size of the control bytes if all gaps are short, in bytes.
+    public var approximateSize: Int { ranges.count * ArchivedRange.encodedSize + 2 * gaps.count }
+
     /// The control bytes of the entry.
     public var encoded: [UInt8] {
         var bytes: [UInt8] = []

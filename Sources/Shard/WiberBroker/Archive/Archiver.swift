@@ -75,10 +75,14 @@ package final class Archiver: TopicComponent {
     package func sweep(_ slot: GroupSlot) {
         let group = groups[slot]
         guard group.isLeader, let term = group.raft?.currentTerm else { return reset(slot) }
-        guard
-            group.configuration.isTiered || groups.withTopic(slot, { $0.archive.lastIndex }) > .zero
-        else { return reset(slot) }
-        if topics[slot]?.term != term { topics[slot] = ArchiveProgress(term: term) }
+        // The progress outlives a change of the settings, or two steps could overlap.
+        if topics[slot]?.term != term {
+            guard
+                group.configuration.isTiered
+                    || groups.withTopic(slot, { $0.archive.lastIndex }) > .zero
+            else { return reset(slot) }
+            topics[slot] = ArchiveProgress(term: term)
+        }
         advance(slot)
     }
 
@@ -217,7 +221,7 @@ package final class Archiver: TopicComponent {
             case .chunk(let chunk) where topic.export?.add([chunk]) == true:
                 shard.work.charge(steps: 1)
             case .plan(let plan):
-                return diskReads.read(plan) { [unowned self] chunks in
+                return diskReads.read(plan, .trimmable) { [unowned self] chunks in
                     let isDeleted = isCurrent(topic, slot) && groups[slot].topic.isRemoved(sequence)
                     guard topic.export?.add(chunks ?? []) == true || isDeleted else {
                         return finish(
@@ -343,8 +347,9 @@ package final class Archiver: TopicComponent {
         let (group, contents) = (groups[slot], groups[slot].topic.contents)
         var entry = ArchiveEntry(previous: .zero, asOf: group.applied)
         for range in ranges {
-            let size = entry.ranges.count * ArchivedRange.encodedSize + 2 * entry.gaps.count
-            guard size < min(Self.entryBytes, log.groups.segmentSize / 8) else { break }
+            guard entry.approximateSize < min(Self.entryBytes, log.groups.segmentSize / 8) else {
+                break
+            }
             entry.ranges.append(range)
             entry.gaps += contents.removedRuns(in: range.sequences)
         }
@@ -373,9 +378,10 @@ package final class Archiver: TopicComponent {
     ) -> Bool {
         let (table, end) = groups.withTopic(slot) { ($0.archive, $0.archiveEnd) }
         guard let position = table.firstPosition(needing: surplus.lastIndex),
-            let oldest = log.groups.closedSegment(groups[slot].id, holding: table.keptFrom),
+            let oldest = log.groups.closedSegment(groups[slot].id, holding: table.keptFrom)
+                ?? log.groups.closedSegment(groups[slot].id, after: table.keptFrom),
             oldest.nextSequence <= end,
-            surplus.size >= Self.gainFactor * table.count * ArchivedRange.encodedSize
+            surplus.size >= Self.gainFactor * table.recordBytes
         else { return false }
         return record(table[position...], topic, slot)
     }

@@ -297,7 +297,11 @@ final class Restorer: TopicComponent {
             guard let task = states[slot].importTask, task.read == token else { return }
             guard let chunks else {
                 states[slot].importTask = nil
-                return commands.answer(task.origin, .refused, text: DiskReads.failureText)
+                return commands.answer(
+                    task.origin,
+                    .refused,
+                    text: diskReads.archiveFailure ?? DiskReads.failureText
+                )
             }
             states[slot].importTask?.read = nil
             states[slot].importTask?.sources = chunks[...]

@@ -134,9 +134,11 @@ final class ChunkCache: Job {
 
     private func wait(_ job: Job, for plan: ReadPlan, _ sequence: Sequence, of group: GroupID) {
         guard waiting.insert(ObjectIdentifier(job)).inserted else { return }
-        let nearby = reads.first { $0.mayCover(sequence, of: group) }
+        // A reader of the disk must not wait for the archive.
+        let isArchived = plan.archived != nil
+        let nearby = reads.first { $0.isArchived == isArchived && $0.mayCover(sequence, of: group) }
         guard let read = nearby ?? start(plan, sequence, of: group) else {
-            guard plan.archived != nil else { return blocked.append(job) }
+            guard isArchived else { return blocked.append(job) }
             waiting.remove(ObjectIdentifier(job))
             return scheduler.wake(job, by: shard.now + .milliseconds(50))
         }

@@ -1,6 +1,7 @@
 package import WiberBase
 import WiberClientProtocols
 import WiberCluster
+import WiberLog
 import WiberPeerProtocol
 import WiberReplica
 package import WiberShardContext
@@ -316,7 +317,10 @@ package final class TopicSubscriptions: TopicComponent {
         switch event {
         case .done(let chunks, _): continueDelivery(connection, id, chunks)
         case .failed:
-            guard index != nil else { return resumeAfterRead(connection) }
+            guard let index else { return resumeAfterRead(connection) }
+            guard diskReads.archiveFailure == nil else {
+                return awaitArchive(index, of: connection)
+            }
             shard.emit(.close(connection, reason: "cannot read a message from disk"))
         case .trimmed:
             // Delivery continues at the topic's new first message.
@@ -328,6 +332,22 @@ package final class TopicSubscriptions: TopicComponent {
         case .waitingForRepair: resumeAfterRead(connection)
         case .reissued(let token):
             if let index { sessions[connection]?.subscriptions[index].readToken = token }
+        }
+    }
+
+    /// Repeats a read from the archive at the next sweep, because a failure can be immediate.
+    private func awaitArchive(_ index: Int, of connection: ConnectionID) {
+        sessions[connection]?.subscriptions[index].readToken = nil
+        moveToBack(index, of: connection)
+        for subscription in sessions[connection]?.subscriptions ?? [] {
+            guard let slot = groups.slotOfGroup[subscription.group] else { continue }
+            if case .plan(let plan) = groups.locate(of: subscription.next, slot),
+                plan.archived == nil
+            {
+                deliver(slot, to: connection)  // It needs only the disk.
+            } else {
+                groups.retryLater(slot)
+            }
         }
     }
 

@@ -48,7 +48,7 @@ extension GroupTable {
         return .plan(plan(table, position, from: .sequence(sequence), byteBudget: byteBudget, slot))
     }
 
-    /// Plans a read of messages again, after their segment has been deleted.
+    /// Plans a read of messages again, because their segment is deleted or corrupt.
     func findInArchive(_ plan: ReadPlan) -> ReadPlan? {
         guard let slot = slotOfGroup[plan.group] else { return nil }
         let (start, budget) = plan.wanted

@@ -7,7 +7,7 @@ import WiberTopic
 extension ReplicaLifecycle {
     /// Replays the committed archive entries from `first` on, without reading the others.
     ///
-    /// The segments know their last such entry, and each entry names the one before it.
+    /// The log knows its last such entry, and each entry names the one before it.
     ///
     /// - Returns: `false` if an entry cannot be read.
     func recoverArchive(_ slot: GroupSlot, from first: LogIndex) -> Bool {

@@ -35,9 +35,15 @@ extension GroupLogs {
         return surplus
     }
 
-    /// Returns the index of the last archive entry in a group's segments, if they have one.
+    /// Returns the index of a group's last committed archive entry, if its log has one.
     public func lastArchiveEntry(_ group: GroupID) -> LogIndex? {
         guard let slot = slots[group] else { return nil }
+        // Recovery cuts the segments where the write-ahead log starts, also before committed entries.
+        let (entries, commit) = (groups[slot].entries, groups[slot].commit)
+        for position in (0..<entries.count).reversed() {
+            let header = entries[position].chunk.header
+            if header.kind == .archive, header.index <= commit { return header.index }
+        }
         if let active = groups[slot].active, active.lastArchive > 0 {
             return LogIndex(active.header.baseIndex.rawValue &+ UInt64(active.lastArchive) &- 1)
         }

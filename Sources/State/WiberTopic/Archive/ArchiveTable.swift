@@ -11,6 +11,8 @@ public struct ArchiveTable: Sendable {
         let entry: LogIndex
         /// The first entry that may have a deletion in the range which `entry` does not repeat.
         let keptFrom: LogIndex
+        /// The range's share of that entry, in bytes.
+        let recordBytes: Int
     }
 
     /// Sums over the ranges, including any deleted messages that their objects still have.
@@ -36,6 +38,8 @@ public struct ArchiveTable: Sendable {
     public private(set) var lastDeletion = LogIndex.zero
     /// The first entry that a replica needs to rebuild this table and the deletions in it.
     public private(set) var keptFrom = LogIndex(.max)
+    /// The approximate size of the entries that would repeat all ranges and their gaps, in bytes.
+    public private(set) var recordBytes = 0
     /// The sums over all ranges.
     public private(set) var totals = Totals()
 
@@ -88,7 +92,10 @@ public struct ArchiveTable: Sendable {
         let sequences = entry.sequences
         let start = position(from: sequences.lowerBound)
         let end = rows.partitionPoint { $0.range.sequences.lowerBound < sequences.upperBound }
-        let added = entry.ranges.map { Row(range: $0, entry: index, keptFrom: entry.asOf.next) }
+        let share = entry.approximateSize / Swift.max(1, entry.ranges.count)
+        let added = entry.ranges.map {
+            Row(range: $0, entry: index, keptFrom: entry.asOf.next, recordBytes: share)
+        }
         rows.replaceSubrange(start..<end, with: added)
         summarize()
     }
@@ -118,6 +125,7 @@ public struct ArchiveTable: Sendable {
             next = row.range.sequences.upperBound
         }
         (self.totals, self.keptFrom, self.hasHoles) = (totals, keptFrom, hasHoles)
+        recordBytes = rows.reduce(0) { $0 + $1.recordBytes }
     }
 }
 

@@ -62,13 +62,12 @@ struct ConsumerStorageTests {
     }
 
     @Test(arguments: [false, true])
-    func `idle consumers do not keep retention from deleting segments`(isArchived: Bool) throws {
+    func `idle consumers do not keep retention from deleting segments`(isTiered: Bool) throws {
         let fixture = StoredConsumers { options in
             options.topics[0].retention.maxMessages = 50
-            options.topics[0].isArchived = isArchived
-            options.hasArchive = isArchived
-            options.limits.archiveWait = .milliseconds(200)
-            options.limits.archivePause = .milliseconds(100)
+            guard isTiered else { return }
+            options.topics[0].localRetention.maxBytes = 0
+            options.archive = .small
         }
         let harness = fixture.harness
         trim(harness, segments: 8)
@@ -78,7 +77,6 @@ struct ConsumerStorageTests {
         fixture.expectKept(open: [])
         let first = try #require(harness.firstSequence("news", 0))
         #expect(fixture.pullSequences(1) == [first])
-        if isArchived { #expect(try harness.archive.sequences(below: first) == Array(1..<first)) }
     }
 
     @Test func `compression, compaction and erasure keep the state entries`() throws {

@@ -34,8 +34,8 @@ final class NodeHarness {
         var diskQuota: UInt64?
         var memory = MemoryLimits()
         var cleanup = CleanupSettings()
-        /// Whether the nodes have an archive.
-        var hasArchive = false
+        /// How the nodes use the archive, or `nil` if they have none.
+        var archive: ArchiveSettings?
         var leaves: LeafSettings?
         var jetStream = JetStreamSettings()
         /// The release that the initial nodes start with.
@@ -62,8 +62,8 @@ final class NodeHarness {
 
     var options: Options
     let archive = SimArchive()
-    /// Whether archive jobs are blocked.
-    var isArchiveHung = false
+    /// Decides whether a node's archive job hangs, and is asked again until it does not.
+    var holdsArchiveJob: (_ nodeIndex: Int, ArchiveJob) -> Bool = { _, _ in false }
     var random: RandomSource
     private(set) var now = Instant(nanoseconds: 1_000_000_000)
     private(set) var machines: [Machine] = []
@@ -233,7 +233,7 @@ final class NodeHarness {
         configuration.diskQuota = options.diskQuota
         configuration.memory = options.memory
         configuration.cleanup = options.cleanup
-        configuration.hasArchive = options.hasArchive
+        configuration.archive = options.archive
         (configuration.leaves, configuration.jetStream) = (options.leaves, options.jetStream)
         configuration.formats.levels = machines[nodeIndex].release.levels
         configuration.formats.releaseLevels = machines[nodeIndex].release.levels

@@ -142,15 +142,13 @@ struct LargeStorageTests {
         #expect(harness.run { largeBlocks() == 3 })
     }
 
-    @Test func `an expired message is read from the archive`() throws {
+    @Test func `a large message is read from the archive`() throws {
         var topic = TopicConfiguration(name: "news", replicas: 1)
-        (topic.retention.maxMessages, topic.isArchived) = (1, true)
-        let harness = NodeHarness.large(nodes: 1) {
-            ($0.topics, $0.hasArchive, $0.limits.archiveWait) = ([topic], true, .milliseconds(200))
-        }
+        topic.localRetention.maxBytes = 0
+        let harness = NodeHarness.large(nodes: 1) { ($0.topics, $0.archive) = ([topic], .small) }
         harness.store(payload, at: 0, subject: "news")
-        #expect(harness.publish(node: 0, "news", "next") == 2)
-        #expect(harness.run { harness.firstSequence("news", 0) == 2 })
+        harness.fill("news")
+        #expect(harness.eventually { harness.messages("news", 0).first?.sequence != 1 })
         #expect(harness.message(.at(Sequence(1)), at: 0).utf8.count > payload.bytes.count / 3 * 4)
     }
 

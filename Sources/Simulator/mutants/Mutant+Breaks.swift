@@ -71,9 +71,11 @@ extension Mutant {
         case .relocationEndIgnored, .relocationGapsIgnored, .relocatedNotErased:
             "invariant: Relocation"
         case .rewriteErasesLive: "only deleted messages are erased"
-        case .uploadFailureIgnored, .archiveEntriesTrimmed, .archiveGapsIgnored,
-            .newerObjectsCollected, .archivedNotErased:
-            "the archive has exactly the messages that have left the disks"
+        case .uploadFailureIgnored: "the log records only verified objects"
+        case .archiveEntriesTrimmed, .archiveGapsIgnored:
+            "every replica knows the archived messages and their deletions"
+        case .newerObjectsCollected: "a deposed leader deletes no object of a newer one"
+        case .archivedNotErased: "an object has no message that was deleted before its upload"
         case .eraseForgottenAtStart: "no file contains an erased message"
         case .checkpointEndsAtOnce, .stateTrimmed, .replayFromLastSegment:
             "invariant: Consumer state"

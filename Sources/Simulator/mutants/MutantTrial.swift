@@ -97,14 +97,16 @@ extension Mutant {
             .matchKeptAcrossRestart:
             .nodes(.damage)
         case .staleForwardTaken, .tailNotFollowed, .timeNotAfterLast, .leaderNotSticky,
-            .commitBeyondVerified, .readWithoutQuorum, .readBeforeNoOp, .upToDateSkipped:
+            .commitBeyondVerified, .readWithoutQuorum, .readBeforeNoOp, .upToDateSkipped,
+            .newerObjectsCollected:
             .nodes(.leaders)
         case .requestsNumberedAnew, .forwardSentTwice:
             .nodes(.restarts)
         case .removalsForgotten, .removalsNotUndone, .removedCounts, .rewriteNotSynced,
             .rewriteErasesLive, .eraseForgottenAtStart, .deadlinesForgotten,
             .relocationEndIgnored, .relocationGapsIgnored, .relocatedNotErased,
-            .floorIgnored, .quotaIgnored:
+            .floorIgnored, .quotaIgnored, .archiveEntriesTrimmed, .archiveGapsIgnored,
+            .archivedNotErased:
             .nodes(.removals)
         case .idsTrimmed, .snapshotNotSynced, .snapshotTakenAnyway, .appliedPastSnapshot:
             .nodes(.absences)

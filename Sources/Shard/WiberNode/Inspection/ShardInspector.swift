@@ -14,7 +14,7 @@ package import WiberReplica
 package import WiberShardContext
 import WiberStorage
 package import WiberTime
-import WiberTopic
+package import WiberTopic
 import WiberTransport
 
 /// A read-only view of a shard, for the simulator's checkers and for tests.
@@ -250,13 +250,24 @@ package final class ShardInspector {
 
     /// The encoded body of a message, as a reader would find it; `nil` if it would find none.
     ///
+    /// `archived` returns the chunks of an object in the archive.
+    ///
     /// - Throws: `LogError` if its entry cannot be read.
-    package func body(_ topic: String, _ sequence: Sequence) throws(LogError) -> [UInt8]? {
+    package func body(
+        _ topic: String,
+        _ sequence: Sequence,
+        archived: (ArchivePlace) -> [Chunk]
+    ) throws(LogError) -> [UInt8]? {
         guard let slot = replicas.groups.slotOfName[TopicName(qualified: topic)] else { return nil }
         let chunk: Chunk? =
             switch replicas.groups.locate(of: sequence, slot, byteBudget: 1) {
             case .chunk(let chunk): chunk
-            case .plan(let plan): try storage.log.readBlocking(plan).first
+            case .plan(let plan):
+                if let place = plan.archived {
+                    archived(place).first { $0.header.nextSequence > sequence }
+                } else {
+                    try storage.log.readBlocking(plan).first
+                }
             case .gap, .end: nil
             }
         var body: [UInt8] = []
@@ -265,6 +276,33 @@ package final class ShardInspector {
             return false
         }
         return body.isEmpty ? nil : body
+    }
+
+    /// The messages and archived ranges in a replica's applied log.
+    package func contents(_ slot: GroupSlot) -> TopicContents {
+        replicas.groups.withTopic(slot) { $0.contents }
+    }
+
+    /// Whether a reader would find a place from which to read a message.
+    package func canLocate(_ sequence: Sequence, _ slot: GroupSlot) -> Bool {
+        switch replicas.groups.locate(of: sequence, slot, byteBudget: 1) {
+        case .chunk, .plan: true
+        case .gap, .end: false
+        }
+    }
+
+    /// The size of the synced segments beyond a tiered topic's local limit, in bytes.
+    ///
+    /// It is zero if message IDs or consumers may keep them.
+    package func surplusBytes(_ slot: GroupSlot) -> Int {
+        let (group, logs) = (replicas.groups[slot], storage.log.groups)
+        guard let limit = group.configuration.localRetention.maxBytes, group.topic.idCount == 0,
+            !group.topic.committed.hasState
+        else { return 0 }
+        let surplus = logs.surplus(group.id, maxBytes: Int(limit), before: .zero)
+        let end = min(logs.syncedIndex(group.id), surplus?.lastIndex.next ?? .zero)
+        return logs.closedSegments(group.id, from: .zero, to: Sequence(.max))
+            .prefix { $0.indices.upperBound < end }.reduce(0) { $0 + $1.size }
     }
 
     /// A topic's retention hold, as far as this node has applied the meta log.

@@ -45,8 +45,11 @@ extension SafetyChecker {
                         + " \(isDeleted ? "deleted" : "present")"
                 )
                 guard !isDeleted, !machine.isDamaged else { continue }
+                let body = try? inspector.body("keys", Sequence(sequence)) {
+                    world.archive.chunks(of: $0.range, in: $0.folder)
+                }
                 require(
-                    (try? inspector.body("keys", Sequence(sequence))) == keys.bodies[sequence],
+                    body == keys.bodies[sequence],
                     "relocation",
                     "\(machine.name) cannot read message \(sequence) of topic keys"
                 )

@@ -48,6 +48,7 @@ final class SafetyChecker {
     var eventLog: [EventTimeModel.Row] = []
     let consumers = ConsumerChecker()
     let copies = CopyChecker()
+    let archive = ArchiveChecker()
     let features = FeatureChecker()
     let isolation = IsolationChecker()
 
@@ -295,6 +296,7 @@ final class SafetyChecker {
             UInt64(chunk.header.checksum),
             world.now
         )
+        archive.committed(chunk, world)
         defer { checkRetention(chunk, view, world) }
         if case .configuration(let configuration) = EntryKind(chunk) {
             if !configuration.isJoint { world.statistics.membershipChanges += 1 }

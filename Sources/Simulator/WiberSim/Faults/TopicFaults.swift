@@ -38,7 +38,8 @@ struct TopicFaults {
         guard random.chance(perMille: 500) else {
             return world.handle(machineIndex, .admin(token, .deleteTopic(name: name)))
         }
-        let topic = TopicConfiguration(name: name, replicas: min(3, world.machines.count))
+        var topic = TopicConfiguration(name: name, replicas: min(3, world.machines.count))
+        topic.localRetention = world.settings.localRetention
         world.handle(machineIndex, .admin(token, .createTopic(topic)))
     }
 
@@ -65,7 +66,8 @@ struct TopicFaults {
             )
         }
         if random.chance(perMille: 600) {
-            let sequence = keys.last - random.draw(0...min(keys.last - 1, 30))
+            let reach = world.settings.tiersKeys && fault.number.isMultiple(of: 2) ? keys.last : 30
+            let sequence = keys.last - random.draw(0...min(keys.last - 1, reach))
             world.history.topics["keys"]?.deletionRequests.insert(sequence)
             let one = Sequence(sequence)
             world.promises[token] = .deleted("keys", [sequence..<sequence + 1])
@@ -101,13 +103,18 @@ struct TopicFaults {
         )
     }
 
-    /// Chooses a new default TTL or a higher retention hold.
+    /// Chooses a new default TTL or a higher retention hold, or turns tiering on or off.
     private func changes(_ random: inout RandomSource) -> TopicChanges {
         var changes = TopicChanges()
         if world.settings.keysHold != nil, random.chance(perMille: 500) {
             let hold = (world.history.topics["keys"]?.last ?? 0) + random.draw(0...40)
             world.history.raiseHold("keys", to: hold)
             changes.keepFrom = .some(world.history.topics["keys"]?.hold)
+        } else if world.settings.tiersKeys {
+            let limits = random.chance(perMille: 700) ? world.settings.localRetention : .init()
+            (changes.localMaxAge, changes.localMaxBytes) = (
+                .some(limits.maxAge), .some(limits.maxBytes)
+            )
         } else {
             let timesToLive = [nil, 1_000_000_000, 2_000_000_000, 6_000_000_000] as [UInt64?]
             changes.timeToLiveDefault = .some(random.pick(timesToLive) ?? nil)

@@ -85,6 +85,7 @@ package enum Simulation {
         tenants?.finish(world)
         world.checker.copies.finish(world)
         world.checker.features.timers.finish(world)
+        world.checker.archive.finish(world)
         world.run(until: length)
         for core in world.machines.compactMap(\.core) { world.trace.noteFinalState(of: core) }
         world.statistics.validatedSteps = world.references.steps

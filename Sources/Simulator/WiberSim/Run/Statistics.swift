@@ -18,6 +18,9 @@ package struct Statistics: Sendable {
     package var snapshots = 0
     /// The number of committed entries with relocated messages.
     package var relocations = 0
+    /// The numbers of objects that the log has recorded, and of requests that read from them.
+    package var archivedObjects = 0
+    package var archiveReads = 0
     /// The number of completed membership changes.
     package var membershipChanges = 0
     /// The number of conditions that stored publishes had to meet.

@@ -10,6 +10,7 @@ extension World {
         for machineIndex in machines.indices { start(machineIndex) }
         FaultInjector(world: self).schedule(plan)
         watchLeaders()
+        checker.archive.watch(self)
         for number in 0..<settings.workload.clients {
             let client = SimClient(name: "c\(number + 1)", seed: random.next())
             client.speaksNATS = settings.scenario.hasNATS && number % 2 == 1

@@ -100,9 +100,9 @@ package struct Settings {
     var keysQuota: UInt64?
     /// Whether the configured topics compress their segments.
     var compresses = false
-    /// Whether `short` is archived.
+    /// Whether the nodes have an archive, and most topics are tiered.
     ///
-    /// `archiveTime` is the duration of an archive job, in nanoseconds.
+    /// `archiveTime` is the duration of a request to it, in nanoseconds.
     var archives = false
     var archiveTime: ClosedRange<UInt64> = 100_000...20_000_000
     /// Whether the reference implementation validates every Raft step, which slows the run down.
@@ -163,7 +163,7 @@ package struct Settings {
             (limits.wholeFrameBytes, limits.partBytes) = (512, 256)
             limits.partWindowBytes = 16 << 10
         }
-        archives = seed % 3 == 1
+        if seed % 3 == 1 { drawForArchive() }
         forcesBootstrap = scenario == .wipes ? !seed.isMultiple(of: 3) : seed % 11 == 3
         usesReference = seed.isMultiple(of: 8)
         if scenario == .metadata || seed % 3 == 2 {
@@ -182,7 +182,7 @@ package struct Settings {
         // In these seeds, only 8 to 64 message IDs fit into memory, and the others are in files.
         if seed % 19 < 8 { memory.ids = 2_048 << Int(seed % 19 / 2) }
 
-        if seed.isMultiple(of: 5) { archiveTime = 1_000_000...800_000_000 }
+        if seed.isMultiple(of: 5) { archiveTime = 1_000_000...300_000_000 }
         if compresses { limits.compactionPause = min(limits.compactionPause, .milliseconds(200)) }
     }
 
@@ -280,7 +280,7 @@ package struct Settings {
         configuration.formats.levels = machine.levels
         configuration.formats.releaseLevels = machine.levels
         configuration.clock.driftMax = clock.driftMax
-        configuration.archive = archives ? ArchiveSettings() : nil
+        configuration.archive = archives ? archiveSettings(of: machine) : nil
         configuration.cleanup = cleanup
         configuration.memory = memory
         configuration.diskQuota = machine.diskQuota
@@ -304,7 +304,7 @@ package struct Settings {
 
     /// The configured topics.
     ///
-    /// `news` is not among them, because its first publish creates it.
+    /// `news` is among them only if it is tiered. Otherwise its first publish creates it.
     private var topicConfigurations: [TopicConfiguration] {
         let replicas = nodes == 1 ? 1 : 3
         var ids = TopicConfiguration(name: "ids", replicas: replicas)
@@ -327,21 +327,28 @@ package struct Settings {
             same.compression = .zstd
             short.compression = .zstd
         }
+        // Message IDs keep all segments of `ids` on the disks.
+        (ids.localRetention, short.localRetention) = (localRetention, localRetention)
+        var news = TopicConfiguration(name: "news", replicas: replicas)
+        news.localRetention = localRetention
+        let common = [ids, same, short] + (archives ? [news] : [])
         if scenario == .features {
-            return [ids, same, short] + FeatureChecker.topics(self, replicas: replicas)
+            return common + FeatureChecker.topics(self, replicas: replicas)
         }
-        if scenario == .accounts { return [ids, same, short] + Team.topics(replicas: replicas) }
-        guard scenario.hasKeys else { return [ids, same, short] }
+        if scenario == .accounts { return common + Team.topics(replicas: replicas) }
+        guard scenario.hasKeys else { return common }
         var keys = TopicConfiguration(name: "keys", replicas: replicas)
         keys.retention.maxPerSubject = keysMax
-        keys.allowsTimeToLive = true
+        keys.allowsTimeToLive = !tiersKeys
+        if tiersKeys { keys.localRetention = localRetention }
         keys.timeToLiveDefault = keysTimeToLive
         keys.keepFrom = keysHold
         keys.stream.retentionPolicy = keysPolicy
         keys.allowsRollup = scenario == .operations
         keys.quota.messages = keysQuota
         keys.compression = compresses ? .zstd : .none
-        return [ids, same, short, keys]
-            + (scenario == .copies ? CopyChecker.topics(replicas: replicas) : [])
+        var copies = scenario == .copies ? CopyChecker.topics(replicas: replicas) : []
+        for index in copies.indices { copies[index].localRetention = localRetention }
+        return common + [keys] + copies
     }
 }

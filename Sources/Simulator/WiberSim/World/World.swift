@@ -24,8 +24,7 @@ package final class World {
     let sharing: SharingPlan?
     var references = ReferenceNodes()
     let archive = SimArchive()
-    /// A separate random source, so that archiving does not change the other random choices.
-    var archiveRandom: RandomSource
+    var archiveFaults: ArchiveFaults
     let history: ClientHistory
     var trace: TraceRecorder
     var statistics = Statistics()
@@ -54,7 +53,7 @@ package final class World {
         self.settings = settings
         sharing = settings.scenario == .accounts ? SharingPlan() : nil
         self.trace = trace
-        archiveRandom = RandomSource(seed: settings.seed &* 31 &+ 5)
+        archiveFaults = ArchiveFaults(random: RandomSource(seed: settings.seed &* 31 &+ 5))
         random = RandomSource(seed: settings.seed &* 0x9e37_79b9 &+ 17)
         for machineIndex in 0..<settings.nodes + settings.spares {
             let machine = Machine(index: machineIndex, seed: random.next())

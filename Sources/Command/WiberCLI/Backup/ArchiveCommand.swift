@@ -1,5 +1,4 @@
 import ArgumentParser
-import Foundation
 import WiberAdminClient
 import WiberBackup
 import WiberBase
@@ -60,10 +59,8 @@ struct ArchiveCommand: AsyncParsableCommand {
         case .backup:
             throw ClientError.file(
                 path: location,
-                reason: FileManager.default.fileExists(atPath: location)
-                    || SavedData.isBucket(location)
-                    ? "This is not an archive. To check a backup, use `wiber backup --verify`."
-                    : "No such directory."
+                reason:
+                    "This is not an archive. Check the path, or use `wiber backup --verify` for a backup."
             )
         case .archive(var scope):
             (scope.cluster, scope.topic) = (scope.cluster ?? cluster, topic?.text)

@@ -1,4 +1,3 @@
-import Foundation
 import WiberAdminClient
 import WiberBackup
 import WiberBase
@@ -72,13 +71,5 @@ struct ArchiveListing {
             "stored_bytes": objects.reduce(0) { $0 + UInt64($1.size) },
             "encrypted": topic.encryption.rawValue, "problems": problems,
         ]
-    }
-}
-
-extension ArchivedTopic {
-    /// The time since the manifest was written.
-    var ageSeconds: UInt64 {
-        let now = UInt64(max(0, Date().timeIntervalSince1970))
-        return now - min(now, manifest.takenAt.rawValue / 1_000_000_000)
     }
 }

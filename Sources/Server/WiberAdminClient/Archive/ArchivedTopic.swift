@@ -1,3 +1,4 @@
+import Foundation
 package import WiberBackup
 package import WiberBase
 
@@ -56,6 +57,12 @@ package struct ArchivedTopic: Sendable {
             totals.messages += messages
             totals.bytes += UInt64(object.bodyBytes) * messages / UInt64(object.messages)
         }
+    }
+
+    /// The time since the manifest was written.
+    package var ageSeconds: UInt64 {
+        let now = UInt64(max(0, Date().timeIntervalSince1970))
+        return now - min(now, manifest.takenAt.rawValue / 1_000_000_000)
     }
 
     package var encryption: Encryption {

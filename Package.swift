@@ -592,7 +592,8 @@ targets += folder(
             "WiberCLITests",
             [
                 "WiberAdminClient", "WiberBase", "WiberCLI", "WiberClientProtocols", "WiberConfig",
-                "WiberJSON", "WiberNode", "WiberShardContext", "ArgumentParser",
+                "WiberJSON", "WiberNode", "WiberPeerProtocol", "WiberShardContext",
+                "ArgumentParser",
             ]
         ),
     ]

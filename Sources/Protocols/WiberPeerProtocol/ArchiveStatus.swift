@@ -22,7 +22,7 @@ public struct ArchiveStatus: Sendable, Equatable {
     public var bytes: UInt64
     /// The first sequence that is not in the archive.
     public var end: Sequence
-    /// The size of the replica's segments, in bytes.
+    /// The size of the replica's log on disk, in bytes.
     public var localBytes: UInt64 = 0
     /// The number of messages that are not in the archive yet.
     public var backlogMessages: UInt64 = 0

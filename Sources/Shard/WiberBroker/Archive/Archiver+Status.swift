@@ -29,9 +29,7 @@ extension Archiver {
         else { return nil }
         let (totals, end) = groups.withTopic(slot) { ($0.archive.totals, $0.archiveEnd) }
         var status = ArchiveStatus(objects: totals.objects, bytes: totals.size, end: end)
-        let flushed = log.groups.firstIndexInMemory(group.id).previous
-        let unflushed = log.groups.estimatedBytes(group.id, after: flushed, through: group.applied)
-        status.localBytes = UInt64(log.groups.segmentBytes(group.id) + unflushed)
+        status.localBytes = UInt64(log.groups.storedBytes(group.id))
         if group.configuration.isTiered {
             let backlog = groups.withTopic(slot) { ArchiveBacklog($0) }
             (status.backlogMessages, status.backlogBytes) = (backlog.messages, backlog.bytes)

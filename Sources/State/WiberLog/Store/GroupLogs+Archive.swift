@@ -17,6 +17,11 @@ extension GroupLogs {
         return groups[slot].closed.reduce(groups[slot].active?.end ?? 0) { $0 + $1.size }
     }
 
+    /// Returns the size of a group's segments, and of its entries that are only in the WAL, in bytes.
+    public func storedBytes(_ group: GroupID) -> Int {
+        segmentBytes(group) + (slots[group].map { groups[$0].unflushedBytes } ?? 0)
+    }
+
     /// Returns the segments that end before `time`, or without which the rest fits `maxBytes`.
     public func surplus(_ group: GroupID, maxBytes: Int, before time: Timestamp) -> SurplusSegments?
     {

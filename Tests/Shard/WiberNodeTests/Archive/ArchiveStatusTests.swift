@@ -1,5 +1,6 @@
 import Testing
 import WiberBase
+import WiberSim
 
 @testable import WiberNode
 @testable import WiberShardContext

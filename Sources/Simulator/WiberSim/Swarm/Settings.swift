@@ -330,7 +330,8 @@ package struct Settings {
         // Message IDs keep all segments of `ids` on the disks.
         (ids.localRetention, short.localRetention) = (localRetention, localRetention)
         var news = TopicConfiguration(name: "news", replicas: replicas)
-        news.localRetention = localRetention
+        // Without a window for message IDs, a restart skips most entries.
+        (news.localRetention, news.dedupWindow) = (localRetention, 0)
         let common = [ids, same, short] + (archives ? [news] : [])
         if scenario == .features {
             return common + FeatureChecker.topics(self, replicas: replicas)
@@ -340,7 +341,7 @@ package struct Settings {
         var keys = TopicConfiguration(name: "keys", replicas: replicas)
         keys.retention.maxPerSubject = keysMax
         keys.allowsTimeToLive = !tiersKeys
-        if tiersKeys { keys.localRetention = localRetention }
+        if tiersKeys { (keys.localRetention, keys.dedupWindow) = (localRetention, 0) }
         keys.timeToLiveDefault = keysTimeToLive
         keys.keepFrom = keysHold
         keys.stream.retentionPolicy = keysPolicy

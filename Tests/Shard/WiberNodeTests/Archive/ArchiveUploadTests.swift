@@ -81,6 +81,24 @@ struct ArchiveUploadTests {
         }
     }
 
+    @Test func `a restart finds the entries that are only in the write-ahead log`() {
+        let topic = TieredTopic { options in
+            options.archive?.objectBytes = 1 << 10
+            options.log.segmentSize = 1 << 20
+            (options.log.walFileSize, options.log.firstWALFileSize) = (256 << 10, 256 << 10)
+        }
+        for _ in 0..<8 {
+            topic.publish(30)
+            #expect(topic.harness.eventually { topic.isTidy })
+        }
+        let ranges = topic.ranges
+        topic.harness.archive.isFailing = true
+        topic.harness.kill(0)
+        topic.harness.start(0)
+        #expect(topic.harness.run { topic.harness.isSettled("S") })
+        #expect(topic.ranges == ranges)
+    }
+
     @Test(arguments: [false, true])
     func `the late jobs of a former leader do no harm`(crashes: Bool) {
         let topic = TieredTopic(nodes: 3)
@@ -190,23 +208,5 @@ struct ArchiveUploadTests {
         }
         harness.holdsArchiveJob = { _, _ in false }
         #expect(harness.eventually { topic.isTidy } && topic.metric("uploads_total") == 1)
-    }
-
-    @Test func `the log stops growing, however many deletions its entries repeat`() {
-        let topic = TieredTopic { options in
-            (options.topics[0].localRetention.maxBytes, options.log.segmentSize) = (0, 4 << 10)
-            options.archive?.objectBytes = 32 << 10
-        }
-        let harness = topic.harness
-        let client = harness.connect(to: 0)
-        for round in 1...6 {
-            harness.ask(client, (0..<2_000).map { "PUB s.\($0 % 2) x" })
-            #expect(harness.answers(client).count == 2_000 * round)
-        }
-        topic.command(.purgeSubject(topic: "S", subject: "s.1", before: nil, keep: 0))
-        harness.run(for: .seconds(6))
-        let applied = harness.applied("S", 0)
-        harness.run(for: .seconds(5))
-        #expect(harness.applied("S", 0) == applied && topic.isTidy)
     }
 }

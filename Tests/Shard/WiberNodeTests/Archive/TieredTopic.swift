@@ -20,7 +20,8 @@ final class TieredTopic {
     init(nodes: Int = 1, _ change: (inout NodeHarness.Options) -> Void = { _ in }) {
         var topic = TopicConfiguration(name: "S", replicas: min(3, nodes))
         (topic.subjects, topic.localRetention.maxBytes) = (["s.>"], 8 << 10)
-        topic.stream.allowsDirectGet = true
+        // Without a window for message IDs, a restart skips most entries.
+        (topic.stream.allowsDirectGet, topic.dedupWindow) = (true, 0)
         var options = NodeHarness.Options()
         (options.nodes, options.topics, options.archive) = (nodes, [topic], .small)
         (options.log.segmentSize, options.log.walFileSize) = (8 << 10, 32 << 10)

@@ -56,6 +56,12 @@ struct SimulationTests {
         #expect(report.statistics.conditionsMet > 100)
     }
 
+    @Test func `a seed with tiered topics reads from the archive`() {
+        let report = Simulation.run(seed: 4, SimulationOptions(.removals))
+        #expect(report.violation == nil, "\(report.violation?.text ?? "")")
+        #expect(report.statistics.archivedObjects > 20 && report.statistics.archiveReads > 20)
+    }
+
     @Test func `the features scenario has timers, batches and increments`() {
         let counts = Simulation.run(seed: 9, SimulationOptions(.features)).statistics
         #expect(counts.firedTimers > 20 && counts.atomicBatches > 10)

@@ -73,6 +73,20 @@ struct SegmentFormatTests {
         }
     }
 
+    @Test func `a trailer has the position of the last archive entry`() throws {
+        var segment = ActiveSegment(Self.header, directory: "d")
+        var header = ChunkHeader()
+        for (offset, kind) in [ChunkKind.noOp, .archive, .archive, .trim].enumerated() {
+            (header.kind, header.index) = (kind, LogIndex(11 + UInt64(offset)))
+            segment.add(Chunk.control(header).header, sparseInterval: 500)
+            let (bytes, trailer) = try #require(segment.footer())
+            let decoded = try bytes.suffix(SegmentTrailer.size).withUnsafeBytes {
+                try SegmentTrailer.decode($0, fileSize: trailer.fileSize)
+            }
+            #expect(decoded.lastArchive == [0, 2, 3, 3][offset] && decoded.removalCount == 0)
+        }
+    }
+
     @Test func `a file name has one canonical form, and contains the first index`() {
         #expect(SegmentName(Self.header.name)?.baseIndex == LogIndex(11))
         for name in ["", "a", "1-1.seg", Self.header.name + "x", "x" + Self.header.name, "-.seg"] {

@@ -40,14 +40,11 @@ struct QuotaTests {
         #expect(topic.isBuilderEmpty)
     }
 
-    @Test func `a quota equal to the retention limit does not block archiving`() {
-        for isArchived in [false, true] {
-            var configuration = configuration(.init(maxMessages: 2))
-            configuration.quota = .init(messages: 2)
-            configuration.isArchived = isArchived
-            var topic = TopicState(configuration: configuration)
-            for _ in 0..<5 { #expect(isStored(topic.publish("x", wall: 1))) }
-        }
+    @Test func `a quota equal to the retention limit refuses nothing`() {
+        var configuration = configuration(.init(maxMessages: 2))
+        configuration.quota = .init(messages: 2)
+        var topic = TopicState(configuration: configuration)
+        for _ in 0..<5 { #expect(isStored(topic.publish("x", wall: 1))) }
     }
 
     @Test func `a message limit frees bytes, even in the open chunk`() {

@@ -68,7 +68,11 @@ final class ArchiveChecker {
                 chunk.forEachMessage { message in
                     let isSame = model.payloads[message.sequence]?.isSame(as: message.body.payload)
 
-                    found.append(isSame == true ? message.sequence : .zero)
+                    // A run of relocated messages can reach into the next range.
+                    let isElsewhere =
+                        !range.sequences.contains(message.sequence)
+                        && model.exists(message.sequence, at: range.asOf)
+                    if !isElsewhere { found.append(isSame == true ? message.sequence : .zero) }
                     return true
                 }
             }

@@ -2,153 +2,163 @@ import Foundation
 import Testing
 
 extension EndToEnd {
-    @Suite("Archiving expired messages to a shared directory")
+    @Suite("Tiered storage on S3")
     struct ArchiveTests {
-        private func wiber(_ words: [String], at node: Node) throws -> Command {
-            let server = ["--server", "nats://127.0.0.1:\(node.port)"]
-            return try Command.wiber(words + server, within: .seconds(60))
-        }
+        /// Ten times the local limit, in messages of 32 KiB.
+        private static let count = 10_240
+        private static let topic = """
+              - name: events
+                retention: { local_max_bytes: 32MiB }
+                dedup: { window: 1s }
 
-        private func publish(_ numbers: Range<Int>, at node: Node) throws {
-            let client = try node.client()
-            for start in stride(from: numbers.lowerBound, to: numbers.upperBound, by: 500) {
-                let lines = (start..<min(numbers.upperBound, start + 500)).map {
-                    "PUB events message \($0)"
-                }
-                try client.send(lines.joined(separator: "\r\n"))
-                for _ in lines {
-                    let reply = try client.readLine(within: .seconds(30))
-                    #expect(reply.hasPrefix("OK "), "\(reply)")
-                }
+            """
+
+        /// A bucket, and a key with which the nodes encrypt their objects.
+        private final class Archive {
+            let folder = Leftovers.newFolder()
+            let server: S3Server
+            let url: String
+            let keyFile: String
+
+            init() throws {
+                try FileManager.default.createDirectory(
+                    at: folder,
+                    withIntermediateDirectories: true
+                )
+                server = try S3Server(in: folder)
+                url = "s3://\(server.bucket)/history"
+                keyFile = folder.appending(path: "archive.keys").path
+                let key = Data((0..<32).map { _ in UInt8.random(in: 0...255) }).base64EncodedData()
+                try #require(
+                    FileManager.default.createFile(
+                        atPath: keyFile,
+                        contents: key,
+                        attributes: [.posixPermissions: 0o600]
+                    )
+                )
             }
-        }
 
-        private func cluster(_ archive: URL) throws -> Cluster {
-            let topics = """
-                  - name: events
-                    archive: true
-                    retention: { max_messages: 1000 }
+            deinit { try? FileManager.default.removeItem(at: folder) }
+
+            var setting: String {
+                """
+                archive:
+                  url: \(url)
+                  endpoint: \(server.endpoint)
+                  region: us-east-1
+                  credentials_file: \(server.credentialsFile)
+                  key_file: \(keyFile)
+                  interval: 1s
 
                 """
-            return try Cluster.started(
-                nodes: 3,
-                topics: topics,
-                more: "archive: { directory: \(archive.path) }\n"
-            )
-        }
+            }
 
-        private func newArchive() throws -> URL {
-            let folder = FileManager.default.temporaryDirectory
-                .appending(path: "wiber-archive-\(UInt64.random(in: 0 ... .max))")
-            try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-            return folder
-        }
-
-        private func isTrimmed(_ cluster: Cluster, to first: Int) -> Bool {
-            cluster.nodes.allSatisfy { node in
-                let text = try? HTTP.get("/api/topics/events", port: node.httpPort).text
-                guard let part = text?.split(separator: "\"first_sequence\":", maxSplits: 1).last,
-                    let number = Int(part.prefix { $0.isNumber })
-                else { return false }
-                return number > first
+            func restore(into node: Node) throws -> Command {
+                try Command.run(
+                    [try Settings.binary(), "restore", url, "--key-file", keyFile] + [
+                        "--server", "127.0.0.1:\(node.port)",
+                    ],
+                    environment: server.environment,
+                    within: .seconds(400)
+                )
             }
         }
 
-        private func checkAll(_ count: Int, at node: Node) throws {
-            let client = try node.client()
-            var next = 1
-            while next <= count {
-                let found = try client.history("events", from: next, limit: 1_000).messages
-                try #require(!found.isEmpty, "nothing from \(next) on")
-                for message in found {
-                    #expect(message.sequence == next)
-                    #expect(message.data == "message \(next)")
-                    next = Int(message.sequence) + 1
+        private func client(_ node: Node, _ action: String, _ numbers: Int...) throws {
+            let paths = [".venv/bin/python", "Tests/EndToEndTests/Clients/tiering.py"]
+            let command = try Command.run(
+                paths.map { Settings.projectRoot.appending(path: $0).path }
+                    + ["\(node.port)", action] + numbers.map { "\($0)" },
+                within: .seconds(400)
+            )
+            try #require(command.isSuccess, "\(command.errors)\n\(node.logTail)")
+        }
+
+        private func wiber(_ node: Node, _ words: [String]) throws -> Command {
+            try Command.wiber(
+                words + ["--server", "127.0.0.1:\(node.port)"],
+                within: .seconds(200)
+            )
+        }
+
+        /// The sum of a metric over the running nodes.
+        private func metric(_ name: String, _ cluster: Cluster) throws -> Int {
+            try cluster.nodes.reduce(0) { sum, node in
+                let lines = try HTTP.get("/metrics", port: node.httpPort).text.split(
+                    separator: "\n"
+                )
+                let line = lines.first { $0.hasPrefix(name + " ") }
+                return sum + (try #require(line.flatMap { Int($0.dropFirst(name.count + 1)) }))
+            }
+        }
+
+        /// Waits until each node has at most the open segment and the one that a consumer keeps.
+        private func awaitFreeDisks(_ cluster: Cluster) throws {
+            for node in cluster.nodes {
+                try eventually("\(node.id) frees its disk", within: .seconds(200)) {
+                    let usage = try Command.run(["/usr/bin/du", "-sm", node.data.path + "/topics"])
+                    return Int(usage.output.prefix { $0.isNumber }).map { $0 <= 130 } ?? false
                 }
             }
         }
 
-        /// Runs `wiber archive` on an intact archive, and again after corrupting every object.
-        private func checkCommand(_ archive: URL) throws {
-            let intact = try Command.wiber(["archive", archive.path])
-            #expect(intact.isSuccess && intact.output.contains("1 topic: no damage"))
-            #expect(
-                intact.output.hasPrefix("events: ") && intact.output.contains(", sequences 1 to ")
+        private func replace(_ old: Node, in cluster: Cluster, _ archive: Archive) throws -> Node {
+            let new = try cluster.add("n4")
+            let file = cluster.folder.appending(path: "cluster-n4.yaml")
+            try (Data(contentsOf: file) + Data(archive.setting.utf8)).write(to: file)
+            try cluster.forget(old)
+            try new.start()
+            let replaced = try wiber(
+                cluster.nodes[0],
+                ["cluster", "replace-node", old.id, "--by", new.id, "--yes", "--host", "127.0.0.1"]
+                    + ["--port", "\(new.port)", "--rpc-port", "\(new.rpcPort)"]
+                    + ["--http-port", "\(new.httpPort)"]
             )
-            let names = try FileManager.default.subpathsOfDirectory(atPath: archive.path)
-            for object in names where object.hasSuffix(".wba") {
-                let url = archive.appending(path: object)
-                var bytes = try Data(contentsOf: url)
-                bytes[bytes.count / 2] ^= 1
-                try bytes.write(to: url)
-            }
-            let damaged = try Command.wiber(["archive", archive.path, "--output", "json"])
-            #expect(
-                !damaged.isSuccess && damaged.output.contains("is damaged"),
-                "\(damaged.output)"
-            )
-            let missing = try Command.wiber(["archive", archive.path + "-x"])
-            #expect(!missing.isSuccess && missing.errors.contains("-x"))
+            try #require(replaced.isSuccess, "\(replaced.errors)")
+            try new.waitUntilReady(within: .seconds(100))
+            return new
         }
 
-        @Test func `old messages are read from every node, also after the leader was killed`()
-            throws
-        {
-            let archive = try newArchive()
-            defer { try? FileManager.default.removeItem(at: archive) }
-            let cluster = try cluster(archive)
+        private func fillAndDestroyCluster(_ archive: Archive) throws {
+            let cluster = try Cluster.started(nodes: 3, topics: Self.topic, more: archive.setting)
             defer { cluster.keepEvidence() }
-            try publish(1..<20_001, at: cluster.nodes[0])
             let leader = try cluster.leader(of: "events")
-            try leader.kill()
-            try leader.start()
-            try leader.waitUntilReady()
-            try publish(20_001..<40_001, at: cluster.nodes[1])
-            try eventually("the first sequence advances", within: .seconds(60)) {
-                isTrimmed(cluster, to: 30_000)
+            let follower = cluster.others(than: leader)[0]
+            try client(follower, "publish", 1, Self.count / 2)
+            try client(follower, "work", 1, 100)
+            // Publishing continues while the store hangs.
+            archive.server.pause()
+            try client(follower, "publish", Self.count / 2 + 1, Self.count)
+            #expect(try metric("wiber_archive_backlog_bytes", cluster) > 100 << 20)
+            archive.server.resume()
+            try awaitFreeDisks(cluster)
+
+            let new = try replace(leader, in: cluster, archive)
+            try awaitFreeDisks(cluster)
+            let got = try wiber(new, ["topic", "get", "events", "17", "--json"])
+            #expect(got.isSuccess && got.output.contains("events.3"), "\(got.errors)")
+            try client(new, "replay", Self.count)
+            try eventually("the manifest has all messages", within: .seconds(200)) {
+                try HTTP.get("/api/topics/events", port: new.httpPort).text.contains(
+                    "\"restorable_sequence\":\(Self.count),"
+                )
             }
-            for node in cluster.nodes { try checkAll(40_000, at: node) }
-            let got = try wiber(["topic", "get", "events", "17"], at: cluster.nodes[2])
-            #expect(
-                got.isSuccess && got.output.contains("message 17"),
-                "\(got.output)\(got.errors)"
-            )
-            let removed = try wiber(
-                ["topic", "remove", "events", "17", "--yes"],
-                at: cluster.nodes[2]
-            )
-            #expect(!removed.isSuccess && removed.errors.contains("archive"), "\(removed.errors)")
-            try checkCommand(archive)
         }
 
-        @Test func `retention waits while the archive is unavailable, and publishing continues`()
+        @Test func `a topic of ten times its local limit survives a node, and then its cluster`()
             throws
         {
-            let archive = try newArchive()
-            let away = archive.deletingLastPathComponent()
-                .appending(path: archive.lastPathComponent + "-away")
-            defer {
-                try? FileManager.default.removeItem(at: archive)
-                try? FileManager.default.removeItem(at: away)
-            }
-            let cluster = try cluster(archive)
-            try FileManager.default.moveItem(at: archive, to: away)
-            try publish(1..<15_001, at: cluster.nodes[0])
-            try eventually("a failure is counted", within: .seconds(20)) {
-                try cluster.nodes.contains { node in
-                    try HTTP.get("/metrics", port: node.httpPort).text
-                        .split(separator: "\n").contains {
-                            $0.hasPrefix("wiber_archive_failures_total ") && !$0.hasSuffix(" 0")
-                        }
-                }
-            }
-            #expect(!isTrimmed(cluster, to: 1))
-            try publish(15_001..<20_001, at: cluster.nodes[1])
-            try FileManager.default.moveItem(at: away, to: archive)
-            try eventually("the first sequence advances", within: .seconds(60)) {
-                isTrimmed(cluster, to: 15_000)
-            }
-            for node in cluster.nodes { try checkAll(20_000, at: node) }
+            let archive = try Archive()
+            try fillAndDestroyCluster(archive)
+
+            let cluster = try Cluster.started(nodes: 3, more: archive.setting)
+            defer { cluster.keepEvidence() }
+            let restored = try archive.restore(into: cluster.nodes[0])
+            try #require(restored.isSuccess, "\(restored.output)\(restored.errors)")
+            try awaitFreeDisks(cluster)
+            try client(cluster.nodes[1], "replay", Self.count)
+            try client(cluster.nodes[2], "work", 101, 200)
+            try client(cluster.nodes[2], "publish", Self.count + 1, Self.count + 10)
         }
     }
 }

@@ -60,7 +60,8 @@ public struct ArchiveUpload: Sendable {
         do {
             try store.putAndVerify(folder + "/" + range.name.file, bytes)
         } catch {
-            guard Mutant.uploadFailureIgnored.isOn else { throw error }
+            if Mutant.uploadFailureIgnored.isOn { return range }
+            throw error
         }
         return range
     }
@@ -72,7 +73,7 @@ public struct ArchiveUpload: Sendable {
         for original in chunks {
             let sequences = original.header.baseSequence..<original.header.nextSequence
             let isWhole = contents.liveCount(in: sequences) == original.header.count
-            let chunk = isWhole ? original : original.erasing(contents.isRemoved) ?? original
+            var chunk = isWhole ? original : original.erasing(contents.isRemoved) ?? original
             let before = range.messages
             chunk.forEachMessage(from: next) { message in
                 guard message.sequence < range.sequences.upperBound else { return false }
@@ -84,7 +85,8 @@ public struct ArchiveUpload: Sendable {
             guard range.messages > before else { continue }
             range.chunkBytes += UInt32(chunk.bytes.count)
             range.lastTime = max(range.lastTime, chunk.lastTime)
-            live.append(Mutant.archivedNotErased.isOn ? original : chunk)
+            if Mutant.archivedNotErased.isOn { chunk = original }
+            live.append(chunk)
         }
         return live
     }

@@ -165,7 +165,12 @@ package final class Archiver: TopicComponent {
         let group = groups[slot]
         guard topic.round == nil, topic.nextRound <= shard.now else { return }
         if let (_, manifest, asOf) = topic.manifest.stored {
-            guard asOf < group.applied || manifest.configuration != group.configuration,
+            // Messages that arrived during the last round may still wait, although nothing followed.
+            let hasBacklog =
+                group.configuration.isTiered
+                && groups.withTopic(slot) { $0.archiveEnd < $0.appliedNextSequence }
+            guard
+                asOf < group.applied || hasBacklog || manifest.configuration != group.configuration,
                 group.configuration.isTiered || manifest.configuration.isTiered
                     || !manifest.ranges.isEmpty
             else { return }
@@ -380,9 +385,13 @@ package final class Archiver: TopicComponent {
         guard let position = table.firstPosition(needing: surplus.lastIndex),
             let oldest = log.groups.closedSegment(groups[slot].id, holding: table.keptFrom)
                 ?? log.groups.closedSegment(groups[slot].id, after: table.keptFrom),
-            oldest.nextSequence <= end,
-            surplus.size >= Self.gainFactor * table.recordBytes
+            oldest.nextSequence <= end
         else { return false }
+        // Segments that only wait for an announcement do not count, or the repeated records would
+        // fill further segments faster than those are deleted.
+        let released = log.groups.closedSegments(groups[slot].id, from: .zero, to: Sequence(.max))
+            .prefix { $0.indices.upperBound < table.keptFrom }.reduce(0) { $0 + $1.size }
+        guard surplus.size - released >= Self.gainFactor * table.recordBytes else { return false }
         return record(table[position...], topic, slot)
     }
 

@@ -15,6 +15,15 @@ struct RegressionTests {
 
     static let all = [
         Regression(
+            seed: 25,
+            name: "messages that arrived during the last upload were never archived"
+        ),
+        Regression(
+            seed: 1,
+            scenario: .moves,
+            name: "a leader repeated its archive entries without end"
+        ),
+        Regression(
             seed: 1_798_450_000_121,
             scenario: .consumers,
             name: "the checker missed the progress on subjects that an update had added"

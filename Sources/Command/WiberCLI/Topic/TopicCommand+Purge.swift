@@ -63,7 +63,8 @@ extension TopicCommand {
                 happen. With --erase, every replica also erases the bytes from its disk. The \
                 command returns once the erasure is committed, and the nodes usually finish within \
                 seconds. The erasure is complete when the metric wiber_erasures_pending is 0 on \
-                every node. --erase also works for a message that was deleted earlier. It cannot \
+                every node, and for a tiered topic also wiber_archive_deletions_pending. \
+                --erase also works for a message that was deleted earlier. It cannot \
                 reach backups, or old blocks that a file system or an SSD has kept.
 
                 Examples:

@@ -90,6 +90,15 @@ extension Archiver {
                 otherKeys
             ),
             .gauge(
+                "wiber_archive_deletions_pending",
+                "Topics whose objects may still have an erased or individually deleted message.",
+                slots.count { slot in
+                    status(slot) != nil
+                        && topics[slot]?.manifest.collectedThrough ?? .zero
+                            < groups.withTopic(slot) { $0.archive.lastDeletion }
+                }
+            ),
+            .gauge(
                 "wiber_archive_backlog_bytes",
                 "Bytes of messages that are not in the archive yet, in topics that this node leads.",
                 led.reduce(0) { $0 + Int(clamping: $1.backlogBytes) }

@@ -170,7 +170,9 @@ package final class Archiver: TopicComponent {
                 group.configuration.isTiered
                 && groups.withTopic(slot) { $0.archiveEnd < $0.appliedNextSequence }
             guard
-                asOf < group.applied || hasBacklog || manifest.configuration != group.configuration,
+                asOf < group.applied || hasBacklog
+                    || topic.manifest.cleanThrough < topic.stale.cleanThrough
+                    || manifest.configuration != group.configuration,
                 group.configuration.isTiered || manifest.configuration.isTiered
                     || !manifest.ranges.isEmpty
             else { return }
@@ -411,12 +413,21 @@ package final class Archiver: TopicComponent {
         (manifest.consumerCount, manifest.consumers) = (
             UInt32(consumers.count), consumers.checkpoint
         )
-        let (name, asOf) = (newName(.manifest, topic), group.applied)
+        let (name, asOf, clean) = (
+            newName(.manifest, topic), group.applied, topic.stale.cleanThrough
+        )
         let isComplete =
             !group.configuration.isTiered || group.topic.archiveEnd >= topic.round?.goal ?? .zero
         let job = ArchiveJob.putManifest(folder: groups.archiveFolder(slot), name, manifest)
         run(job, topic, slot) { [unowned self] _ in
-            topic.manifest.didStore(manifest, as: name, asOf: asOf, settings, now: shard.now)
+            topic.manifest.didStore(
+                manifest,
+                as: name,
+                asOf: asOf,
+                cleanThrough: clean,
+                settings,
+                now: shard.now
+            )
             guard isComplete else { return }
             let intervals = 1 + UInt64(manifest.ranges.count / Self.objectsPerInterval)
             (topic.round, topic.nextRound) = (

@@ -14,6 +14,10 @@ struct ManifestState {
     private(set) var stored: (name: ArchiveName, manifest: ArchiveManifest, asOf: LogIndex)?
     /// The time at which that manifest was stored.
     private(set) var storedAt = Instant.zero
+    /// The entry up to which the objects of that manifest have no deleted message.
+    private(set) var cleanThrough = LogIndex.zero
+    /// The same for all objects of the topic, because the replaced ones are deleted.
+    private(set) var collectedThrough = LogIndex.zero
     /// The objects that this leader has begun to upload since then.
     private var begun: [ArchiveName] = []
     /// The objects that may be garbage, or `nil` if only a listing can tell.
@@ -35,6 +39,7 @@ struct ManifestState {
         _ manifest: ArchiveManifest,
         as name: ArchiveName,
         asOf: LogIndex,
+        cleanThrough: LogIndex,
         _ settings: ArchiveSettings,
         now: Instant
     ) {
@@ -45,7 +50,7 @@ struct ManifestState {
         begun = [name]
         stored = (name, manifest, asOf)
         stored?.manifest.consumers = []
-        storedAt = now
+        (storedAt, self.cleanThrough) = (now, cleanThrough)
         // Reads that were planned before the manifest, also on other replicas, may still finish.
         let half = Instant.Span(nanoseconds: settings.interval.nanoseconds / 2)
         collectAt = now + min(half, Self.graceMax)
@@ -74,6 +79,6 @@ struct ManifestState {
             return
         }
         if candidates == nil || listAt <= start { listAt = now + settings.listInterval }
-        (candidates, collectAt) = ([], listAt)
+        (candidates, collectAt, collectedThrough) = ([], listAt, cleanThrough)
     }
 }

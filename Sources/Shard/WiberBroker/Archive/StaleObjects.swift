@@ -13,6 +13,8 @@ struct StaleObjects {
     private var cursor: Sequence? = .zero
     /// The last deletion when the latest pass began.
     private var checkedDeletion = LogIndex.zero
+    /// The entry up to which no recorded object has a deleted message any more.
+    private(set) var cleanThrough = LogIndex.zero
     private var nextPass = Instant.zero
     /// Whether the latest pass has left out a range whose rewrite failed.
     private var hasPostponed = false
@@ -54,7 +56,10 @@ struct StaleObjects {
             }
             cursor = range.sequences.upperBound
         }
-        if cursor ?? .zero >= table.end { cursor = nil }
+        if cursor ?? .zero >= table.end {
+            cursor = nil
+            if !hasPostponed { cleanThrough = checkedDeletion }
+        }
         return nil
     }
 

@@ -48,6 +48,19 @@ struct ArchiveDeletionTests {
         )
     }
 
+    @Test func `an erasure is pending until the archive no longer has the message`() {
+        let topic = TieredTopic()
+        topic.publish(20)
+        #expect(topic.harness.eventually { topic.isTidy })
+        topic.harness.archive.isFailing = true
+        topic.command(.erase(topic: "S", Sequence(4)))
+        #expect(topic.harness.eventually { topic.metric("failures_total") > 2 })
+        #expect(topic.metric("deletions_pending") == 1)
+        topic.harness.archive.isFailing = false
+        #expect(topic.harness.eventually { topic.metric("deletions_pending") == 0 })
+        #expect(!topic.isStored(4))
+    }
+
     @Test func `an erasure reaches a message that retention has already deleted`() {
         let topic = TieredTopic { $0.topics[0].retention.maxMessages = 505 }
         topic.fill()

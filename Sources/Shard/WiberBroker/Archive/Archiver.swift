@@ -384,7 +384,9 @@ package final class Archiver: TopicComponent {
         _ slot: GroupSlot
     ) -> Bool {
         let (table, end) = groups.withTopic(slot) { ($0.archive, $0.archiveEnd) }
-        guard let position = table.firstPosition(needing: surplus.lastIndex),
+        // Records that were just repeated may be surplus already, so the oldest ones must go first.
+        guard table.keptFrom <= surplus.lastIndex,
+            let position = table.firstPosition(needing: table.keptFrom),
             let oldest = log.groups.closedSegment(groups[slot].id, holding: table.keptFrom)
                 ?? log.groups.closedSegment(groups[slot].id, after: table.keptFrom),
             oldest.nextSequence <= end

@@ -68,7 +68,10 @@ class Connection:
 
     def send(self, text):
         self.socket.settimeout(PATIENCE)
-        self.socket.sendall(text.encode())
+        try:
+            self.socket.sendall(text.encode())
+        except ConnectionError:
+            pass  # The next read reports the server's error, or the end of the connection.
 
     def subscribe(self, subject=None, queue=""):
         """Subscribes to a subject or to a new inbox, and returns the subscription's ID."""

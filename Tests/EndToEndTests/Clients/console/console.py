@@ -63,6 +63,17 @@ def submit(dialog, label):
     expect(dialog.page.locator("dialog")).to_have_count(0)
 
 
+def record_toasts(page):
+    """Returns an element whose `data-last` keeps the last toast, which a slow check would miss."""
+    toasts = page.locator(".toasts")
+    toasts.evaluate(
+        """list => new MutationObserver(() => {
+            if (list.textContent) list.dataset.last = list.textContent;
+        }).observe(list, { childList: true, subtree: true, characterData: true })"""
+    )
+    return toasts
+
+
 def cancel(dialog):
     script = "async button => { await button.click(); return button.isConnected; }"
     assert not button(dialog, "Cancel").evaluate(script), "the closed dialog is still in the page"
@@ -257,8 +268,9 @@ class Steps:
         expect(figure(page, "Waiting for their copy")).to_have_text("3")
         wiber(cluster, "topic", "add", "failed")
         expect(figure(page, "Copied")).to_have_text("3")
+        toast = record_toasts(page)
         submit(fill_dialog(page, "Redrive", {"Subject": "jobs.b"}), "Redrive")
-        expect(page.get_by_text("Sent 2 dead letters back to work.")).to_be_visible()
+        expect(toast).to_have_attribute("data-last", "Sent 2 dead letters back to work.")
         expect(figure(page, "Pending")).to_have_text("2")
         self.visit("consumers")
         for topic in ["jobs", "failed"]:

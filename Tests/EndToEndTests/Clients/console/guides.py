@@ -51,7 +51,8 @@ def status_of(url, body):
 def walk_story(page, base, guide):
     page.goto(f"{base}#/guides/{guide}")
     caption = page.locator(f".guide-viewer.{guide} .guide-caption")
-    expect(caption).to_contain_text("Step 1 of")
+    # The simulator runs at the lowest priority, so it waits for all other tests.
+    expect(caption).to_contain_text("Step 1 of", timeout=90_000)
     count = int(re.search(r"Step 1 of (\d+)", caption.inner_text())[1])
     assert count >= 7, f"{guide} has only {count} steps"
     for step in range(2, count + 1):

@@ -41,7 +41,10 @@ extension World {
         _ epoch: Int
     ) {
         let delay = areFaultsOver ? 0 : archiveFaults.delay(at: now)
-        after(delay + archiveFaults.random.draw(settings.archiveTime)) { world in
+        var time = archiveFaults.random.draw(settings.archiveTime)
+        // A slow store is a fault. With tiny pages, a replay would outlast the time for recovery.
+        if areFaultsOver { time = min(time, 20_000_000) }
+        after(delay + time) { world in
             let result = connection.step()
             world.trace.note(.read, machineIndex, token, 2, world.now)
             guard world.machines[machineIndex].epoch == epoch else { return }

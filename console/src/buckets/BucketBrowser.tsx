@@ -2,9 +2,10 @@ import { ReactNode, useEffect, useState } from "react";
 import { endpoint, get, hasStatus } from "../api/client";
 import { refreshAll, usePoll } from "../api/poll";
 import { Bucket } from "../api/types";
+import { Column, DataTable } from "../components/DataTable";
 import { capitalize, formatBytes, formatCount, formatMs } from "../components/format";
 import { TextInput, useDebounced } from "../components/Inputs";
-import { Column, Fact, Facts, lastPageOffset, PageHeader, Pager, Panel, Table } from "../components/Layout";
+import { Fact, Facts, lastPageOffset, PageHeader, Pager, Panel } from "../components/Layout";
 import { Empty, Loaded } from "../components/Status";
 import { href } from "../shell/route";
 
@@ -59,7 +60,7 @@ export function BucketBrowser<Row>({ name, noun, columns, rowKey, filterHint, ex
         <Loaded polled={page} noun={`the ${noun}`}>
           {(listing) => listing.total > 0 ? (
             <>
-              <Table columns={columns} rows={listing[noun]} rowKey={rowKey} />
+              <DataTable columns={columns} rows={listing[noun]} rowKey={rowKey} />
               <Pager offset={offset} limit={limit} total={listing.total} onChange={setOffset} />
             </>
           ) : filter ? <Empty title={`No matching ${noun}`}>Try another filter.</Empty> : (

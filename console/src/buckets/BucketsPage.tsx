@@ -1,13 +1,11 @@
-import { useState } from "react";
 import { endpoint, get } from "../api/client";
 import { usePoll } from "../api/poll";
 import { Bucket } from "../api/types";
+import { Column, DataTable } from "../components/DataTable";
 import { formatBytes, formatCount, formatMs, missing } from "../components/format";
-import { Column, lastPageOffset, PageHeader, Pager, Panel, Table } from "../components/Layout";
+import { PageHeader, Panel } from "../components/Layout";
 import { Badge, Empty, Loaded } from "../components/Status";
 import { href } from "../shell/route";
-
-const limit = 25;
 
 export function BucketsPage() {
   const url = endpoint(["buckets"]);
@@ -36,8 +34,6 @@ interface TableProps {
 
 function BucketTable({ title, kind, example, all }: TableProps) {
   const buckets = all.filter((bucket) => bucket.kind === kind);
-  const [wanted, setOffset] = useState(0);
-  const offset = Math.min(wanted, lastPageOffset(buckets.length, limit));
   return (
     <Panel title={title}>
       {buckets.length === 0 ? (
@@ -46,8 +42,7 @@ function BucketTable({ title, kind, example, all }: TableProps) {
         </Empty>
       ) : (
         <div className="bucket-table">
-          <Table columns={columns} rows={buckets.slice(offset, offset + limit)} rowKey={(row) => row.name} />
-          <Pager offset={offset} limit={limit} total={buckets.length} onChange={setOffset} />
+          <DataTable columns={columns} rows={buckets} rowKey={(row) => row.name} initialSort={{ title: "Bucket" }} />
         </div>
       )}
     </Panel>
@@ -57,6 +52,7 @@ function BucketTable({ title, kind, example, all }: TableProps) {
 const columns: Column<Bucket>[] = [
   {
     title: "Bucket",
+    sortKey: ({ name }) => name,
     cell: ({ name, kind, description, sealed }) => (
       <>
         <a className="clipped strong" href={href("buckets", name, kind === "kv" ? "keys" : "objects")} title={name}>
@@ -67,8 +63,20 @@ const columns: Column<Bucket>[] = [
       </>
     ),
   },
-  { title: "Messages", isNumeric: true, isSecondary: true, cell: (row) => formatCount(row.messages) },
-  { title: "Size", isNumeric: true, cell: (row) => formatBytes(row.bytes) },
-  { title: "TTL", isNumeric: true, isSecondary: true, cell: (row) => (row.ttl_ms ? formatMs(row.ttl_ms) : missing) },
-  { title: "Replicas", isNumeric: true, cell: (row) => row.replicas },
+  {
+    title: "Messages",
+    sortKey: (row) => row.messages,
+    isNumeric: true,
+    isSecondary: true,
+    cell: (row) => formatCount(row.messages),
+  },
+  { title: "Size", sortKey: (row) => row.bytes, isNumeric: true, cell: (row) => formatBytes(row.bytes) },
+  {
+    title: "TTL",
+    sortKey: (row) => row.ttl_ms || null,
+    isNumeric: true,
+    isSecondary: true,
+    cell: (row) => (row.ttl_ms ? formatMs(row.ttl_ms) : missing),
+  },
+  { title: "Replicas", sortKey: (row) => row.replicas, isNumeric: true, cell: (row) => row.replicas },
 ];

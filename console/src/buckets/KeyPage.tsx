@@ -2,9 +2,10 @@ import { useMemo, useState } from "react";
 import { endpoint, get, hasStatus } from "../api/client";
 import { usePoll } from "../api/poll";
 import { Revision } from "../api/types";
+import { Column, DataTable } from "../components/DataTable";
 import { DialogButton } from "../components/FormDialog";
 import { formatTime } from "../components/format";
-import { Column, PageHeader, Panel, Table } from "../components/Layout";
+import { PageHeader, Panel } from "../components/Layout";
 import { Empty, Loaded } from "../components/Status";
 import { preparePayload } from "../messages/payload";
 import { PayloadView } from "../messages/PayloadView";
@@ -56,7 +57,11 @@ function Revisions({ revisions }: { revisions: Revision[] }) {
   const shown = revisions.find((row) => row.revision === selected) ?? revisions[0];
   const payload = useMemo(() => ({ ...preparePayload(shown), size: shown.size }), [shown]);
   const columns: Column<Revision>[] = [
-    { title: "Revision", cell: (row) => <span className="strong">{row.revision}</span> },
+    {
+      title: "Revision",
+      sortKey: (row) => row.revision,
+      cell: (row) => <span className="strong">{row.revision}</span>,
+    },
     valueColumn,
     ...detailColumns,
     {
@@ -80,7 +85,7 @@ function Revisions({ revisions }: { revisions: Revision[] }) {
           ? <div className="flush-section"><PayloadView key={shown.revision} title="Value" payload={payload} /></div>
           : <Empty title="This key has no value">It was deleted at {formatTime(shown.time)}.</Empty>}
       </Panel>
-      <Panel title="History"><Table columns={columns} rows={revisions} rowKey={(row) => row.revision} /></Panel>
+      <Panel title="History"><DataTable columns={columns} rows={revisions} rowKey={(row) => row.revision} /></Panel>
     </div>
   );
 }

@@ -1,7 +1,7 @@
 import { Revision } from "../api/types";
+import { Column } from "../components/DataTable";
 import { DialogButton } from "../components/FormDialog";
 import { formatBytes, formatTime } from "../components/format";
-import { Column } from "../components/Layout";
 import { Badge } from "../components/Status";
 import { preparePayload } from "../messages/payload";
 import { href } from "../shell/route";
@@ -14,12 +14,19 @@ export function KeysPage({ bucket }: { bucket: string }) {
   const columns: Column<Revision>[] = [
     {
       title: "Key",
+      sortKey: ({ key }) => key,
       cell: ({ key }) => (
         <a className="clipped strong" href={href("buckets", bucket, "keys", key)} title={key}>{key}</a>
       ),
     },
     valueColumn,
-    { title: "Revision", isNumeric: true, isSecondary: true, cell: (row) => row.revision },
+    {
+      title: "Revision",
+      sortKey: (row) => row.revision,
+      isNumeric: true,
+      isSecondary: true,
+      cell: (row) => row.revision,
+    },
     ...detailColumns,
   ];
   const actions = canChange && (
@@ -37,12 +44,25 @@ export function KeysPage({ bucket }: { bucket: string }) {
 
 export const valueColumn: Column<Revision> = {
   title: "Value",
+  sortKey: (row) => row.data ?? row.data_base64,
   cell: (row) => row.operation === "put"
     ? <span className="clipped mono muted">{row.size ? preparePayload(row).preview : "(empty)"}</span>
     : <Badge tone="neutral" label={row.operation === "delete" ? "Deleted" : "Purged"} />,
 };
 
 export const detailColumns: Column<Revision>[] = [
-  { title: "Written", isNumeric: true, isSecondary: true, cell: (row) => formatTime(row.time) },
-  { title: "Size", isNumeric: true, isSecondary: true, cell: (row) => formatBytes(row.size) },
+  {
+    title: "Written",
+    sortKey: (row) => row.revision,
+    isNumeric: true,
+    isSecondary: true,
+    cell: (row) => formatTime(row.time),
+  },
+  {
+    title: "Size",
+    sortKey: (row) => row.size,
+    isNumeric: true,
+    isSecondary: true,
+    cell: (row) => formatBytes(row.size),
+  },
 ];

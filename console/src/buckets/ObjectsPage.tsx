@@ -1,6 +1,6 @@
 import { StoredObject } from "../api/types";
+import { Column } from "../components/DataTable";
 import { formatBytes, formatTime, missing } from "../components/format";
-import { Column } from "../components/Layout";
 import { Badge } from "../components/Status";
 import { BucketBrowser } from "./BucketBrowser";
 
@@ -16,6 +16,7 @@ export function ObjectsPage({ bucket }: { bucket: string }) {
 const columns: Column<StoredObject>[] = [
   {
     title: "Object",
+    sortKey: ({ name }) => name,
     cell: ({ name, description, link }) => (
       <>
         <span className="clipped strong" title={name}>{name}</span>
@@ -26,13 +27,15 @@ const columns: Column<StoredObject>[] = [
   },
   {
     title: "SHA-256",
+    sortKey: ({ sha256 }) => sha256,
     isSecondary: true,
     cell: ({ sha256 }) =>
       sha256 ? <span className="mono muted" title={sha256}>{sha256.slice(0, 16)}…</span> : missing,
   },
-  { title: "Written", isSecondary: true, cell: (row) => formatTime(row.time) },
+  { title: "Written", sortKey: (row) => Date.parse(row.time), isSecondary: true, cell: (row) => formatTime(row.time) },
   {
     title: "Size",
+    sortKey: (row) => row.size,
     isNumeric: true,
     cell: (row) => row.deleted ? <Badge tone="neutral" label="Deleted" /> : formatBytes(row.size),
   },

@@ -1,6 +1,6 @@
 import { Topic } from "../api/types";
+import { Column } from "../components/DataTable";
 import { formatCount } from "../components/format";
-import { Column } from "../components/Layout";
 import { Empty } from "../components/Status";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
@@ -11,8 +11,20 @@ const columns: Column<Topic>[] = [
   nameColumn,
   leaderColumn,
   replicasColumn,
-  { title: "Term", isNumeric: true, isSecondary: true, cell: (topic) => formatCount(topic.term) },
-  { title: "Commit index", isNumeric: true, isSecondary: true, cell: (topic) => formatCount(topic.commit_index) },
+  {
+    title: "Term",
+    sortKey: (topic) => topic.term,
+    isNumeric: true,
+    isSecondary: true,
+    cell: (topic) => formatCount(topic.term),
+  },
+  {
+    title: "Commit index",
+    sortKey: (topic) => topic.commit_index,
+    isNumeric: true,
+    isSecondary: true,
+    cell: (topic) => formatCount(topic.commit_index),
+  },
 ];
 
 const transferColumn: Column<Topic> = {

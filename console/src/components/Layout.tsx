@@ -43,49 +43,6 @@ export function Facts({ facts, layout }: { facts: Fact[]; layout: "figures" | "r
   );
 }
 
-export interface Column<Row> {
-  title: string;
-  cell: (row: Row) => ReactNode;
-  isNumeric?: boolean;
-  /** Hide the column on a phone. */
-  isSecondary?: boolean;
-  /** Show the title only to screen readers. */
-  isUntitled?: boolean;
-}
-
-interface TableProps<Row> {
-  columns: Column<Row>[];
-  rows: Row[];
-  rowKey: (row: Row) => string | number;
-}
-
-export function Table<Row>({ columns, rows, rowKey }: TableProps<Row>) {
-  const classes = columns.map(({ isNumeric, isSecondary }) =>
-    [isNumeric && "numeric", isSecondary && "secondary"].filter(Boolean).join(" "));
-  return (
-    <div className="table-scroll">
-      <table className="data-table">
-        <thead>
-          <tr>
-            {columns.map(({ title, isUntitled }, index) => (
-              <th key={title} scope="col" className={classes[index]}>
-                {isUntitled ? <span className="visually-hidden">{title}</span> : title}
-              </th>
-            ))}
-          </tr>
-        </thead>
-        <tbody>
-          {rows.map((row) => (
-            <tr key={rowKey(row)}>
-              {columns.map(({ title, cell }, index) => <td key={title} className={classes[index]}>{cell(row)}</td>)}
-            </tr>
-          ))}
-        </tbody>
-      </table>
-    </div>
-  );
-}
-
 interface PagerProps {
   offset: number;
   limit: number;

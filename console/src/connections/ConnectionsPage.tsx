@@ -2,9 +2,10 @@ import { useEffect, useState } from "react";
 import { endpoint, get } from "../api/client";
 import { usePoll } from "../api/poll";
 import { Connection } from "../api/types";
+import { Column, DataTable } from "../components/DataTable";
 import { formatBytes, formatCount, missing } from "../components/format";
 import { Choice, Segmented, Select } from "../components/Inputs";
-import { Column, lastPageOffset, PageHeader, Pager, Panel, Table } from "../components/Layout";
+import { lastPageOffset, PageHeader, Pager, Panel } from "../components/Layout";
 import { NodePicker } from "../components/NodePicker";
 import { Badge, Empty, Loaded } from "../components/Status";
 import { useSession } from "../shell/session";
@@ -64,7 +65,7 @@ export function ConnectionsPage() {
             </Empty>
           ) : (
             <>
-              <Table columns={columns} rows={connections} rowKey={(connection) => connection.cid} />
+              <DataTable columns={columns} rows={connections} rowKey={(connection) => connection.cid} />
               <Pager offset={offset} limit={limit} total={total} onChange={setOffset} />
             </>
           )}
@@ -77,6 +78,7 @@ export function ConnectionsPage() {
 const columns: Column<Connection>[] = [
   {
     title: "Client",
+    sortKey: ({ name, mqtt_client, cid }) => mqtt_client || name || `Connection ${cid}`,
     cell: ({ name, mqtt_client, cid, ip, port }) => (
       <>
         <span className="clipped strong">{mqtt_client || name || `Connection ${cid}`}</span>
@@ -84,9 +86,14 @@ const columns: Column<Connection>[] = [
       </>
     ),
   },
-  { title: "State", cell: (connection) => <ConnectionState connection={connection} /> },
+  {
+    title: "State",
+    sortKey: ({ slow, reason }) => reason ?? (slow ? "Slow consumer" : "Open"),
+    cell: (connection) => <ConnectionState connection={connection} />,
+  },
   {
     title: "Protocol",
+    sortKey: ({ type, lang }) => `${type} ${lang ?? ""}`,
     isSecondary: true,
     cell: ({ type, lang, version }) => (
       <>
@@ -95,11 +102,40 @@ const columns: Column<Connection>[] = [
       </>
     ),
   },
-  { title: "Subscriptions", isNumeric: true, isSecondary: true, cell: (row) => formatCount(row.subscriptions) },
-  { title: "Published", isNumeric: true, isSecondary: true, cell: (row) => formatCount(row.in_msgs) },
-  { title: "Delivered", isNumeric: true, isSecondary: true, cell: (row) => formatCount(row.out_msgs) },
-  { title: "Pending", isNumeric: true, cell: (row) => formatBytes(row.pending_bytes) },
-  { title: "Duration", isNumeric: true, isSecondary: true, cell: (row) => row.uptime || missing },
+  {
+    title: "Subscriptions",
+    sortKey: (row) => row.subscriptions,
+    isNumeric: true,
+    isSecondary: true,
+    cell: (row) => formatCount(row.subscriptions),
+  },
+  {
+    title: "Published",
+    sortKey: (row) => row.in_msgs,
+    isNumeric: true,
+    isSecondary: true,
+    cell: (row) => formatCount(row.in_msgs),
+  },
+  {
+    title: "Delivered",
+    sortKey: (row) => row.out_msgs,
+    isNumeric: true,
+    isSecondary: true,
+    cell: (row) => formatCount(row.out_msgs),
+  },
+  {
+    title: "Pending",
+    sortKey: (row) => row.pending_bytes,
+    isNumeric: true,
+    cell: (row) => formatBytes(row.pending_bytes),
+  },
+  {
+    title: "Duration",
+    sortKey: (row) => -row.cid,
+    isNumeric: true,
+    isSecondary: true,
+    cell: (row) => row.uptime || missing,
+  },
 ];
 
 function ConnectionState({ connection: { slow, reason } }: { connection: Connection }) {

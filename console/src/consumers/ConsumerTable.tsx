@@ -2,9 +2,10 @@ import { useEffect, useState } from "react";
 import { endpoint, get } from "../api/client";
 import { usePoll } from "../api/poll";
 import { Consumer, ConsumerList, Topic } from "../api/types";
+import { Column, DataTable } from "../components/DataTable";
 import { formatCount, joinWithAnd, missing } from "../components/format";
 import { TextInput, useDebounced } from "../components/Inputs";
-import { Column, lastPageOffset, Pager, Panel, Table } from "../components/Layout";
+import { lastPageOffset, Pager, Panel } from "../components/Layout";
 import { Badge, Empty, Loaded, Notice } from "../components/Status";
 import { href } from "../shell/route";
 import { consumerCondition } from "./conditions";
@@ -36,7 +37,7 @@ export function ConsumerTable({ topic }: { topic?: Topic }) {
             {unavailable.length > 0 && (
               <Notice tone="warn">The consumers of {joinWithAnd(unavailable)} are missing: no leader answered.</Notice>
             )}
-            <Table columns={columns} rows={consumers} rowKey={(row) => `${row.stream_name} ${row.name}`} />
+            <DataTable columns={columns} rows={consumers} rowKey={(row) => `${row.stream_name} ${row.name}`} />
             <Pager offset={offset} limit={limit} total={total} onChange={setOffset} />
           </>
         )}
@@ -57,6 +58,7 @@ function NoConsumers({ topic, search }: { topic?: Topic; search: string }) {
 const columns: Column<Consumer>[] = [
   {
     title: "Consumer",
+    sortKey: (row) => row.name,
     cell: (row) => (
       <>
         <a className="clipped strong" href={href("consumers", row.stream_name, row.name)} title={row.name}>
@@ -67,17 +69,30 @@ const columns: Column<Consumer>[] = [
       </>
     ),
   },
-  { title: "Pending", isNumeric: true, cell: (row) => formatCount(row.num_pending) },
-  { title: "Ack pending", isNumeric: true, cell: (row) => formatCount(row.num_ack_pending) },
-  { title: "Redelivered", isNumeric: true, isSecondary: true, cell: (row) => formatCount(row.num_redelivered) },
+  { title: "Pending", sortKey: (row) => row.num_pending, isNumeric: true, cell: (row) => formatCount(row.num_pending) },
+  {
+    title: "Ack pending",
+    sortKey: (row) => row.num_ack_pending,
+    isNumeric: true,
+    cell: (row) => formatCount(row.num_ack_pending),
+  },
+  {
+    title: "Redelivered",
+    sortKey: (row) => row.num_redelivered,
+    isNumeric: true,
+    isSecondary: true,
+    cell: (row) => formatCount(row.num_redelivered),
+  },
   {
     title: "Waiting pulls",
+    sortKey: (row) => row.config.deliver_subject ? null : row.num_waiting,
     isNumeric: true,
     isSecondary: true,
     cell: (row) => row.config.deliver_subject ? missing : formatCount(row.num_waiting),
   },
   {
     title: "State",
+    sortKey: (row) => consumerCondition(row).label,
     isSecondary: true,
     cell: (row) => (
       <><Badge {...consumerCondition(row)} /><small className="explanation">{row.wiber_explanation}</small></>

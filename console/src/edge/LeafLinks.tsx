@@ -1,8 +1,9 @@
 import { endpoint, get } from "../api/client";
 import { usePoll } from "../api/poll";
 import { LeafLink } from "../api/types";
+import { Column, DataTable } from "../components/DataTable";
 import { formatCount, joinWithAnd, missing } from "../components/format";
-import { Column, Panel, Table } from "../components/Layout";
+import { Panel } from "../components/Layout";
 import { Badge, Empty, Loaded, Notice } from "../components/Status";
 import { useSession } from "../shell/session";
 
@@ -32,7 +33,7 @@ export function LeafLinks() {
             )}
             {rows.length === 0
               ? <Empty title="No leaf node or hub is connected">The log gives the reason for a failed attempt.</Empty>
-              : <Table columns={columns} rows={rows} rowKey={({ node, id }) => `${node} ${id}`} />}
+              : <DataTable columns={columns} rows={rows} rowKey={({ node, id }) => `${node} ${id}`} />}
           </>
         )}
       </Loaded>
@@ -45,23 +46,55 @@ function formatRoundTrip(duration?: string): string {
   return duration?.replace(/(\.\d)\d+/, "$1").replace(/(\d)(\D+)$/, "$1 $2") ?? missing;
 }
 
+function roundTripMs(duration?: string): number | undefined {
+  if (!duration) return undefined;
+  const factors: Record<string, number | undefined> = { ns: 1e-6, µs: 1e-3, ms: 1 };
+  return parseFloat(duration) * (factors[duration.slice(-2)] ?? 1000);
+}
+
 const columns: Column<Row>[] = [
   {
     title: "Remote server",
+    sortKey: (row) => row.name,
     cell: ({ name, ip, port }) => <><span className="clipped strong">{name}</span><small>{ip}:{port}</small></>,
   },
   {
     title: "Role",
+    sortKey: (row) => `${row.is_spoke ? "Hub" : "Leaf"} ${row.is_standby ?? false}`,
     cell: ({ is_spoke, is_standby }) => (
       <Badge
         tone={is_standby ? "neutral" : "ok"} label={(is_spoke ? "Hub" : "Leaf") + (is_standby ? ", standby" : "")}
       />
     ),
   },
-  { title: "Node", cell: (row) => row.node },
-  { title: "Account", isSecondary: true, cell: (row) => row.account },
-  { title: "Subscriptions", isNumeric: true, isSecondary: true, cell: (row) => formatCount(row.subscriptions) },
-  { title: "Received", isNumeric: true, isSecondary: true, cell: (row) => formatCount(row.in_msgs) },
-  { title: "Sent", isNumeric: true, isSecondary: true, cell: (row) => formatCount(row.out_msgs) },
-  { title: "Round trip", isNumeric: true, isSecondary: true, cell: (row) => formatRoundTrip(row.rtt) },
+  { title: "Node", sortKey: (row) => row.node, cell: (row) => row.node },
+  { title: "Account", sortKey: (row) => row.account, isSecondary: true, cell: (row) => row.account },
+  {
+    title: "Subscriptions",
+    sortKey: (row) => row.subscriptions,
+    isNumeric: true,
+    isSecondary: true,
+    cell: (row) => formatCount(row.subscriptions),
+  },
+  {
+    title: "Received",
+    sortKey: (row) => row.in_msgs,
+    isNumeric: true,
+    isSecondary: true,
+    cell: (row) => formatCount(row.in_msgs),
+  },
+  {
+    title: "Sent",
+    sortKey: (row) => row.out_msgs,
+    isNumeric: true,
+    isSecondary: true,
+    cell: (row) => formatCount(row.out_msgs),
+  },
+  {
+    title: "Round trip",
+    sortKey: (row) => roundTripMs(row.rtt),
+    isNumeric: true,
+    isSecondary: true,
+    cell: (row) => formatRoundTrip(row.rtt),
+  },
 ];

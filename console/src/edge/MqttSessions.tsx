@@ -2,10 +2,11 @@ import { useState } from "react";
 import { change, endpoint, get } from "../api/client";
 import { usePoll } from "../api/poll";
 import { MqttSession, MqttSessionPage } from "../api/types";
+import { Column, DataTable } from "../components/DataTable";
 import { formatCount, formatMs, formatTime, missing, plural } from "../components/format";
 import { DialogButton, FormDialog } from "../components/FormDialog";
 import { TextInput, useDebounced } from "../components/Inputs";
-import { Column, Panel, Table } from "../components/Layout";
+import { Panel } from "../components/Layout";
 import { Badge, Empty, Loaded } from "../components/Status";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
@@ -38,7 +39,9 @@ export function MqttSessions() {
             : <Empty title="No MQTT sessions">A session appears when an MQTT client connects.</Empty>
         ) : (
           <>
-            <Table columns={canChange ? [...columns, actions] : columns} rows={sessions} rowKey={({ id }) => id} />
+            <DataTable
+              columns={canChange ? [...columns, actions] : columns} rows={sessions} rowKey={({ id }) => id}
+            />
             <nav className="flush-footer" aria-label="Pages">
               <span>{plural(total, "session")} in total</span>
               <div className="actions">
@@ -65,12 +68,14 @@ export function MqttSessions() {
 const columns: Column<MqttSession>[] = [
   {
     title: "Client ID",
+    sortKey: (row) => row.client_id,
     cell: ({ client_id, user }) => (
       <><span className="clipped strong">{client_id}</span><small className="clipped">{user}</small></>
     ),
   },
   {
     title: "State",
+    sortKey: (row) => row.disconnected_at ?? "",
     cell: ({ connected, node, disconnected_at }) => (
       <>
         <Badge tone={connected ? "ok" : "neutral"} label={connected ? "Connected" : "Offline"} />
@@ -78,11 +83,18 @@ const columns: Column<MqttSession>[] = [
       </>
     ),
   },
-  { title: "Subscriptions", isNumeric: true, isSecondary: true, cell: (row) => formatCount(row.subscriptions) },
-  { title: "Will", isSecondary: true, cell: ({ will }) => (will ? "Yes" : "No") },
-  { title: "Expires", isSecondary: true, cell: describeExpiry },
+  {
+    title: "Subscriptions",
+    sortKey: (row) => row.subscriptions,
+    isNumeric: true,
+    isSecondary: true,
+    cell: (row) => formatCount(row.subscriptions),
+  },
+  { title: "Will", sortKey: ({ will }) => will, isSecondary: true, cell: ({ will }) => (will ? "Yes" : "No") },
+  { title: "Expires", sortKey: expiryTime, isSecondary: true, cell: describeExpiry },
   {
     title: "Consumer",
+    sortKey: ({ consumer }) => consumer,
     isSecondary: true,
     cell: ({ consumer }) => consumer ? <a href={href("consumers", "$MQTT_msgs", consumer)}>{consumer}</a> : missing,
   },
@@ -92,6 +104,12 @@ const actions: Column<MqttSession> = { title: "Actions", isUntitled: true, cell:
 
 function formatSecond(rfc3339: string): string {
   return formatTime(rfc3339).replace(/\.\d+$/, "");
+}
+
+/** When the session expires, if a connected client disconnected now. */
+function expiryTime({ expires_at, expiry_seconds }: MqttSession): number | undefined {
+  if (expires_at) return Date.parse(expires_at);
+  return expiry_seconds === undefined ? undefined : Date.now() + expiry_seconds * 1000;
 }
 
 function describeExpiry({ expires_at, expiry_seconds }: MqttSession): string {

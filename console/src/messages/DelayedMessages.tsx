@@ -2,10 +2,11 @@ import { useState } from "react";
 import { change, endpoint, get } from "../api/client";
 import { usePoll } from "../api/poll";
 import { DelayedMessage, DelayedPage, Topic } from "../api/types";
+import { Column, DataTable } from "../components/DataTable";
 import { formatBytes, formatExactTime, plural } from "../components/format";
 import { DialogButton, FormDialog } from "../components/FormDialog";
 import { Field, TextInput } from "../components/Inputs";
-import { Column, Panel, Table } from "../components/Layout";
+import { Panel } from "../components/Layout";
 import { Empty, Loaded } from "../components/Status";
 import { useSession } from "../shell/session";
 
@@ -18,10 +19,20 @@ export function DelayedMessages({ topic }: { topic: Topic }) {
   const page = usePoll(url, (signal) => get<DelayedPage>(url, signal), { intervalMs: 2000, keepPrevious: true });
 
   const columns: Column<DelayedMessage>[] = [
-    { title: "ID", cell: ({ id }) => id, isNumeric: true },
-    { title: "Subject", cell: ({ subject }) => <span className="mono">{subject}</span> },
-    { title: "Due", cell: ({ due }) => formatExactTime(due) },
-    { title: "Size", cell: ({ size }) => formatBytes(size), isNumeric: true, isSecondary: true },
+    { title: "ID", sortKey: ({ id }) => id, cell: ({ id }) => id, isNumeric: true },
+    {
+      title: "Subject",
+      sortKey: ({ subject }) => subject,
+      cell: ({ subject }) => <span className="mono">{subject}</span>,
+    },
+    { title: "Due", sortKey: ({ due }) => Date.parse(due), cell: ({ due }) => formatExactTime(due) },
+    {
+      title: "Size",
+      sortKey: ({ size }) => size,
+      cell: ({ size }) => formatBytes(size),
+      isNumeric: true,
+      isSecondary: true,
+    },
   ];
   if (canChange) {
     columns.push({ title: "Actions", isUntitled: true, cell: ({ id }) => <Actions topic={topic.name} id={id} /> });
@@ -36,7 +47,7 @@ export function DelayedMessages({ topic }: { topic: Topic }) {
           </Empty>
         ) : (
           <>
-            <Table columns={columns} rows={messages} rowKey={({ id }) => id} />
+            <DataTable columns={columns} rows={messages} rowKey={({ id }) => id} pageSize={1000} />
             <nav className="flush-footer" aria-label="Pages">
               <span>{plural(total, "message")} waiting</span>
               <div className="actions">

@@ -2,8 +2,9 @@ import { useState } from "react";
 import { endpoint, get } from "../api/client";
 import { usePoll } from "../api/poll";
 import { ClusterTime, PeerClock } from "../api/types";
+import { Column, DataTable } from "../components/DataTable";
 import { formatExactTime, formatMs, formatOffset, formatTime } from "../components/format";
-import { Column, Facts, PageHeader, Panel, Table } from "../components/Layout";
+import { Facts, PageHeader, Panel } from "../components/Layout";
 import { NodePicker } from "../components/NodePicker";
 import { Badge, Loaded, Notice } from "../components/Status";
 import { useSession } from "../shell/session";
@@ -39,16 +40,36 @@ function Clocks({ time }: { time: ClusterTime }) {
   const clocks = [own, ...time.peers].sort((a, b) => a.node.localeCompare(b.node, "en", { numeric: true }));
   const scaleMs = plotScale(clocks);
   const columns: Column<PeerClock>[] = [
-    { title: "Node", cell: ({ node }) => <span className="strong">{node}</span> },
-    { title: "State", cell: ({ state }) => <Badge {...clockConditions[state]} /> },
+    { title: "Node", sortKey: ({ node }) => node, cell: ({ node }) => <span className="strong">{node}</span> },
+    {
+      title: "State",
+      sortKey: ({ state }) => clockConditions[state].label,
+      cell: ({ state }) => <Badge {...clockConditions[state]} />,
+    },
     {
       title: `Behind or ahead (±${formatMs(scaleMs)})`,
       isSecondary: true,
       cell: (clock) => <OffsetBar clock={clock} scaleMs={scaleMs} />,
     },
-    { title: "Offset", isNumeric: true, cell: (clock) => formatOffset(clock.cluster_offset_ms) },
-    { title: "Bound", isNumeric: true, cell: ({ bound_ms }) => (bound_ms === null ? "" : "±") + formatMs(bound_ms) },
-    { title: "Round trip", isNumeric: true, isSecondary: true, cell: (clock) => formatMs(clock.rtt_ms) },
+    {
+      title: "Offset",
+      sortKey: (clock) => clock.cluster_offset_ms,
+      isNumeric: true,
+      cell: (clock) => formatOffset(clock.cluster_offset_ms),
+    },
+    {
+      title: "Bound",
+      sortKey: (clock) => clock.bound_ms,
+      isNumeric: true,
+      cell: ({ bound_ms }) => (bound_ms === null ? "" : "±") + formatMs(bound_ms),
+    },
+    {
+      title: "Round trip",
+      sortKey: (clock) => clock.rtt_ms,
+      isNumeric: true,
+      isSecondary: true,
+      cell: (clock) => formatMs(clock.rtt_ms),
+    },
   ];
 
   return (
@@ -64,7 +85,7 @@ function Clocks({ time }: { time: ClusterTime }) {
         ["Spread of the clocks", formatMs(time.spread_ms)],
       ]} />
       <Panel title="Clocks">
-        <Table columns={columns} rows={clocks} rowKey={(clock) => clock.node} />
+        <DataTable columns={columns} rows={clocks} rowKey={(clock) => clock.node} />
         <div className="flush-footer">
           The offset is a node's clock minus cluster time. The bound is the maximum error of that measurement.
         </div>

@@ -1,6 +1,7 @@
 import { Replica, Topic } from "../api/types";
+import { Column, DataTable } from "../components/DataTable";
 import { capitalize, formatCount, joinWithAnd, missing } from "../components/format";
-import { Column, Facts, Panel, Table } from "../components/Layout";
+import { Facts, Panel } from "../components/Layout";
 import { Badge, Condition, Notice } from "../components/Status";
 import { NodeView, useSession } from "../shell/session";
 import { TransferButton } from "./TransferButton";
@@ -17,19 +18,31 @@ export function Replicas({ topic }: { topic: Topic }) {
   const commit = topic.commit_index;
   const inSync = topic.replicas.filter((replica) => replicaCondition(replica, topic, nodes).tone === "ok");
   const columns: Column<Replica>[] = [
-    { title: "Node", cell: ({ node }) => <span className="strong">{node}</span> },
-    { title: "Role", cell: ({ role }) => capitalize(role) },
-    { title: "State", cell: (replica) => <Badge {...replicaCondition(replica, topic, nodes)} /> },
+    { title: "Node", sortKey: ({ node }) => node, cell: ({ node }) => <span className="strong">{node}</span> },
+    { title: "Role", sortKey: ({ role }) => role, cell: ({ role }) => capitalize(role) },
+    {
+      title: "State",
+      sortKey: (replica) => replicaCondition(replica, topic, nodes).label,
+      cell: (replica) => <Badge {...replicaCondition(replica, topic, nodes)} />,
+    },
     {
       title: "Progress",
+      sortKey: (replica) => replica.match_index,
       isSecondary: true,
       cell: ({ node, match_index }) => (
         <progress className="replica-progress" aria-label={node} max={commit || 1} value={match_index ?? 0} />
       ),
     },
-    { title: "Match index", isNumeric: true, isSecondary: true, cell: (replica) => formatCount(replica.match_index) },
+    {
+      title: "Match index",
+      sortKey: (replica) => replica.match_index,
+      isNumeric: true,
+      isSecondary: true,
+      cell: (replica) => formatCount(replica.match_index),
+    },
     {
       title: "Lag",
+      sortKey: ({ match_index }) => match_index === null ? null : -match_index,
       isNumeric: true,
       cell: ({ match_index }) =>
         match_index === null || commit === null ? missing : formatCount(Math.max(0, commit - match_index)),
@@ -46,7 +59,7 @@ export function Replicas({ topic }: { topic: Topic }) {
           ["In sync", `${inSync.length} of ${topic.replicas.length}`],
         ]} />
       </div>
-      <Table columns={columns} rows={topic.replicas} rowKey={(replica) => replica.node} />
+      <DataTable columns={columns} rows={topic.replicas} rowKey={(replica) => replica.node} />
       <div className="flush-footer">
         The match index is the last log entry that a replica is known to have.
         An entry is committed once a majority has it.

@@ -2,8 +2,9 @@ import { ReactNode, useEffect, useState } from "react";
 import { getTopics } from "../api/client";
 import { usePoll } from "../api/poll";
 import { Topic } from "../api/types";
+import { Column, DataTable } from "../components/DataTable";
 import { TextInput, useDebounced } from "../components/Inputs";
-import { Column, lastPageOffset, Pager, Panel, Table } from "../components/Layout";
+import { lastPageOffset, Pager, Panel } from "../components/Layout";
 import { Badge, Empty, Loaded } from "../components/Status";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
@@ -46,7 +47,7 @@ export function TopicTable({ title, columns, limit, children }: Props) {
           if (total === 0) return children;
           return (
             <>
-              <Table columns={columns} rows={topics} rowKey={(topic) => topic.name} />
+              <DataTable columns={columns} rows={topics} rowKey={(topic) => topic.name} />
               <Pager offset={offset} limit={limit} total={total} onChange={setOffset} />
             </>
           );
@@ -58,16 +59,19 @@ export function TopicTable({ title, columns, limit, children }: Props) {
 
 export const nameColumn: Column<Topic> = {
   title: "Topic",
+  sortKey: ({ name }) => name,
   cell: ({ name }) => <a className="clipped strong" href={href("topics", name)} title={name}>{name}</a>,
 };
 
 export const leaderColumn: Column<Topic> = {
   title: "Leader",
+  sortKey: (topic) => topic.leader ?? "",
   cell: (topic) => topic.leader ?? <Badge tone="bad" label="No leader" />,
 };
 
 export const replicasColumn: Column<Topic> = {
   title: "Replicas",
+  sortKey: (topic) => topic.replicas.length,
   isSecondary: true,
   cell: (topic) => <ReplicaDots topic={topic} />,
 };

@@ -1,7 +1,8 @@
 import { Topic } from "../api/types";
+import { Column } from "../components/DataTable";
 import { formatBytes, formatCount, formatRate, missing } from "../components/format";
 import { DialogButton } from "../components/FormDialog";
-import { Column, PageHeader } from "../components/Layout";
+import { PageHeader } from "../components/Layout";
 import { Empty } from "../components/Status";
 import { useSession } from "../shell/session";
 import { TopicDialog } from "./TopicDialog";
@@ -11,14 +12,32 @@ const columns: Column<Topic>[] = [
   nameColumn,
   {
     title: "Subjects",
+    sortKey: (topic) => topic.subjects[0],
     isSecondary: true,
     cell: (topic) => <span className="clipped mono muted">{topic.subjects.join(", ") || missing}</span>,
   },
   leaderColumn,
   replicasColumn,
-  { title: "Messages", isNumeric: true, cell: (topic) => formatCount(topic.messages) },
-  { title: "Size", isNumeric: true, isSecondary: true, cell: (topic) => formatBytes(topic.bytes) },
-  { title: "Publish rate", isNumeric: true, isSecondary: true, cell: (topic) => formatRate(topic.publish_rate) },
+  {
+    title: "Messages",
+    sortKey: (topic) => topic.messages,
+    isNumeric: true,
+    cell: (topic) => formatCount(topic.messages),
+  },
+  {
+    title: "Size",
+    sortKey: (topic) => topic.bytes,
+    isNumeric: true,
+    isSecondary: true,
+    cell: (topic) => formatBytes(topic.bytes),
+  },
+  {
+    title: "Publish rate",
+    sortKey: (topic) => topic.publish_rate,
+    isNumeric: true,
+    isSecondary: true,
+    cell: (topic) => formatRate(topic.publish_rate),
+  },
 ];
 
 export function TopicsPage() {

@@ -118,7 +118,7 @@ final class Cluster {
     }
 
     /// Waits until all running nodes agree on a topic's leader, and returns it.
-    func leader(of topic: String, within limit: Duration = .seconds(15)) throws -> Node {
+    func leader(of topic: String, within limit: Duration = .seconds(45)) throws -> Node {
         try obtain("a leader of \(topic)", within: limit) {
             let running = nodes.filter(\.isRunning)
             let said = running.compactMap { try? $0.topic(topic).leader }

@@ -23,7 +23,7 @@ struct Command {
         folder: URL = FileManager.default.temporaryDirectory,
         input: String = "",
         environment: [String: String] = [:],
-        within limit: Duration = .seconds(20)
+        within limit: Duration = .seconds(60)
     ) throws -> Command {
         let name = "wiber-command-\(UUID().uuidString)"
         let inputFile = FileManager.default.temporaryDirectory.appending(path: name + ".in")

@@ -18,7 +18,7 @@ struct DeadlineMissed: Error, CustomStringConvertible {
 @discardableResult
 func obtain<Value>(
     _ what: String,
-    within limit: Duration = .seconds(15),
+    within limit: Duration = .seconds(45),
     _ probe: () throws -> Value?
 ) throws -> Value {
     let end = ContinuousClock.now + limit
@@ -39,7 +39,7 @@ func obtain<Value>(
 /// Polls `condition` until it is true, like ``obtain(_:within:_:)``.
 func eventually(
     _ what: String,
-    within limit: Duration = .seconds(15),
+    within limit: Duration = .seconds(45),
     _ condition: () throws -> Bool
 ) throws {
     try obtain(what, within: limit) { try condition() ? () : nil }

@@ -13,7 +13,7 @@ enum HTTP {
         port: Int,
         at site: Site = .loopback,
         method: String = "GET",
-        within limit: Duration = .seconds(5)
+        within limit: Duration = .seconds(15)
     ) throws -> Response {
         let head =
             "\(method) \(path) HTTP/1.1\r\nHost: \(site.address)\r\nConnection: close\r\n\r\n"

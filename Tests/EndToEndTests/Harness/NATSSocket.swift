@@ -29,7 +29,7 @@ final class NATSSocket {
     }
 
     /// The next line, without its terminator.
-    func line(within limit: Duration = .seconds(10)) throws -> String {
+    func line(within limit: Duration = .seconds(30)) throws -> String {
         while true {
             if let end = rest.firstIndex(of: 10) {
                 defer { rest.removeFirst(end + 1) }

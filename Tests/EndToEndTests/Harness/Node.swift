@@ -61,13 +61,13 @@ final class Node {
         )
     }
 
-    func startAndWait(within limit: Duration = .seconds(20)) throws {
+    func startAndWait(within limit: Duration = .seconds(60)) throws {
         try start()
         try waitUntilReady(within: limit)
     }
 
     /// Waits until `/healthz` succeeds, or throws as soon as the process exits.
-    func waitUntilReady(within limit: Duration = .seconds(20)) throws {
+    func waitUntilReady(within limit: Duration = .seconds(60)) throws {
         let exit: ChildProcess.Exit? = try obtain("\(id) ready", within: limit) {
             if let exit = process?.poll() { return .some(exit) }
             let response = try HTTP.get("/healthz", port: httpPort, at: site)

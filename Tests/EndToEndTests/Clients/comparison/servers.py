@@ -59,7 +59,7 @@ def retry(action):
 
 def free_ports():
     """Yields ports below those of outgoing connections and of the end-to-end tests."""
-    for port in random.sample(range(10_000, 15_000), 5_000):
+    for port in random.sample(range(10_000, 12_000), 2_000):
         with contextlib.suppress(OSError):
             socket.create_server(("127.0.0.1", port)).close()
             yield port

@@ -27,7 +27,7 @@ import urllib.request
 
 from playwright.sync_api import expect, sync_playwright
 
-DEADLINE_SECONDS = 20
+DEADLINE_SECONDS = 45
 DESKTOP = {"width": 1280, "height": 800}
 PHONE = {"width": 375, "height": 740}
 

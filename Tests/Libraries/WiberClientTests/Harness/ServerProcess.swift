@@ -95,9 +95,9 @@ final class ServerProcess: Sendable {
 /// Hands out unused ports, and none of them twice.
 ///
 /// They are below the kernel's ephemeral range, so no outgoing connection takes the port of a killed
-/// node, and below the range of the end-to-end tests, which run at the same time.
+/// node, and below the ranges of the end-to-end tests.
 enum Ports {
-    private static let range = 10_000..<15_000
+    private static let range = 10_000..<12_000
     private static let last = Atomic(Int.random(in: 0..<range.count))
 
     static func take() throws -> Int {

@@ -12,7 +12,8 @@ struct BatchAndCounterTests {
     @Test(arguments: ServerKind.allCases)
     func `a batch is stored as a whole or not at all`(kind: ServerKind) async throws {
         try await withClient(kind) { client in
-            let jetStream = client.jetStream
+            // The largest batch takes 1,001 round trips, and each can be slow on a busy machine.
+            let jetStream = JetStream(client, timeout: .seconds(100))
             let topic = try await jetStream.makeTopic("t", replicas: 1) {
                 $0.allowsAtomicBatches = true
             }

@@ -67,7 +67,8 @@ package final class ConsumerRunner: Job {
     /// The number of matching messages that have not been delivered yet.
     package var pendingCount: UInt64 { dispatcher.pendingCount(host) }
     var cursor: Sequence { dispatcher.progress.cursor }
-    var scanPosition: Sequence? { dispatcher.scanPosition }
+    /// The progress of the search for matches, during which ``pendingCount`` is too low.
+    package var scanPosition: Sequence? { dispatcher.scanPosition }
     var urgency: LogUrgency { dispatcher.urgency }
     var hasNewDefinition: Bool { dispatcher.hasNewDefinition }
     var memoryBytes: Int { fixedBytes + dispatcher.memoryBytes }

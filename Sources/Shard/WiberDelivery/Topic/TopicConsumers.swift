@@ -32,6 +32,8 @@ package final class TopicConsumers {
     /// The topic's first sequence, as far as the consumers have been told.
     private var firstSequence: Sequence
     private var isHandingOver = false
+    /// The messages that the topic has stored since this node took the consumers over.
+    package private(set) var storedCount: UInt64 = 0
 
     // Most topics have no consumers, so these parts are made on first use.
     private var writer: StateWriter?
@@ -77,6 +79,14 @@ package final class TopicConsumers {
 
     /// All consumers, in the order of their arrival on this node.
     package var all: [ConsumerRunner] { ordered.filter { !$0.isCancelled } }
+
+    /// The positions for ``consumer(at:)``, which a deletion can change.
+    package var positions: Range<Int> { ordered.indices }
+
+    /// Returns the consumer at a position, or `nil` if that consumer has ended.
+    package func consumer(at position: Int) -> ConsumerRunner? {
+        ordered[position].isCancelled ? nil : ordered[position]
+    }
 
     /// All consumers, sorted by name.
     package var sorted: [ConsumerRunner] {
@@ -289,6 +299,7 @@ package final class TopicConsumers {
         let header = chunk.header
         let first = firstSequence
         firstSequence = header.firstSequence
+        storedCount &+= UInt64(header.count)
         if header.count > 0 { reaper?.didApply(through: header.nextSequence) }
         if header.liveMessages == 0 { reaper?.interest?.clearLists() }
         if header.firstSequence > first, filters != nil {

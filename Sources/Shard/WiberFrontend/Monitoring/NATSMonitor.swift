@@ -239,22 +239,24 @@ package final class NATSMonitor {
         return json.bytes
     }
 
-    /// Writes the traffic fields of `/api/stats`, without the reads that other nodes proxy here.
+    /// The traffic of this node's clients, without the reads that other nodes proxy here.
+    package var ownTraffic: (published: UInt64, delivered: UInt64, received: UInt64, sent: UInt64) {
+        let counters = sessions.counters
+        return (
+            counters.natsMessagesIn &+ counters.textPublishes,
+            counters.natsMessagesOut &+ (counters.delivered - counters.proxiedDeliveries),
+            counters.clientBytesReceived - counters.proxiedBytesReceived,
+            counters.clientBytesSent - counters.proxiedBytesSent
+        )
+    }
+
+    /// Writes the traffic fields of `/api/stats`.
     package func writeOwnTraffic(into json: inout JSONWriter) {
-        let textDeliveries = sessions.counters.delivered - sessions.counters.proxiedDeliveries
-        json.field(
-            "published_messages",
-            sessions.counters.natsMessagesIn &+ sessions.counters.textPublishes
-        )
-        json.field("delivered_messages", sessions.counters.natsMessagesOut &+ textDeliveries)
-        json.field(
-            "received_bytes",
-            sessions.counters.clientBytesReceived - sessions.counters.proxiedBytesReceived
-        )
-        json.field(
-            "sent_bytes",
-            sessions.counters.clientBytesSent - sessions.counters.proxiedBytesSent
-        )
+        let traffic = ownTraffic
+        json.field("published_messages", traffic.published)
+        json.field("delivered_messages", traffic.delivered)
+        json.field("received_bytes", traffic.received)
+        json.field("sent_bytes", traffic.sent)
         let clients = sessions.values.filter { !$0.isProxied && !$0.port.isLeaf }
         json.field("connections", UInt64(clients.count))
         json.field("slow_consumers", UInt64(clients.count(where: isSlow)))

@@ -6,13 +6,13 @@ package struct LatencyHistogram {
     /// The inclusive upper bound of each bucket, in microseconds.
     ///
     /// One more bucket counts all longer durations.
-    static let bounds: [UInt64] = [
+    package static let bounds: [UInt64] = [
         100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000,
         1_000_000, 2_500_000, 5_000_000, 10_000_000,
     ]
 
     /// The observations in each bucket, which unlike in Prometheus are not cumulative.
-    private(set) var counts = [UInt64](repeating: 0, count: bounds.count + 1)
+    package private(set) var counts = [UInt64](repeating: 0, count: bounds.count + 1)
     /// The sum of all observations.
     ///
     /// In nanoseconds, a million messages per second that wait 10 ms would overflow it in 21 days.

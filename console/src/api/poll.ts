@@ -9,9 +9,9 @@ export interface Polled<T> {
   isOutdated?: boolean;
 }
 
-interface Options {
+interface Options<T> {
   /** The pause between requests. Without it, only a failed request is repeated. */
-  intervalMs?: number;
+  intervalMs?: number | ((data: T) => number);
   /** Keep the previous key's result until the new one arrives, so that a list does not flicker. */
   keepPrevious?: boolean;
 }
@@ -30,8 +30,11 @@ document.addEventListener("visibilitychange", refreshAll);
  * Calls `load` repeatedly while the tab is visible. Calls never overlap.
  *
  * `key` identifies the data: a new key aborts the request in progress and starts over. A `null` key loads nothing.
+ * A slow `load` may pass early parts of its result to `preview`. They are shown until a whole result exists.
  */
-export function usePoll<T>(key: string | null, load: (signal: AbortSignal) => Promise<T>, options: Options): Polled<T> {
+export function usePoll<T>(
+  key: string | null, load: (signal: AbortSignal, preview: (part: T) => void) => Promise<T>, options: Options<T>,
+): Polled<T> {
   const [state, setState] = useState<Polled<T> & { key?: string }>({});
   const latest = useRef({ load, options });
   latest.current = { load, options };
@@ -43,17 +46,22 @@ export function usePoll<T>(key: string | null, load: (signal: AbortSignal) => Pr
     let timer: number | undefined;
     let isLoading = false;
     let isRequested = false;
+    let hasResult = false;
+    const preview = (data: T) => hasResult || signal.aborted || setState({ key, data });
 
     const poll = async () => {
       isRequested = isLoading;
       if (isLoading || document.hidden) return;
       clearTimeout(timer);
       isLoading = true;
-      let delayMs = latest.current.options.intervalMs;
+      const { intervalMs } = latest.current.options;
+      let delayMs = typeof intervalMs === "number" ? intervalMs : undefined;
       try {
-        const data = await latest.current.load(signal);
+        const data = await latest.current.load(signal, preview);
         if (signal.aborted) return;
+        hasResult = true;
         setState({ key, data });
+        if (typeof intervalMs === "function") delayMs = intervalMs(data);
       } catch (error) {
         if (signal.aborted) return;
         setState((old) => ({ key, data: old.key === key ? old.data : undefined, error: error as Error }));

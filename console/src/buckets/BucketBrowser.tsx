@@ -2,7 +2,7 @@ import { ReactNode, useEffect, useState } from "react";
 import { endpoint, get, hasStatus } from "../api/client";
 import { refreshAll, usePoll } from "../api/poll";
 import { Bucket } from "../api/types";
-import { Column, DataTable } from "../components/DataTable";
+import { Column, Sort, TablePage, useOffset } from "../components/DataTable";
 import { capitalize, formatBytes, formatCount, formatMs } from "../components/format";
 import { TextInput, useDebounced } from "../components/Inputs";
 import { Fact, Facts, lastPageOffset, PageHeader, Pager, Panel } from "../components/Layout";
@@ -26,19 +26,24 @@ interface Props<Row> {
 
 type Listing<Row> = { bucket: Bucket; total: number } & Record<Props<Row>["noun"], Row[]>;
 
-/** A bucket's keys or objects, one page at a time. It is not polled, because the server sorts all names for it. */
+/** A bucket's keys or objects, one page at a time. It is not polled, because the server sorts all of them for it. */
 export function BucketBrowser<Row>({ name, noun, columns, rowKey, filterHint, example, actions }: Props<Row>) {
   const [text, setText] = useState("");
   const filter = useDebounced(text.trim());
-  const [position, setPosition] = useState({ filter, offset: 0 });
-  const offset = position.filter === filter ? position.offset : 0;
-  const setOffset = (offset: number) => setPosition({ filter, offset });
-  const url = endpoint([noun === "keys" ? "kv" : "objects", name], { filter, offset, limit });
+  const [sort, setSort] = useState<Sort>({ title: columns[0].title });
+  const [offset, setOffset] = useOffset(JSON.stringify([filter, sort]));
+  const order = {
+    sort: columns.find(({ title }) => title === sort.title)?.sortName,
+    order: sort.isDescending ? "descending" : undefined,
+  };
+  const url = endpoint([noun === "keys" ? "kv" : "objects", name], { filter, offset, limit, ...order });
   const page = usePoll(url, (signal) => get<Listing<Row>>(url, signal), { keepPrevious: true });
 
   // Expired entries can leave the current page empty.
   const lastOffset = page.data && !page.isOutdated ? lastPageOffset(page.data.total, limit) : offset;
-  useEffect(() => setOffset(Math.min(offset, lastOffset)), [filter, lastOffset]);
+  useEffect(() => {
+    if (offset > lastOffset) setOffset(lastOffset);
+  }, [offset, lastOffset]);
 
   // An invalid filter must not take the bucket's figures away while the user types.
   const [bucket, setBucket] = useState<Bucket>();
@@ -60,7 +65,7 @@ export function BucketBrowser<Row>({ name, noun, columns, rowKey, filterHint, ex
         <Loaded polled={page} noun={`the ${noun}`}>
           {(listing) => listing.total > 0 ? (
             <>
-              <DataTable columns={columns} rows={listing[noun]} rowKey={rowKey} />
+              <TablePage columns={columns} rows={listing[noun]} rowKey={rowKey} sort={sort} onSort={setSort} />
               <Pager offset={offset} limit={limit} total={listing.total} onChange={setOffset} />
             </>
           ) : filter ? <Empty title={`No matching ${noun}`}>Try another filter.</Empty> : (

@@ -14,7 +14,7 @@ export function KeysPage({ bucket }: { bucket: string }) {
   const columns: Column<Revision>[] = [
     {
       title: "Key",
-      sortKey: ({ key }) => key,
+      sortName: "name",
       cell: ({ key }) => (
         <a className="clipped strong" href={href("buckets", bucket, "keys", key)} title={key}>{key}</a>
       ),
@@ -22,7 +22,7 @@ export function KeysPage({ bucket }: { bucket: string }) {
     valueColumn,
     {
       title: "Revision",
-      sortKey: (row) => row.revision,
+      sortName: "time",
       isNumeric: true,
       isSecondary: true,
       cell: (row) => row.revision,
@@ -45,6 +45,7 @@ export function KeysPage({ bucket }: { bucket: string }) {
 export const valueColumn: Column<Revision> = {
   title: "Value",
   sortKey: (row) => row.data ?? row.data_base64,
+  sortName: "content",
   cell: (row) => row.operation === "put"
     ? <span className="clipped mono muted">{row.size ? preparePayload(row).preview : "(empty)"}</span>
     : <Badge tone="neutral" label={row.operation === "delete" ? "Deleted" : "Purged"} />,
@@ -54,6 +55,7 @@ export const detailColumns: Column<Revision>[] = [
   {
     title: "Written",
     sortKey: (row) => row.revision,
+    sortName: "time",
     isNumeric: true,
     isSecondary: true,
     cell: (row) => formatTime(row.time),
@@ -61,6 +63,7 @@ export const detailColumns: Column<Revision>[] = [
   {
     title: "Size",
     sortKey: (row) => row.size,
+    sortName: "size",
     isNumeric: true,
     isSecondary: true,
     cell: (row) => formatBytes(row.size),

@@ -16,7 +16,7 @@ export function ObjectsPage({ bucket }: { bucket: string }) {
 const columns: Column<StoredObject>[] = [
   {
     title: "Object",
-    sortKey: ({ name }) => name,
+    sortName: "name",
     cell: ({ name, description, link }) => (
       <>
         <span className="clipped strong" title={name}>{name}</span>
@@ -27,15 +27,15 @@ const columns: Column<StoredObject>[] = [
   },
   {
     title: "SHA-256",
-    sortKey: ({ sha256 }) => sha256,
+    sortName: "content",
     isSecondary: true,
     cell: ({ sha256 }) =>
       sha256 ? <span className="mono muted" title={sha256}>{sha256.slice(0, 16)}…</span> : missing,
   },
-  { title: "Written", sortKey: (row) => Date.parse(row.time), isSecondary: true, cell: (row) => formatTime(row.time) },
+  { title: "Written", sortName: "time", isSecondary: true, cell: (row) => formatTime(row.time) },
   {
     title: "Size",
-    sortKey: (row) => row.size,
+    sortName: "size",
     isNumeric: true,
     cell: (row) => row.deleted ? <Badge tone="neutral" label="Deleted" /> : formatBytes(row.size),
   },

@@ -38,7 +38,7 @@ const transferColumn: Column<Topic> = {
 export function Leadership() {
   const { canChange } = useSession();
   return (
-    <TopicTable title="Leadership" limit={5} columns={canChange ? [...columns, transferColumn] : columns}>
+    <TopicTable title="Leadership" pageSize={5} columns={canChange ? [...columns, transferColumn] : columns}>
       <Empty title="No topics yet">
         <span>Each topic elects its own leader. Create one under <a href={href("topics")}>Topics</a>.</span>
       </Empty>

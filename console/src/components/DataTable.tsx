@@ -1,5 +1,8 @@
 import { ReactNode, useMemo, useState } from "react";
+import { List } from "../api/list";
+import { formatCount } from "./format";
 import { lastPageOffset, Pager } from "./Layout";
+import { Notice } from "./Status";
 
 /** Text sorts in natural order, so `n2` comes before `n10`. Rows without a value come last in both directions. */
 export type SortValue = string | number | boolean | null | undefined;
@@ -10,6 +13,8 @@ export interface Column<Row> {
   cell: (row: Row) => ReactNode;
   /** The value to sort by. Leave it out only for a column of buttons or pictures. */
   sortKey?: (row: Row) => SortValue;
+  /** The API's name for the column's order, if the server sorts the list. */
+  sortName?: string;
   /** Align to the right, and sort the largest values first. */
   isNumeric?: boolean;
   /** Hide the column on a phone. */
@@ -54,6 +59,24 @@ export function DataTable<Row>({ columns, rows, rowKey, initialSort, pageSize = 
   );
 }
 
+/** A `DataTable` for the result of `useList`. It says when rows are missing, or are updated slowly. */
+export function ListTable<Row>({ list, ...table }: Omit<Props<Row>, "rows"> & { list: List<Row> }) {
+  const { rows, total, state, pauseMs } = list;
+  const seconds = Math.round(pauseMs / 1000);
+  const share = `${formatCount(rows.length)} of ${formatCount(total)} rows`;
+  return (
+    <>
+      {state === "truncated" && <Notice tone="warn">The list is too long, so the table sorts only {share}.</Notice>}
+      <DataTable {...table} rows={rows} />
+      {(state === "loading" || seconds >= 5) && (
+        <div className="flush-footer">
+          {state === "loading" ? `Loaded ${share}…` : `This long list is updated every ${seconds} s.`}
+        </div>
+      )}
+    </>
+  );
+}
+
 /** The offset of a page, which returns to 0 whenever `key` changes. */
 export function useOffset(key: string): [number, (offset: number) => void] {
   const [position, setPosition] = useState({ key, offset: 0 });
@@ -94,15 +117,15 @@ export function TablePage<Row>({ columns, rows, rowKey, sort, onSort }: PageProp
       <table className="data-table">
         <thead>
           <tr>
-            {columns.map(({ title, sortKey, isNumeric, isUntitled }, index) => {
+            {columns.map(({ title, sortKey, sortName, isNumeric, isUntitled }, index) => {
               const isSorted = sort?.title === title;
               const direction = isSorted ? (sort.isDescending ? "descending" : "ascending") : undefined;
               const choose = () => onSort({ title, isDescending: isSorted ? !sort.isDescending : isNumeric });
               return (
                 <th key={title} scope="col" className={classes[index]} aria-sort={direction}>
                   {isUntitled ? <span className="visually-hidden">{title}</span>
-                    : sortKey ? <button type="button" className="sort-button" onClick={choose}>{title}</button>
-                    : title}
+                    : !sortKey && !sortName ? title
+                    : <button type="button" className="sort-button" onClick={choose}>{title}</button>}
                 </th>
               );
             })}

@@ -1,43 +1,38 @@
-import { useEffect, useState } from "react";
+import { useState } from "react";
 import { endpoint, get } from "../api/client";
-import { usePoll } from "../api/poll";
+import { nextOffset, useList } from "../api/list";
 import { Connection } from "../api/types";
-import { Column, DataTable } from "../components/DataTable";
+import { Column, ListTable } from "../components/DataTable";
 import { formatBytes, formatCount, missing } from "../components/format";
-import { Choice, Segmented, Select } from "../components/Inputs";
-import { lastPageOffset, PageHeader, Pager, Panel } from "../components/Layout";
+import { Choice, Segmented } from "../components/Inputs";
+import { PageHeader, Panel } from "../components/Layout";
 import { NodePicker } from "../components/NodePicker";
 import { Badge, Empty, Loaded } from "../components/Status";
 import { useSession } from "../shell/session";
 
-const limit = 25;
+const limit = 1024;
+const rowKey = (connection: Connection) => connection.cid;
 const states: Choice<string>[] = [["open", "Open"], ["closed", "Closed"]];
-const orders: Choice<string>[] = [
-  ["pending", "Most pending data"],
-  ["cid", "Oldest"],
-  ["msgs_from", "Most published"],
-  ["msgs_to", "Most delivered"],
-  ["subs", "Most subscriptions"],
-];
+
+/** Loads the connections that matter most first. If there are more, it loads all in an order that does not change. */
+async function loadPart(node: string, state: string, position: number | undefined, signal: AbortSignal) {
+  const sort = position !== undefined ? "cid" : state === "open" ? "pending" : "stop";
+  const url = endpoint(["nodes", node, "connz"], { state, sort, limit, offset: position });
+  const { connections, total } = await get<{ connections: Connection[]; total: number }>(url, signal);
+  const next = position !== undefined ? nextOffset(position, limit, total) : total > limit ? 0 : undefined;
+  return { rows: connections, total, next };
+}
 
 export function ConnectionsPage() {
   const { cluster, nodes, traffic } = useSession();
-  const [view, setView] = useState({ node: "", state: "open", sort: "pending", offset: 0 });
-  const select = (key: "node" | "state" | "sort") => (value: string) => setView({ ...view, [key]: value, offset: 0 });
-  const setOffset = (offset: number) => setView({ ...view, offset });
-  const { state, offset } = view;
-  const node = view.node || cluster.data?.node;
+  const [chosen, setChosen] = useState("");
+  const [state, setState] = useState("open");
+  const node = chosen || cluster.data?.node;
   const isOpen = state === "open";
-  const sort = isOpen ? view.sort : "stop";
-  const url = node ? endpoint(["nodes", node, "connz"], { state, sort, limit, offset }) : "";
-  const load = (signal: AbortSignal) => get<{ connections: Connection[]; total: number }>(url, signal);
-  const page = usePoll(url || null, load, { intervalMs: 1000, keepPrevious: true });
-
-  // Disconnecting clients can leave the current page empty.
-  const lastOffset = page.data && !page.isOutdated ? lastPageOffset(page.data.total, limit) : offset;
-  useEffect(() => {
-    if (offset > lastOffset) setOffset(lastOffset);
-  }, [offset, lastOffset]);
+  const polled = useList(node ? `${node} ${state}` : null, {
+    rowKey,
+    load: (position, signal) => loadPart(node ?? "", state, position, signal),
+  });
 
   const choices = nodes.map(({ id }): Choice<string> => {
     const count = traffic.latest.get(id)?.connections;
@@ -50,24 +45,21 @@ export function ConnectionsPage() {
       />
       <Panel>
         <div className="flush-header">
-          {node && <NodePicker choices={choices} value={node} onChange={select("node")} />}
-          <div className="actions">
-            {isOpen && <Select aria-label="Sort order" choices={orders} value={view.sort} onChange={select("sort")} />}
-            <Segmented aria-label="State" choices={states} value={state} onChange={select("state")} />
-          </div>
+          {node && <NodePicker choices={choices} value={node} onChange={setChosen} />}
+          <Segmented aria-label="State" choices={states} value={state} onChange={setState} />
         </div>
-        <Loaded polled={node ? page : { error: cluster.error }} noun="the connections">
-          {({ connections, total }) => total === 0 ? (
+        <Loaded polled={node ? polled : { error: cluster.error }} noun="the connections">
+          {(list) => list.total === 0 ? (
             <Empty title={`No ${state} connections on ${node}`}>
               {isOpen
                 ? <span>To connect a client, run <code>wiber sub orders</code>.</span>
                 : "Recently closed connections appear here."}
             </Empty>
           ) : (
-            <>
-              <DataTable columns={columns} rows={connections} rowKey={(connection) => connection.cid} />
-              <Pager offset={offset} limit={limit} total={total} onChange={setOffset} />
-            </>
+            <ListTable
+              key={state} columns={columns} list={list} rowKey={rowKey} resetKey={node}
+              initialSort={isOpen ? { title: "Pending", isDescending: true } : undefined}
+            />
           )}
         </Loaded>
       </Panel>
@@ -131,12 +123,20 @@ const columns: Column<Connection>[] = [
   },
   {
     title: "Duration",
-    sortKey: (row) => -row.cid,
+    sortKey: (row) => durationSeconds(row.uptime),
     isNumeric: true,
     isSecondary: true,
     cell: (row) => row.uptime || missing,
   },
 ];
+
+const unitSeconds: Record<string, number> = { y: 31_536_000, d: 86_400, h: 3600, m: 60, s: 1 };
+
+/** Reads a duration such as `1d2h3m4s`. */
+function durationSeconds(duration = ""): number {
+  const parts = [...duration.matchAll(/(\d+)([ydhms])/g)];
+  return parts.reduce((sum, [, count, unit]) => sum + +count * unitSeconds[unit], 0);
+}
 
 function ConnectionState({ connection: { slow, reason } }: { connection: Connection }) {
   if (reason) return <Badge tone={slow || /slow consumer/i.test(reason) ? "bad" : "neutral"} label={reason} />;

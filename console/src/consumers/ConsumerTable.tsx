@@ -1,49 +1,54 @@
-import { useEffect, useState } from "react";
+import { useState } from "react";
 import { endpoint, get } from "../api/client";
-import { usePoll } from "../api/poll";
+import { nextOffset, useList } from "../api/list";
 import { Consumer, ConsumerList, Topic } from "../api/types";
-import { Column, DataTable } from "../components/DataTable";
+import { Column, ListTable } from "../components/DataTable";
 import { formatCount, joinWithAnd, missing } from "../components/format";
 import { TextInput, useDebounced } from "../components/Inputs";
-import { lastPageOffset, Pager, Panel } from "../components/Layout";
+import { Panel } from "../components/Layout";
 import { Badge, Empty, Loaded, Notice } from "../components/Status";
 import { href } from "../shell/route";
 import { consumerCondition } from "./conditions";
 
-const limit = 25;
+const limit = 1000;
+const rowKey = (row: Consumer) => `${row.stream_name} ${row.name}`;
 
-/** The consumers of one topic, or of all topics, one page at a time. */
+/** The consumers of one topic, or of all topics. */
 export function ConsumerTable({ topic }: { topic?: Topic }) {
   const [text, setText] = useState("");
   const search = useDebounced(text.trim());
-  const [position, setPosition] = useState({ search, offset: 0 });
-  const offset = position.search === search ? position.offset : 0;
-  const setOffset = (offset: number) => setPosition({ search, offset });
-  const url = endpoint(topic ? ["topics", topic.name, "consumers"] : ["consumers"], { limit, offset, search });
-  const page = usePoll(url, (signal) => get<ConsumerList>(url, signal), { intervalMs: 1000, keepPrevious: true });
-
-  // Deleted consumers can leave the current page empty.
-  const lastOffset = page.data && !page.isOutdated ? lastPageOffset(page.data.total, limit) : offset;
-  useEffect(() => setOffset(Math.min(offset, lastOffset)), [search, lastOffset]);
+  const path = topic ? ["topics", topic.name, "consumers"] : ["consumers"];
+  const polled = useList(endpoint(path, { search }), {
+    rowKey,
+    load: async (offset = 0, signal) => {
+      const { consumers, ...part } = await get<ConsumerList>(endpoint(path, { limit, offset, search }), signal);
+      return { ...part, rows: consumers, next: nextOffset(offset, limit, part.total) };
+    },
+  });
 
   const searchBox = !topic && (
     <TextInput type="search" aria-label="Search topics" placeholder="Search by topic" value={text} onChange={setText} />
   );
   return (
     <Panel title={topic ? "Consumers" : "All consumers"} actions={searchBox}>
-      <Loaded polled={page} noun="the consumers">
-        {({ consumers, total, unavailable }) => total === 0 ? <NoConsumers topic={topic} search={search} /> : (
+      <Loaded polled={polled} noun="the consumers">
+        {(list) => list.total === 0 ? <NoConsumers topic={topic} search={search} /> : (
           <>
-            {unavailable.length > 0 && (
-              <Notice tone="warn">The consumers of {joinWithAnd(unavailable)} are missing: no leader answered.</Notice>
+            {list.unavailable.length > 0 && (
+              <Notice tone="warn">
+                The consumers of {joinWithAnd(shortened(list.unavailable))} are missing: no leader answered.
+              </Notice>
             )}
-            <DataTable columns={columns} rows={consumers} rowKey={(row) => `${row.stream_name} ${row.name}`} />
-            <Pager offset={offset} limit={limit} total={total} onChange={setOffset} />
+            <ListTable columns={columns} list={list} rowKey={rowKey} resetKey={search} />
           </>
         )}
       </Loaded>
     </Panel>
   );
+}
+
+function shortened(topics: string[]): string[] {
+  return topics.length > 6 ? [...topics.slice(0, 5), `${formatCount(topics.length - 5)} other topics`] : topics;
 }
 
 function NoConsumers({ topic, search }: { topic?: Topic; search: string }) {

@@ -1,9 +1,9 @@
 import { useState } from "react";
 import { change, endpoint, get } from "../api/client";
-import { usePoll } from "../api/poll";
+import { useList } from "../api/list";
 import { MqttSession, MqttSessionPage } from "../api/types";
-import { Column, DataTable } from "../components/DataTable";
-import { formatCount, formatMs, formatTime, missing, plural } from "../components/format";
+import { Column, ListTable } from "../components/DataTable";
+import { formatCount, formatMs, formatTime, missing } from "../components/format";
 import { DialogButton, FormDialog } from "../components/FormDialog";
 import { TextInput, useDebounced } from "../components/Inputs";
 import { Panel } from "../components/Layout";
@@ -11,19 +11,22 @@ import { Badge, Empty, Loaded } from "../components/Status";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
 
-const limit = 25;
+const limit = 500;
+const rowKey = ({ id }: MqttSession) => id;
 
-/** The MQTT sessions of the account, one page at a time. Those that changed longest ago come first. */
+/** The MQTT sessions of the account. */
 export function MqttSessions() {
   const { canChange } = useSession();
   const [text, setText] = useState("");
   const prefix = useDebounced(text);
-  // The position of each page after the first, up to the current page.
-  const [position, setPosition] = useState({ prefix, starts: [] as number[] });
-  const starts = position.prefix === prefix ? position.starts : [];
-  const setStarts = (starts: number[]) => setPosition({ prefix, starts });
-  const url = endpoint(["mqtt", "sessions"], { limit, prefix, from: starts[starts.length - 1] });
-  const page = usePoll(url, (signal) => get<MqttSessionPage>(url, signal), { intervalMs: 2000, keepPrevious: true });
+  const polled = useList(prefix, {
+    rowKey,
+    load: async (from, signal) => {
+      const url = endpoint(["mqtt", "sessions"], { limit, prefix, from });
+      const { sessions, ...part } = await get<MqttSessionPage>(url, signal);
+      return { ...part, rows: sessions };
+    },
+  });
 
   const searchBox = (
     <TextInput
@@ -32,33 +35,16 @@ export function MqttSessions() {
   );
   return (
     <Panel title="MQTT sessions" actions={searchBox}>
-      <Loaded polled={page} noun="the MQTT sessions">
-        {({ sessions, total, next }) => sessions.length === 0 && starts.length === 0 && !next ? (
+      <Loaded polled={polled} noun="the MQTT sessions">
+        {(list) => list.rows.length === 0 && list.state === "complete" ? (
           prefix
             ? <Empty title="No matching sessions">Try the start of another client ID.</Empty>
             : <Empty title="No MQTT sessions">A session appears when an MQTT client connects.</Empty>
         ) : (
-          <>
-            <DataTable
-              columns={canChange ? [...columns, actions] : columns} rows={sessions} rowKey={({ id }) => id}
-            />
-            <nav className="flush-footer" aria-label="Pages">
-              <span>{plural(total, "session")} in total</span>
-              <div className="actions">
-                <button
-                  className="button small" disabled={starts.length === 0} onClick={() => setStarts(starts.slice(0, -1))}
-                >
-                  Previous
-                </button>
-                <button
-                  className="button small" disabled={!next || page.isOutdated}
-                  onClick={() => next && setStarts([...starts, next])}
-                >
-                  Next
-                </button>
-              </div>
-            </nav>
-          </>
+          <ListTable
+            columns={canChange ? [...columns, actions] : columns} list={list} rowKey={rowKey}
+            initialSort={{ title: "Client ID" }} resetKey={prefix}
+          />
         )}
       </Loaded>
     </Panel>

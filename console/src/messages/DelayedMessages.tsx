@@ -1,22 +1,31 @@
 import { useState } from "react";
 import { change, endpoint, get } from "../api/client";
-import { usePoll } from "../api/poll";
+import { useList } from "../api/list";
 import { DelayedMessage, DelayedPage, Topic } from "../api/types";
-import { Column, DataTable } from "../components/DataTable";
-import { formatBytes, formatExactTime, plural } from "../components/format";
+import { Column, ListTable } from "../components/DataTable";
+import { formatBytes, formatExactTime } from "../components/format";
 import { DialogButton, FormDialog } from "../components/FormDialog";
 import { Field, TextInput } from "../components/Inputs";
 import { Panel } from "../components/Layout";
 import { Empty, Loaded } from "../components/Status";
 import { useSession } from "../shell/session";
 
-/** The messages that wait for a topic, one page at a time. */
+const rowKey = ({ id }: DelayedMessage) => id;
+
+/** The messages that wait for a topic. */
 export function DelayedMessages({ topic }: { topic: Topic }) {
   const { canChange } = useSession();
-  // The first ID of each page after the first, up to the current page.
-  const [starts, setStarts] = useState<number[]>([]);
-  const url = endpoint(["topics", topic.name, "delayed"], { from: starts[starts.length - 1] });
-  const page = usePoll(url, (signal) => get<DelayedPage>(url, signal), { intervalMs: 2000, keepPrevious: true });
+  // The server reads each of these messages with a request of its own.
+  const polled = useList(topic.name, {
+    rowKey,
+    pausePerRowMs: 6,
+    rowsMax: 10_000,
+    load: async (from, signal) => {
+      const url = endpoint(["topics", topic.name, "delayed"], { from, limit: 100 });
+      const { messages, ...part } = await get<DelayedPage>(url, signal);
+      return { ...part, rows: messages };
+    },
+  });
 
   const columns: Column<DelayedMessage>[] = [
     { title: "ID", sortKey: ({ id }) => id, cell: ({ id }) => id, isNumeric: true },
@@ -40,32 +49,12 @@ export function DelayedMessages({ topic }: { topic: Topic }) {
 
   return (
     <Panel title="Delayed messages">
-      <Loaded polled={page} noun="the delayed messages">
-        {({ messages, total, next }) => messages.length === 0 && starts.length === 0 ? (
+      <Loaded polled={polled} noun="the delayed messages">
+        {(list) => list.rows.length === 0 ? (
           <Empty title="No delayed messages">
             <span>To add one, run <code>wiber pub SUBJECT PAYLOAD --delay 1h</code>.</span>
           </Empty>
-        ) : (
-          <>
-            <DataTable columns={columns} rows={messages} rowKey={({ id }) => id} pageSize={1000} />
-            <nav className="flush-footer" aria-label="Pages">
-              <span>{plural(total, "message")} waiting</span>
-              <div className="actions">
-                <button
-                  className="button small" disabled={starts.length === 0} onClick={() => setStarts(starts.slice(0, -1))}
-                >
-                  Previous
-                </button>
-                <button
-                  className="button small" disabled={!next || page.isOutdated}
-                  onClick={() => next && setStarts([...starts, next])}
-                >
-                  Next
-                </button>
-              </div>
-            </nav>
-          </>
-        )}
+        ) : <ListTable columns={columns} list={list} rowKey={rowKey} initialSort={{ title: "Due" }} />}
       </Loaded>
     </Panel>
   );

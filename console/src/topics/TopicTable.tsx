@@ -1,10 +1,10 @@
-import { ReactNode, useEffect, useState } from "react";
+import { ReactNode, useState } from "react";
 import { getTopics } from "../api/client";
-import { usePoll } from "../api/poll";
+import { nextOffset, useList } from "../api/list";
 import { Topic } from "../api/types";
-import { Column, DataTable } from "../components/DataTable";
+import { Column, ListTable } from "../components/DataTable";
 import { TextInput, useDebounced } from "../components/Inputs";
-import { lastPageOffset, Pager, Panel } from "../components/Layout";
+import { Panel } from "../components/Layout";
 import { Badge, Empty, Loaded } from "../components/Status";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
@@ -13,43 +13,45 @@ import { replicaCondition } from "./Replicas";
 interface Props {
   title: string;
   columns: Column<Topic>[];
-  limit: number;
+  pageSize: number;
   /** Shown if the cluster has no topics. */
   children: ReactNode;
 }
 
-/** A searchable table that loads one page of topics at a time. */
-export function TopicTable({ title, columns, limit, children }: Props) {
+const limit = 1000;
+const rowKey = (topic: Topic) => topic.name;
+
+/** A searchable table of all topics. */
+export function TopicTable({ title, columns, pageSize, children }: Props) {
   const { cluster } = useSession();
   const [text, setText] = useState("");
   const search = useDebounced(text.trim());
-  const [position, setPosition] = useState({ search, offset: 0 });
-  const offset = position.search === search ? position.offset : 0;
-  const setOffset = (offset: number) => setPosition({ search, offset });
-  const load = (signal: AbortSignal) => getTopics({ limit, offset, search }, signal);
-  const page = usePoll(`${offset} ${search}`, load, { intervalMs: 1000, keepPrevious: true });
-
-  // Deleted topics can leave the current page empty.
-  const lastOffset = page.data && !page.isOutdated ? lastPageOffset(page.data.total, limit) : offset;
-  useEffect(() => setOffset(Math.min(offset, lastOffset)), [search, lastOffset]);
+  const polled = useList(search, {
+    rowKey,
+    load: async (offset = 0, signal) => {
+      const { topics, total } = await getTopics({ limit, offset, search }, signal);
+      return { rows: topics, total, next: nextOffset(offset, limit, total) };
+    },
+  });
 
   const searchBox = (
     <TextInput type="search" aria-label="Search topics" placeholder="Search by name" value={text} onChange={setText} />
   );
   return (
     <Panel title={title} actions={searchBox}>
-      <Loaded polled={page} noun="the topics">
-        {({ topics, total }) => {
+      <Loaded polled={polled} noun="the topics">
+        {(list) => {
+          const { total } = list;
           if (total === 0 && search) return <Empty title="No matching topics">No name contains “{search}”.</Empty>;
           if (total === 0 && !cluster.data?.meta_leader) {
             return <Empty title="The topics are not known yet">They appear once a majority of the nodes is up.</Empty>;
           }
           if (total === 0) return children;
           return (
-            <>
-              <DataTable columns={columns} rows={topics} rowKey={(topic) => topic.name} />
-              <Pager offset={offset} limit={limit} total={total} onChange={setOffset} />
-            </>
+            <ListTable
+              columns={columns} list={list} rowKey={rowKey} initialSort={{ title: nameColumn.title }}
+              pageSize={pageSize} resetKey={search}
+            />
           );
         }}
       </Loaded>

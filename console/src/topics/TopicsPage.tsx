@@ -51,7 +51,7 @@ export function TopicsPage() {
           </DialogButton>
         )}
       </PageHeader>
-      <TopicTable title="All topics" columns={columns} limit={25}>
+      <TopicTable title="All topics" columns={columns} pageSize={25}>
         <Empty title="No topics yet">
           <span>
             {canChange ? "Choose Create topic, or run" : "To create one, run"} <code>wiber topic create orders</code>.

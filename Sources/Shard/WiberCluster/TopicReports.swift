@@ -143,6 +143,18 @@ package final class TopicReports: TopicComponent {
         groups[slot].isLeader ? report(slot) : states[slot].received
     }
 
+    /// The leader that a status may name: `nil` if there is none, or if its node is down.
+    ///
+    /// A node without a replica only guesses the leader, so it also needs a majority to be up.
+    package func leader(_ slot: GroupSlot) -> NodeID? {
+        guard let leader = groups[slot].leader, peers.isUp(leader) else { return nil }
+        guard groups[slot].raft == nil else { return leader }
+        let members = groups[slot].members
+        // During a move, there are more members than voters.
+        let voters = min(members.count, max(1, groups[slot].configuration.replicas))
+        return members.count(where: peers.isUp) > voters / 2 ? leader : nil
+    }
+
     /// Whether a mirror or a source has an error in ``current(_:)``.
     package func isCopyingStopped(_ slot: GroupSlot) -> Bool {
         guard groups[slot].configuration.copiesMessages else { return false }

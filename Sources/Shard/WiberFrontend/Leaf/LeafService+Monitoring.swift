@@ -78,6 +78,11 @@ extension LeafService {
         )
     }
 
+    /// The number of configured hubs to which this node has no connection.
+    package var disconnectedHubCount: Int {
+        settings.remotes.count - established.count { $0.remote != nil }
+    }
+
     var metrics: [Metric] {
         let open = established
         return [
@@ -89,7 +94,7 @@ extension LeafService {
             .gauge(
                 "wiber_leaf_hubs_disconnected",
                 "Configured hubs to which this node has no connection.",
-                settings.remotes.count - open.count { $0.remote != nil }
+                disconnectedHubCount
             ),
             .gauge(
                 "wiber_leaf_subscriptions",

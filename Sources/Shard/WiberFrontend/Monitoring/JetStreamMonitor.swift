@@ -87,7 +87,7 @@ package final class JetStreamMonitor {
         ConsumerCount(
             topic: groups[slot].configuration.name,
             consumers: reports.consumerCount(slot),
-            hasLeader: groups[slot].leader != nil
+            hasLeader: reports.leader(slot) != nil
         )
     }
 }

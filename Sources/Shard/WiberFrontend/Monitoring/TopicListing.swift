@@ -102,12 +102,13 @@ package final class TopicListing {
     private func status(_ slot: GroupSlot) -> TopicStatus {
         var status = TopicStatus(configuration: groups[slot].configuration)
         let group = groups[slot]
-        status.leader = group.leader.map { peers.name(of: $0) }
+        let leader = reports.leader(slot)
+        status.leader = leader.map { peers.name(of: $0) }
         status.wantedReplicas = group.configuration.wantedReplicas(default: meta.defaultReplicas)
         status.isLost = group.isLost
         let report = reports.current(slot)
         let members = group.raft == nil ? report?.replicas.map(\.node) : nil
-        status.replicas = (members ?? group.members).map { replica($0, of: group, report) }
+        status.replicas = (members ?? group.members).map { replica($0, of: group, leader, report) }
         status.target = meta.state.topic(group.id)?.move?.target.map { peers.name(of: $0) }.sorted()
         status.term = group.raft?.currentTerm.rawValue ?? report?.term.rawValue ?? 0
         if group.raft == nil {
@@ -140,18 +141,21 @@ package final class TopicListing {
     private func replica(
         _ node: NodeID,
         of group: Group,
+        _ leader: NodeID?,
         _ report: TopicReport?
     ) -> TopicStatus.Replica {
         let known = report?.replicas.first { $0.node == node.node }
         let isLearner = group.raft?.configuration.learners.contains(node) ?? false
         let role =
-            group.leader == node.node
-            ? "leader" : isLearner ? "learner" : group.leader == nil ? "unknown" : "follower"
+            leader == node.node
+            ? "leader" : isLearner ? "learner" : leader == nil ? "unknown" : "follower"
+        // The report may be older than the failure of a node.
+        let isUp = peers.isUp(node)
         return TopicStatus.Replica(
             node: peers.name(of: node),
             role: role,
-            matchIndex: known?.match.rawValue,
-            isCurrent: group.leader != nil && known?.isCurrent ?? false
+            matchIndex: known?.match.rawValue ?? (isUp ? nil : 0),
+            isCurrent: leader != nil && isUp && known?.isCurrent ?? false
         )
     }
 }

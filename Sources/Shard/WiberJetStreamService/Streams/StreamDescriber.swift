@@ -48,7 +48,8 @@ struct StreamDescriber {
         info.origins = report?.origins ?? []
         let nodes = group.members.map(\.node)
         // A create does not wait for the first election, which a sole replica cannot lose.
-        let leader = group.leader ?? (nodes.count == 1 ? nodes.first(where: peers.isUp) : nil)
+        let leader =
+            reports.leader(slot) ?? (nodes.count == 1 ? nodes.first(where: peers.isUp) : nil)
         if peers.present.count > 1 { info.cluster = shard.configuration.cluster }
         info.leader = leader.map { peers.name(of: $0) }
         info.replicas = nodes.filter { $0 != leader }.map { replica(on: $0, report) }
@@ -86,7 +87,7 @@ struct StreamDescriber {
         guard let all = report?.replicas, let own = all.first(where: { $0.node == node }) else {
             return replica
         }
-        replica.isCurrent = own.isCurrent
+        replica.isCurrent = own.isCurrent && !replica.isOffline
         replica.lag = (all.map(\.match).max() ?? own.match).rawValue - own.match.rawValue
         return replica
     }

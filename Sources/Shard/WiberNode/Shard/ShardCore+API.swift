@@ -69,8 +69,18 @@ extension ShardCore {
 
     /// The JSON of `/api/cluster`, which reveals nothing of other accounts if one is given.
     public func clusterJSON(confinedTo account: AccountName? = nil) -> [UInt8] {
-        status.clusterJSON(confinedTo: account)
+        status.clusterStatus(confinedTo: account).json
     }
+
+    /// The state of the nodes, and of the topics of one account or of all.
+    ///
+    /// It has the nodes' certificates and budgets only `withNodeDetails`.
+    public func healthSnapshot(of account: AccountName?, withNodeDetails: Bool) -> HealthSnapshot {
+        status.healthSnapshot(of: account, withNodeDetails: withNodeDetails)
+    }
+
+    /// The JSON of `/api/usage`.
+    public func usageJSON() -> [UInt8] { status.usageJSON }
 
     /// The accounts that are configured or have topics.
     public func accountListing() -> AccountListing { status.accountListing() }

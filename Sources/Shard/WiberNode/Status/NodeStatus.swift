@@ -92,11 +92,12 @@ final class NodeStatus {
         AccountListing(shard.accounts, replicas.groups, cluster.reports)
     }
 
-    /// The JSON of `/api/cluster`, which reveals nothing of other accounts if one is given.
-    func clusterJSON(confinedTo account: AccountName?) -> [UInt8] {
-        func count(where isIncluded: (Group) -> Bool) -> Int {
-            replicas.groups.count {
-                $0.id != .meta && (account == nil || $0.account == account) && isIncluded($0)
+    /// The document at `/api/cluster`, which reveals nothing of other accounts if one is given.
+    func clusterStatus(confinedTo account: AccountName?) -> ClusterStatus {
+        func count(where isIncluded: (GroupSlot, Group) -> Bool) -> Int {
+            zip(replicas.groups.indices, replicas.groups).count { slot, group in
+                group.id != .meta && (account == nil || group.account == account)
+                    && isIncluded(slot, group)
             }
         }
         let nodes = transport.peers.present.map { peer in
@@ -110,8 +111,10 @@ final class NodeStatus {
                 isLeaving: cluster.meta.state.node(peer.id)?.isLeaving ?? false,
                 metaRole: metaRole(of: peer.id),
                 tags: cluster.meta.state.node(peer.id)?.tags ?? [],
-                replicas: count { $0.replicas.contains { $0.node == peer.id } },
-                leaders: count { $0.leader == peer.id },
+                replicas: count { _, group in group.replicas.contains { $0.node == peer.id } },
+                leaders: count { slot, group in
+                    group.leader == peer.id && cluster.reports.leader(slot) != nil
+                },
                 since: peer.healthSince,
                 roundTrip: peer.id == shard.selfID ? nil : peer.roundTrip,
                 levels: peer.id == shard.selfID
@@ -135,7 +138,7 @@ final class NodeStatus {
             cluster: shard.configuration.cluster,
             clusterID: storage.log.superblock.clusterID,
             node: shard.configuration.nodeName,
-            metaLeader: replicas.groups.meta.leader.map { transport.peers.name(of: $0) },
+            metaLeader: metaLeader.map { transport.peers.name(of: $0) },
             level: cluster.meta.level,
             levelWaitsFor: cluster.levels.obstacle,
             nodes: nodes
@@ -143,7 +146,79 @@ final class NodeStatus {
         status.account = account
         status.hasMQTT = shard.configuration.mqtt != nil
         status.hasLeaves = account == nil && shard.configuration.leaves != nil
-        return status.json
+        return status
+    }
+
+    /// The state of the nodes, and of the topics of one account or of all.
+    ///
+    /// It has the nodes' certificates and budgets only `withNodeDetails`.
+    func healthSnapshot(of account: AccountName?, withNodeDetails: Bool) -> HealthSnapshot {
+        var topics: [HealthSnapshot.Topic] = []
+        _ = topicTotals { slot, availability in
+            guard account == nil || replicas.groups[slot].account == account else { return }
+            topics.append(health(of: slot, availability))
+        }
+        shard.work.charge(steps: 8 * replicas.groups.count)
+        return HealthSnapshot(
+            time: shard.time.wall,
+            cluster: clusterStatus(confinedTo: withNodeDetails ? nil : account ?? .global),
+            quorum: quorum,
+            topics: topics
+        )
+    }
+
+    /// The JSON of `/api/usage`.
+    var usageJSON: [UInt8] { NodeUsage(lower).json }
+
+    private func health(
+        of slot: GroupSlot,
+        _ availability: HealthSnapshot.Availability
+    ) -> HealthSnapshot.Topic {
+        let (group, reports) = (replicas.groups[slot], cluster.reports)
+        var topic = HealthSnapshot.Topic(group.qualifiedName, availability)
+        topic.messages =
+            group.memberID != nil ? group.topic.liveMessages : reports.received(slot)?.messages ?? 0
+        topic.consumers = reports.consumerCount(slot)
+        if availability != .healthy {
+            let members = group.members
+            topic.replicas = members.count
+            topic.downNodes = members.filter { !transport.peers.isUp($0) }.map {
+                transport.peers.name(of: $0)
+            }
+        }
+        guard availability != .leaderless, availability != .lost else { return topic }
+        if group.configuration.stream.copying.hasOrigins {
+            topic.isMirror = group.configuration.isMirror
+            topic.origins = OriginStatus.list(
+                group.configuration.stream.copying.origins,
+                reports.current(slot)?.origins ?? []
+            ).map { ($0.origin.name, $0.status) }
+        }
+        if reports.isArchiveBehind(slot) { topic.lateArchive = reports.current(slot)?.archive }
+        return topic
+    }
+
+    private var quorum: HealthSnapshot.Quorum {
+        guard metaLeader == nil, !shard.configuration.isMesh else { return .present }
+        let (up, voters) = metaVoters
+        guard up > voters / 2 else { return .minority(up: up, voters: voters) }
+        return storage.log.superblock.clusterID == .zero ? .notFormed : .electing
+    }
+
+    /// The leader of the meta group, unless it is down or has lost its majority.
+    private var metaLeader: NodeID? {
+        let (up, voters) = metaVoters
+        return replicas.groups.meta.leader.flatMap {
+            transport.peers.isUp($0) && up > voters / 2 ? $0 : nil
+        }
+    }
+
+    /// Counts the voters of the meta group, or all nodes before the cluster has formed.
+    private var metaVoters: (up: Int, all: Int) {
+        let nodes = transport.peers.present.map(\.id)
+        let voters = nodes.filter { replicas.groups.meta.raft?.configuration.isVoter($0) == true }
+        let counted = voters.isEmpty ? nodes : voters
+        return (counted.count(where: transport.peers.isUp), counted.count)
     }
 
     /// The release that a node has reported, or else the one that the meta log records.
@@ -161,10 +236,12 @@ final class NodeStatus {
         return configuration.learners.contains(node) ? "learner" : "none"
     }
 
-    /// Sums up all topics.
+    /// Sums up all topics, and passes the availability of each to `visit`.
     ///
     /// Takes O(topics) time, and allocates only for active topics that this node leads.
-    private func topicTotals() -> TopicTotals {
+    private func topicTotals(
+        visit: (GroupSlot, HealthSnapshot.Availability) -> Void = { _, _ in }
+    ) -> TopicTotals {
         let down = transport.peers.present.filter { $0.id != shard.selfID && $0.health != .alive }
         var totals = TopicTotals(
             nodeCount: transport.peers.count,
@@ -173,11 +250,13 @@ final class NodeStatus {
         )
         for (slot, group) in zip(replicas.groups.indices, replicas.groups)
         where group.id != .meta && !group.isVacant {
-            totals.add(
+            let availability = totals.add(
                 group,
+                hasLeader: cluster.reports.leader(slot) != nil,
                 report: cluster.reports.received(slot),
                 replicas: replicaProgress(slot)
             )
+            visit(slot, availability)
             if cluster.reports.isCopyingStopped(slot) { totals.stoppedCopies += 1 }
             if cluster.reports.isArchiveBehind(slot) { totals.archivesBehind += 1 }
         }

@@ -7,7 +7,7 @@ import WiberTopic
 
 /// The size and health of all topics in the cluster, as one node sees them.
 ///
-/// Health follows the same rules as `wiber cluster status`.
+/// The statistics, the metrics and `wiber doctor` all judge a topic by these rules.
 struct TopicTotals {
     private(set) var topics: UInt64 = 0
     private(set) var messages: UInt64 = 0
@@ -34,7 +34,12 @@ struct TopicTotals {
     }
 
     /// Adds a topic, with the leader's view of its replicas if the leader has reported one.
-    mutating func add(_ group: Group, report: TopicReport?, replicas: [TopicReport.Replica]?) {
+    mutating func add(
+        _ group: Group,
+        hasLeader: Bool,
+        report: TopicReport?,
+        replicas: [TopicReport.Replica]?
+    ) -> HealthSnapshot.Availability {
         topics += 1
         let isHere = group.memberID != nil
         messages &+= isHere ? group.topic.liveMessages : report?.messages ?? 0
@@ -42,12 +47,15 @@ struct TopicTotals {
         let wanted = group.configuration.wantedReplicas(default: defaultReplicas)
         let isShort = wanted > group.configuration.replicas
         if isShort { missingReplicas += 1 }
-        if group.leader.map(downNodes.contains) ?? true {
-            leaderless += 1
-        } else if isShort || isUnderReplicated(group, replicas) {
-            underReplicated += 1
-        }
         if let replicas { addLag(of: replicas) }
+        guard hasLeader else {
+            leaderless += 1
+            return group.isLost ? .lost : .leaderless
+        }
+        let isLagging = isUnderReplicated(group, replicas)
+        guard isShort || isLagging else { return .healthy }
+        underReplicated += 1
+        return isLagging ? .lagging : .short
     }
 
     private func isUnderReplicated(_ group: Group, _ replicas: [TopicReport.Replica]?) -> Bool {

@@ -1,0 +1,77 @@
+public import WiberBase
+public import WiberClientProtocols
+public import WiberPeerProtocol
+
+/// The state of the nodes and the topics at one moment, as one node sees it.
+public struct HealthSnapshot: Sendable {
+    /// Whether the meta group can commit changes, or the reason why it cannot.
+    public enum Quorum: Equatable, Sendable {
+        /// The meta group has a leader, or the nodes store nothing and need none.
+        case present
+        /// Fewer than a majority of the voters are up.
+        case minority(up: Int, voters: Int)
+        /// The nodes have never formed a cluster.
+        case notFormed
+        /// A majority is up, but has not elected a leader.
+        case electing
+    }
+
+    /// Whether a topic is available, and on all of its replicas.
+    public enum Availability: Sendable {
+        /// It has a leader, and all replicas are in sync.
+        case healthy
+        /// It has a leader, but a voting replica is down or behind.
+        case lagging
+        /// It has a leader, but is placed on too few nodes.
+        case short
+        /// It has no leader.
+        case leaderless
+        /// It was lost in a recovery of the cluster.
+        case lost
+    }
+
+    /// The state of one topic.
+    public struct Topic: Sendable {
+        /// The topic's account and name.
+        public let name: TopicName
+        /// Whether the topic is available, and on all of its replicas.
+        public var availability: Availability
+        /// The number of stored messages.
+        public var messages: UInt64 = 0
+        /// The number of consumers.
+        public var consumers = 0
+        /// The number of replicas.
+        public var replicas = 0
+        /// The nodes that have a replica, and are down.
+        public var downNodes: [String] = []
+        /// Whether the topic's only origin is that of a mirror.
+        public var isMirror = false
+        /// The name and the progress of each origin; empty without a leader, which reports them.
+        public var origins: [(name: ByteString, status: OriginStatus)] = []
+        /// The state of the archive, if its uploads fail or lag; `nil` without a leader.
+        public var lateArchive: ArchiveStatus?
+
+        /// Creates the state of an empty topic.
+        public init(_ name: TopicName, _ availability: Availability) {
+            self.name = name
+            self.availability = availability
+        }
+    }
+
+    /// The time of the node's clock.
+    public var time: Timestamp
+    /// The nodes.
+    public var cluster: ClusterStatus
+    /// The state of the meta group.
+    public var quorum: Quorum
+    /// The topics, in no particular order.
+    public var topics: [Topic]
+
+    /// Creates a snapshot.
+    public init(time: Timestamp, cluster: ClusterStatus, quorum: Quorum, topics: [Topic]) {
+        self.time = time
+        self.cluster = cluster
+        self.quorum = quorum
+        self.topics = topics
+    }
+}

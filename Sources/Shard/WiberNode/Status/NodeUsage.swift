@@ -1,0 +1,79 @@
+import WiberBase
+import WiberFrontend
+import WiberJSON
+import WiberLog
+import WiberPeerProtocol
+import WiberRepair
+import WiberShardContext
+import WiberStorage
+
+/// The document at `/api/usage`: this node's disk, its budgets, and the faults that only it knows.
+///
+/// The figures are those of the metrics, so that the two always agree.
+struct NodeUsage {
+    private let lower: NodeDependencies
+    private let metrics: [Metric]
+
+    init(_ lower: NodeDependencies) {
+        self.lower = lower
+        metrics =
+            lower.shard.budgets.metrics(of: lower.budgetUses) + lower.storage.metrics
+            + lower.repair.metrics
+    }
+
+    var json: [UInt8] {
+        var json = JSONWriter()
+        json.object { json in
+            json.field("node", lower.shard.configuration.nodeName)
+            json.object("disk", writeDisk)
+            // The disk's own figures stand for the budget disk_space.
+            let limited = Budget.allCases.filter { $0 != .diskSpace && limit(of: $0) != nil }
+            json.array("budgets", limited) { json, budget in
+                json.object { write(budget, into: &$0) }
+            }
+            json.object("corruption", writeCorruption)
+            json.field(
+                "hubs_disconnected",
+                UInt64(clamping: lower.frontend.leaves?.disconnectedHubCount ?? 0)
+            )
+        }
+        return json.bytes
+    }
+
+    private func writeDisk(into json: inout JSONWriter) {
+        let size = limit(of: .diskSpace)
+        let used = value("wiber_budget_used", .diskSpace) ?? 0
+        let data =
+            (value("wiber_data_bytes") ?? 0) + UInt64(clamping: lower.storage.disk.idFileBytes)
+        json.field("total_bytes", size)
+        json.field("free_bytes", size.map { $0 - min($0, used) })
+        json.field("data_bytes", data)
+    }
+
+    private func write(_ budget: Budget, into json: inout JSONWriter) {
+        json.field("name", budget.name)
+        json.field("unit", budget == .connections || budget == .topics ? "count" : "bytes")
+        json.field("used", value("wiber_budget_used", budget) ?? 0)
+        json.field("limit", limit(of: budget))
+        json.field("exhausted", value("wiber_budget_exhausted", budget) == 1)
+    }
+
+    private func writeCorruption(into json: inout JSONWriter) {
+        let logs = lower.storage.log.groups
+        json.field("found", value("wiber_damage_found_total") ?? 0)
+        json.field("repairing", value("wiber_repairs") ?? 0)
+        json.field(
+            "impaired_replicas",
+            UInt64(logs.impairedGroups.count { !logs.isInstalling($0) })
+        )
+        json.field("diverged_replicas", UInt64(logs.divergences.count))
+    }
+
+    private func limit(of budget: Budget) -> UInt64? { value("wiber_budget_limit", budget) }
+
+    /// A metric's value; `nil` if it is absent, or too large to be a real limit.
+    private func value(_ name: String, _ budget: Budget? = nil) -> UInt64? {
+        let metric = metrics.first { $0.name == name && $0.labels.first?.1 == budget?.name }
+        return metric.flatMap { Int64(exactly: $0.value) }.map { UInt64(clamping: $0) }
+    }
+}

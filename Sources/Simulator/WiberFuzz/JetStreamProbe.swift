@@ -52,6 +52,13 @@ struct JetStreamProbe {
             invariant(query.offset >= 0, "an offset is not negative")
         case .consumerPause: _ = try ConsumerRequests.pauseTime(payload)
         case .consumerReset: _ = try ConsumerRequests.resetSequence(payload)
+        case .consumerUnacked: _ = try UnackedQuery(payload: payload)
+        case .consumerRetry, .consumerTerminate:
+            _ = try InterventionRequest(
+                subject.endpoint,
+                rest: ByteString(bytes: subject.rest),
+                payload: payload
+            )
         case .pull: checkPull()
         case .acknowledge: checkAcknowledgement()
         case .flowControl: _ = FlowControlSubject.parse(subject.rest)

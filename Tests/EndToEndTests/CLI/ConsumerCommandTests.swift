@@ -49,7 +49,7 @@ extension EndToEnd {
             let rest = "consumer next orders w --no-ack --raw --count 5 --timeout 500ms"
             #expect(try succeed(rest, on: nodes[0]).output == "m3\n")
             let listed = try rows("consumer ls orders", on: nodes[0])
-            #expect(listed.last == "orders w pull 0 1 0 0 caught up")
+            #expect(listed.last?.hasPrefix("orders w pull 0 1 0 0 caught up") == true)
             try eventually("the topic counts its consumer") {
                 try rows("topic info orders", on: nodes[1]).contains("Consumers 1")
             }
@@ -144,10 +144,11 @@ extension EndToEnd {
             while try client.line() != "PONG" {}
             try succeed("consumer add orders w --target out.w --ack-wait 1h", on: node)
             let before = try rows("consumer ls", on: node)
-            #expect(before.last == "orders w push 3 0 0 - no subscriber")
+            #expect(before.last?.hasPrefix("orders w push 3 0 0 - no subscriber") == true)
             try client.send("SUB out.w 2\r\n")
             try eventually("the messages are pushed") {
-                try rows("consumer ls", on: node).last == "orders w push 0 3 0 - caught up"
+                let row = try rows("consumer ls", on: node).last
+                return row?.hasPrefix("orders w push 0 3 0 - caught up") == true
             }
         }
 

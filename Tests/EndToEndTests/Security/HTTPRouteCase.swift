@@ -87,6 +87,7 @@ struct HTTPRouteCase {
         Self("GET /api/topics/{name}/delayed"),
         Self("GET /api/consumers"), Self("GET /api/topics/{name}/consumers"),
         Self("GET /api/topics/{name}/consumers/{consumer}"),
+        Self("GET /api/topics/{name}/consumers/{consumer}/unacked"),
         Self("GET /api/buckets"),
         Self("GET /api/objects/{name}", name: "files", isDenied: true),
         Self("GET /api/kv/{name}", name: "vault", isDenied: true),
@@ -109,6 +110,11 @@ struct HTTPRouteCase {
         Self("POST /api/topics/{name}/consumers/{consumer}/pause"),
         Self("POST /api/topics/{name}/consumers/{consumer}/resume"),
         Self("POST /api/topics/{name}/consumers/{consumer}/redrive", status: 400),
+        Self("POST /api/topics/{name}/consumers/{consumer}/unacked/{sequence}/retry", status: 400),
+        Self(
+            "POST /api/topics/{name}/consumers/{consumer}/unacked/{sequence}/terminate",
+            status: 400
+        ),
         Self("DELETE /api/topics/{name}/consumers/{consumer}"),
         Self("POST /api/topics/{name}/transfer", body: #"{"node":"n1"}"#),
         Self("POST /api/topics/{name}/move", body: #"{"nodes":["n9"]}"#, status: 400),

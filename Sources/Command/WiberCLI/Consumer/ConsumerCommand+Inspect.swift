@@ -1,6 +1,8 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberConsumer
+import WiberJSON
+import WiberJetStream
 
 extension ConsumerCommand {
     struct List: AsyncParsableCommand {
@@ -10,7 +12,7 @@ extension ConsumerCommand {
             discussion: """
                 PENDING counts the messages that have not been delivered yet. ACK PENDING counts \
                 those that were delivered and are not acknowledged. PULLS counts the pull requests \
-                that wait for messages.
+                that wait for messages. STATUS adds whether the backlog grows, drains or is stuck. 
 
                 Examples:
                   wiber consumer ls
@@ -100,8 +102,23 @@ extension ConsumerCommand {
                     )
                 }
                 switch client.output {
-                case .json: Terminal.printJSON(["condition": condition, "explanation": text])
-                case .text: Terminal.say(Terminal.safe(text))
+                case .json:
+                    var json = JSONWriter()
+                    json.object { json in
+                        json.field("condition", condition)
+                        json.field("explanation", text)
+                        guard let activity = report.info.activity else { return }
+                        json.object("activity") { ActivityReport.table.write(activity, into: &$0) }
+                    }
+                    Terminal.say(String(decoding: json.bytes, as: UTF8.self))
+                case .text:
+                    Terminal.say(Terminal.safe(text))
+                    guard report.info.activity?.isStuck == true, report.info.ackPending > 0 else {
+                        return
+                    }
+                    Terminal.say(
+                        "List the unacknowledged messages with `wiber consumer unacked \(names.topic) \(names.consumer)`."
+                    )
                 }
             }
         }

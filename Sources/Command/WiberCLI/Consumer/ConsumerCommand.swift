@@ -23,6 +23,7 @@ struct ConsumerCommand: ParsableCommand {
         subcommands: [
             List.self, Info.self, Explain.self, Create.self, Edit.self, Next.self, Pause.self,
             Resume.self,
+            Unacked.self, Retry.self, Terminate.self,
             Unpin.self, SendBack.self, Delete.self,
         ]
     )
@@ -202,7 +203,7 @@ extension ClientOptions {
     }
 
     /// Sends a change to the JetStream API, and prints the text from `result` once it is made.
-    fileprivate func send(
+    func send(
         _ request: ConsumerRequest,
         result: (EncodedObject) -> String
     ) async throws {

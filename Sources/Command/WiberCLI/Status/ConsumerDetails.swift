@@ -19,11 +19,16 @@ struct ConsumerDetails {
     }
 
     func print() {
-        DetailSection.print([
-            DetailSection.lines("Configuration", configuration),
-            DetailSection.lines("Acknowledgements", acknowledgements),
-            DetailSection.lines("State", state),
-        ])
+        let activity = info.activity.map {
+            [DetailSection.lines("Activity", ActivityText($0).rows)]
+        }
+        DetailSection.print(
+            [
+                DetailSection.lines("Configuration", configuration),
+                DetailSection.lines("Acknowledgements", acknowledgements),
+                DetailSection.lines("State", state),
+            ] + (activity ?? [])
+        )
     }
 
     private var configuration: [Row] {

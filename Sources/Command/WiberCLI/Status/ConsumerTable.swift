@@ -24,11 +24,12 @@ enum ConsumerTable {
     private static func row(_ report: ConsumerReport) -> [String] {
         let info = report.info
         let isPush = info.configuration.isPush
+        let trend = info.activity.flatMap { ActivityText($0).trend }.map { ", " + $0 } ?? ""
         return [
             report.topic, info.configuration.name.text, isPush ? "push" : "pull",
             Units.count(info.pending), Units.count(info.ackPending), Units.count(info.redelivered),
             isPush ? "-" : Units.count(info.waiting),
-            report.condition?.replacing("_", with: " ")
+            report.condition.map { $0.replacing("_", with: " ") + trend }
                 ?? (report.pausedUntil == nil ? "-" : "paused"),
         ]
     }

@@ -8,6 +8,7 @@ public enum Endpoint: Sendable, CaseIterable {
     case pull, acknowledge, flowControl
     case directGet, streamSnapshot, streamRestore, consumerUnpin
     case snapshotAck, restoreChunk
+    case consumerUnacked, consumerRetry, consumerTerminate
 
     /// The node that carries out a request.
     public enum Performer: Sendable {
@@ -85,6 +86,11 @@ public enum Endpoint: Sendable, CaseIterable {
         case .streamSnapshot: Row("STREAM.SNAPSHOT", .stream, .replica, "stream_snapshot")
         case .streamRestore: Row("STREAM.RESTORE", .stream, .entryNode, "stream_restore")
         case .consumerUnpin: Row("CONSUMER.UNPIN", .consumer, .leader, "consumer_unpin")
+        case .consumerUnacked: Row("CONSUMER.UNACKED", .consumer, .leader, "consumer_unacked")
+        case .consumerRetry:
+            Row("CONSUMER.MSG.RETRY", .streamAndMore, .leader, "consumer_msg_retry")
+        case .consumerTerminate:
+            Row("CONSUMER.MSG.TERMINATE", .streamAndMore, .leader, "consumer_msg_terminate")
         case .snapshotAck: Row("SNAPSHOT.ACK", .streamAndMore, .replica, "")
         case .restoreChunk: Row("SNAPSHOT.RESTORE", .consumer, .entryNode, "")
         }
@@ -97,11 +103,11 @@ public enum Endpoint: Sendable, CaseIterable {
             .streamStepDown, .messageDelete, .streamRedrive, .streamSnapshot, .streamRestore,
             .consumerCreate, .consumerDurableCreate, .consumerDelete, .consumerPause,
             .consumerReset,
-            .consumerStepDown, .consumerUnpin:
+            .consumerStepDown, .consumerUnpin, .consumerRetry, .consumerTerminate:
             true
         case .accountInfo, .streamNames, .streamList, .streamInfo, .messageGet, .consumerInfo,
             .consumerNames, .consumerList, .pull, .acknowledge, .flowControl, .directGet,
-            .snapshotAck, .restoreChunk:
+            .snapshotAck, .restoreChunk, .consumerUnacked:
             false
         }
     }

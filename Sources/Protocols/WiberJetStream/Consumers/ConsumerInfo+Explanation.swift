@@ -17,6 +17,7 @@ extension ConsumerCondition {
         case .deadLettersBlocked: "dead_letters_blocked"
         case .scanning: "scanning"
         case .noSubscriber: "no_subscriber"
+        case .workerBusy: "worker_busy"
         case .ackPendingFull: "ack_pending_full"
         case .memoryFull: "memory_full"
         case .reordering: "reordering"
@@ -33,8 +34,9 @@ extension ConsumerCondition {
 }
 
 extension ConsumerInfo {
-    /// One or two sentences that say why the consumer is or is not delivering, and what to do.
+    /// A few sentences that say why the consumer is or is not delivering, and what to do.
     public var explanation: String {
+        if let culprit { return culprit }
         let push = configuration.push
         switch condition {
         case .paused(let until) where until >= .endOfLongestPause:
@@ -54,6 +56,10 @@ extension ConsumerInfo {
             let group = push.group.isEmpty ? "" : " in the queue group '\(push.group)'"
             return "No client subscribes to '\(push.subject)'\(group)."
                 + " The consumer has \(backlog), and starts when a client subscribes."
+        case .workerBusy:
+            return
+                "The workers are busy, with \(Self.messages(pending)) to deliver and \(ackPending) not"
+                + " acknowledged.\(outlook)"
         case .ackPendingFull:
             return "Delivery has stopped, because \(Self.messages(ackPending, "is", "are"))"
                 + " not acknowledged and max_ack_pending is \(configuration.ackPendingMax)."
@@ -93,7 +99,44 @@ extension ConsumerInfo {
                 + " A consumer with the replay policy instant delivers faster."
         case .delivering:
             return "The consumer is delivering, with \(backlog) and \(ackPending) not acknowledged."
+                + outlook
         }
+    }
+
+    /// Names the message at which the consumer is stuck, unless it has a cause other than a message.
+    private var culprit: String? {
+        guard let activity, activity.isStuck, let oldest = activity.oldestUnacked else {
+            return nil
+        }
+        let causes: [ConsumerCondition] = [
+            .noPullRequest, .noSubscriber, .deadLettersBlocked, .standingBy, .congested,
+        ]
+        guard !causes.contains(condition) else { return nil }
+        let times = oldest.deliveries == 1 ? "once" : "\(oldest.deliveries) times"
+        var text =
+            "Message \(oldest.sequence) was delivered \(times), and is still not acknowledged."
+        if oldest.isBlocking {
+            let most = configuration.ackPendingMax
+            text +=
+                most > 0 && ackPending >= most
+                ? " It blocks \(Self.messages(pending)), because max_ack_pending is \(most)."
+                : " It blocks the later messages with the same key."
+        }
+        return text + " Check the worker, then retry or terminate the message."
+    }
+
+    /// A sentence about the trend, with a leading space; empty if there is nothing to say.
+    private var outlook: String {
+        guard let activity else { return "" }
+        if activity.trend == .growing {
+            return " The backlog grows, because messages arrive faster than they are acknowledged."
+                + " Add workers, or make them faster."
+        }
+        guard let drain = activity.drainMilliseconds, drain > 0 else { return "" }
+        let unit: UInt64 = drain < 120_000 ? 1_000 : drain < 36_000_000 ? 60_000 : 3_600_000
+        let rounded = Instant.Span.milliseconds(max(1, drain / unit) * unit).nanoseconds
+        let time = DurationText.format(nanoseconds: min(rounded, UInt64(Int64.max)))
+        return " At this rate, the backlog is gone in about \(time)."
     }
 
     /// The messages that wait for a first delivery, or else those that wait for another one.

@@ -88,6 +88,7 @@ private struct ConsumerInfoFields {
     var held: UInt64 = 0
     var nextRedelivery: UInt64?
     var deadLetters: DeadLetterStatus?
+    var activity: ActivityReport?
 
     static let table = FieldTable(ConsumerInfoFields(), standard + extensions)
 
@@ -112,6 +113,7 @@ private struct ConsumerInfoFields {
     private static let extensions: [Field<ConsumerInfoFields>] = [
         Field("wiber_condition", \.condition, .text),
         Field("wiber_explanation", \.explanation, .text),
+        Field("wiber_activity", \.activity, .optional(.object(ActivityReport.table))),
         Field("wiber_held", \.held, .unsigned),
         Field("wiber_next_redelivery", \.nextRedelivery, .optional(.unsigned)),
         Field("wiber_dead_letters", \.deadLetters, .optional(.object(deadLetterTable))),
@@ -152,6 +154,7 @@ private struct ConsumerInfoFields {
     mutating func explain(_ info: ConsumerInfo) {
         condition = info.condition.word
         explanation = info.explanation
+        activity = info.activity
         if info.configuration.deadLetterTopic != nil { deadLetters = info.deadLetters }
         if case .reordering(let count) = info.condition { held = count }
         if case .keysBusy(let count) = info.condition { held = count }
@@ -169,12 +172,13 @@ private struct ConsumerInfoFields {
             info.pin = ConsumerPin(id: id, group: group.name, since: group.pinnedSince)
         }
         info.deadLetters = deadLetters ?? DeadLetterStatus()
+        info.activity = activity
         let conditions: [ConsumerCondition] = [
             .paused(until: info.configuration.pauseUntil ?? now), .scanning, .noSubscriber,
             .ackPendingFull, .memoryFull, .reordering(held: held), .keysBusy(held: held),
             .standingBy,
             .caughtUp(nextRedelivery: nextRedelivery), .noPullRequest, .flowControlStalled,
-            .congested, .throttled, .delivering, .deadLettersBlocked,
+            .congested, .throttled, .delivering, .deadLettersBlocked, .workerBusy,
         ]
         if let known = conditions.first(where: { $0.word == condition }) { info.condition = known }
         return info

@@ -1,5 +1,5 @@
 package import WiberClient
-import WiberJetStream
+package import WiberJetStream
 
 /// The requests of `wiber consumer`, whose output needs the exact JSON of the server.
 ///
@@ -47,6 +47,27 @@ package struct ConsumerClient: Sendable {
             all += found
             if found.isEmpty || all.count >= page.number("total") ?? 0 { return all }
         }
+    }
+
+    /// Returns a page of unacknowledged messages, with their subjects if the user may read them.
+    package func unacked(
+        topic: String,
+        consumer: String,
+        _ query: UnackedQuery
+    ) async throws -> UnackedPage {
+        var detailed = query
+        detailed.wantsSubjects = true
+        let reply: EncodedObject
+        do {
+            reply = try await send(.unacked(topic: topic, consumer: consumer, detailed))
+        } catch ClientError.refused {
+            // Any other refusal is repeated.
+            reply = try await send(.unacked(topic: topic, consumer: consumer, query))
+        }
+        guard let page = try? UnackedPage.table.decode(reply.bytes) else {
+            throw ClientError.unexpected(String(decoding: reply.bytes, as: UTF8.self))
+        }
+        return page
     }
 
     /// Returns the topics that may have consumers, in the order of their names.

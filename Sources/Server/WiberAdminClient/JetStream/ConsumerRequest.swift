@@ -14,6 +14,8 @@ package struct ConsumerRequest: Sendable {
     private let consumer: String?
     /// The request's JSON, which may be empty.
     package let payload: [UInt8]
+    /// The message that the subject names after the consumer.
+    private var sequence: UInt64?
 
     /// Creates a request; the names must be valid, or the subject would address something else.
     package init(_ endpoint: Endpoint, topic: String, consumer: String?, payload: [UInt8] = []) {
@@ -25,7 +27,8 @@ package struct ConsumerRequest: Sendable {
 
     /// The tokens after `$JS.API.`.
     package var subject: String {
-        [endpoint.row.prefix, topic, consumer].compactMap(\.self).joined(separator: ".")
+        [endpoint.row.prefix, topic, consumer, sequence.map { String($0) }].compactMap(\.self)
+            .joined(separator: ".")
     }
 
     /// Asks for one consumer, with the explanation of its state if the server has one.
@@ -56,6 +59,42 @@ package struct ConsumerRequest: Sendable {
         return Self(.consumerUnpin, topic: topic, consumer: consumer, payload: json.bytes)
     }
 
+    /// Asks for a page of unacknowledged messages.
+    package static func unacked(topic: String, consumer: String, _ query: UnackedQuery) -> Self {
+        Self(
+            .consumerUnacked,
+            topic: topic,
+            consumer: consumer,
+            payload: UnackedQuery.table.encode(query)
+        )
+    }
+
+    /// Delivers an unacknowledged message again.
+    package static func retry(topic: String, consumer: String, sequence: UInt64) -> Self {
+        var request = Self(.consumerRetry, topic: topic, consumer: consumer)
+        request.sequence = sequence
+        return request
+    }
+
+    /// Gives up on an unacknowledged message.
+    package static func terminate(
+        topic: String,
+        consumer: String,
+        sequence: UInt64,
+        reason: String?
+    ) -> Self {
+        var json = JSONWriter()
+        json.object { $0.field("reason", reason) }
+        var request = Self(
+            .consumerTerminate,
+            topic: topic,
+            consumer: consumer,
+            payload: json.bytes
+        )
+        request.sequence = sequence
+        return request
+    }
+
     /// Reads the end of a pause from a duration or an RFC 3339 time; `nil` unless it is ahead.
     package static func pauseEnd(_ text: String) -> Timestamp? {
         let now = UInt64(max(0, Date().timeIntervalSince1970) * 1e9)
@@ -79,10 +118,13 @@ package struct ConsumerRequest: Sendable {
         case APIError.consumerExists.code:
             "Topic \(topic) already has a consumer '\(consumer ?? "")' with other settings."
                 + " Choose another name, or delete that consumer first."
+        case InterventionRequest.refusalCode where sequence != nil: error.text
         default: "The server refused the request: \(error.text) (error \(error.code))."
         }
     }
 
     /// Whether the request changes a consumer.
-    package var isChange: Bool { endpoint != .consumerInfo && endpoint != .consumerList }
+    package var isChange: Bool {
+        ![.consumerInfo, .consumerList, .consumerUnacked].contains(endpoint)
+    }
 }

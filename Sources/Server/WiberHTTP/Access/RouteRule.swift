@@ -87,6 +87,7 @@ struct RouteRule: Sendable {
         "GET /api/topics/{name}/removed", "GET /api/topics/{name}/delayed",
         "GET /api/consumers", "GET /api/topics/{name}/consumers",
         "GET /api/topics/{name}/consumers/{consumer}",
+        "GET /api/topics/{name}/consumers/{consumer}/unacked",
         "GET /api/buckets", "GET /api/objects/{name}", "GET /api/kv/{name}",
         "GET /api/kv/{name}/{key}", "GET /api/kv/{name}/{key}/history",
         "GET /api/mqtt/sessions",
@@ -112,6 +113,8 @@ struct RouteRule: Sendable {
         "POST /api/topics/{name}/consumers/{consumer}/pause",
         "POST /api/topics/{name}/consumers/{consumer}/resume",
         "POST /api/topics/{name}/consumers/{consumer}/redrive",
+        "POST /api/topics/{name}/consumers/{consumer}/unacked/{sequence}/retry",
+        "POST /api/topics/{name}/consumers/{consumer}/unacked/{sequence}/terminate",
         "DELETE /api/mqtt/sessions/{id}",
     ]
 }

@@ -109,7 +109,7 @@ struct ConsumerRoutes: Sendable {
         try checked(context.name, "topic")
     }
 
-    private static func names(_ context: BasicRequestContext) throws -> (String, String) {
+    static func names(_ context: BasicRequestContext) throws -> (String, String) {
         let part = context.parameters.get("consumer") ?? ""
         return (try topic(context), try checked(part.removingPercentEncoding ?? part, "consumer"))
     }

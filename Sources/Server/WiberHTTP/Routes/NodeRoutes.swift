@@ -81,6 +81,7 @@ package struct NodeRoutes: Sendable {
         }
         MonitoringRoutes(host: host, requests: requests).add(to: router)
         ConsumerRoutes(host: host, api: api).add(to: router)
+        UnackedRoutes(api: api).add(to: router)
         AdminRoutes(host: host).add(to: router)
         BackupRoutes(host: host).add(to: router)
         MessageRoutes(host: host).add(to: router)

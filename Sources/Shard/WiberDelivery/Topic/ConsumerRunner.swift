@@ -1,6 +1,6 @@
 package import WiberBase
 package import WiberConsumer
-import WiberJetStream
+package import WiberJetStream
 import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
@@ -12,6 +12,8 @@ package final class ConsumerRunner: Job {
     private let context: DeliveryContext
     private let host: RunnerHost
     private unowned let topic: TopicConsumers
+    /// The maximum of ``lookupCount``, beyond which a listing has no subjects.
+    private static let lookupsMax = 4
     /// A number that is unique on this node, and orders the consumers by their arrival here.
     let number: UInt64
     /// The name in UTF-8.
@@ -22,6 +24,9 @@ package final class ConsumerRunner: Job {
     package private(set) var isVolatile: Bool
 
     private var dispatcher: Dispatcher
+    private var meter: ActivityMeter
+    /// The number of listings that are looking up subjects.
+    private var lookupCount = 0
     /// Exists from the time at which the consumer first has a dead-letter topic.
     private var courier: DeadLetterCourier?
     /// The memory for the settings, which changes only with an update.
@@ -53,6 +58,7 @@ package final class ConsumerRunner: Job {
         isVolatile = configuration.isVolatile && (origin == .created || origin == .copy)
         host = RunnerHost(context, topic.slot, configuration)
         dispatcher = Dispatcher(stored, origin: origin, host)
+        meter = ActivityMeter(at: topic.context.shard.now)
         super.init()
         owner = topic.account
         host.job = self
@@ -85,6 +91,54 @@ package final class ConsumerRunner: Job {
         return info
     }
 
+    /// Returns the same as ``info()``, with the recent activity and a condition that considers it.
+    package func explainedInfo() -> ConsumerInfo {
+        var info = info()
+        meter.observe(dispatcher.reading, at: context.shard.now)
+        meter.explain(&info, of: dispatcher, topic: topic.inflow, host)
+        return info
+    }
+
+    // MARK: Operators
+
+    /// Calls `completion` with a page of the unacknowledged messages, as they are now.
+    package func listUnacked(_ query: UnackedQuery, completion: @escaping (UnackedPage) -> Void) {
+        forgetMissedDeletions()
+        var page = UnackedPage()
+        page.total = UInt64(progress.ackPendingCount)
+        let limit = Int(query.limit)
+        page.messages = dispatcher.unacked(
+            from: Sequence(query.from),
+            limit: limit + 1,
+            since: meter.start,
+            host
+        )
+        if page.messages.count > limit { page.next = page.messages.removeLast().sequence }
+        context.shard.work.charge(steps: page.messages.count)
+        guard query.wantsSubjects, !page.messages.isEmpty, lookupCount < Self.lookupsMax else {
+            return completion(page)
+        }
+        lookupCount += 1
+        let lookup = SubjectLookup(page.messages, of: self, topic.slot, context) {
+            [self] messages in
+            lookupCount -= 1
+            page.messages = messages
+            completion(page)
+        }
+        context.scheduler.wake(lookup)
+    }
+
+    /// Retries or terminates an unacknowledged message.
+    package func intervene(
+        _ intervention: Intervention,
+        in sequence: Sequence
+    ) throws(Intervention.Refusal) {
+        forgetMissedDeletions()
+        try dispatcher.intervene(intervention, in: sequence, host)
+        topic.reaper?.collect(from: self)
+        context.scheduler.wake(self)
+    }
+
     // MARK: Clients
 
     /// Allows deliveries, once the response to the create request has been sent.
@@ -96,6 +150,7 @@ package final class ConsumerRunner: Job {
 
     /// Serves a pull request, which waits if it cannot be filled at once.
     package func pull(_ request: PullRequest, inbox: [UInt8]) {
+        meter.notePull(at: context.shard.now)
         dispatcher.pull(request, inbox: inbox, horizon: topic.horizon, host)
         chargePulls()
         // Requests that arrive in the same turn must compete by priority, not by arrival.
@@ -106,6 +161,7 @@ package final class ConsumerRunner: Job {
     /// Applies an acknowledgement, and confirms it to `reply` once it is committed.
     package func acknowledge(_ verdict: Acknowledgement, of delivery: Delivery, reply: [UInt8]?) {
         context.counters.acknowledgements += 1
+        meter.note(verdict, at: context.shard.now)
         let isKnown = dispatcher.acknowledge(verdict, of: delivery, host)
         topic.reaper?.collect(from: self)
         context.scheduler.wake(self)
@@ -123,6 +179,7 @@ package final class ConsumerRunner: Job {
         guard topic.mayDeliver else { return }
         forgetMissedDeletions()
         dispatcher.acknowledgeUnread(before: end, most: 1 << 15, host)
+        meter.notePull(at: context.shard.now)
         dispatcher.keepActive(until: context.shard.now + OriginRequest.waitMax)
         topic.reaper?.collect(from: self)
         context.scheduler.wake(self)
@@ -155,6 +212,7 @@ package final class ConsumerRunner: Job {
         }
         dispatcher.run(host)
         host.endRun()
+        meter.observe(dispatcher.reading, at: context.shard.now)
         chargePulls()
         topic.reaper?.collect(from: self)
         courier?.add(dispatcher.takeNewDeaths())
@@ -260,6 +318,7 @@ package final class ConsumerRunner: Job {
     }
 
     func update(_ configuration: ConsumerConfiguration) {
+        if configuration.filters != dispatcher.configuration.filters { meter.noteNewFilters() }
         dispatcher.update(configuration, host)
         topic.reaper?.collect(from: self)
         startCourier(lostCount: progress.deadLetterCounts.lost)

@@ -34,6 +34,8 @@ package final class TopicConsumers {
     private var isHandingOver = false
     /// The messages that the topic has stored since this node took the consumers over.
     package private(set) var storedCount: UInt64 = 0
+    /// The recent arrivals, which the consumers without filters share.
+    private(set) var inflow = Inflow()
 
     // Most topics have no consumers, so these parts are made on first use.
     private var writer: StateWriter?
@@ -306,6 +308,8 @@ package final class TopicConsumers {
             context.rangeIndexes.drop(before: header.firstSequence, slot)
         }
         guard !consumers.isEmpty else { return }
+        let deleted = header.firstSequence.rawValue - min(first, header.firstSequence).rawValue
+        inflow.add(arrived: UInt64(header.count), deleted: deleted, at: context.shard.now)
         filters?.didApply(chunk)
         if header.firstSequence > first || header.removalCount > 0 { reportDeletions(of: chunk) }
         guard header.kind != .state || header.awaitsTimeEntry else { return }

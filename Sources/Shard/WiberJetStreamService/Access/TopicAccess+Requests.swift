@@ -34,6 +34,15 @@ extension TopicAccess {
             guard let redrive = try? RedriveRequest(payload: payload) else { return }
             try checkRead(of: topic, filters: [redrive.subject])
             try checkWrite(to: redrive.topic)
+        case .consumerUnacked:
+            guard (try? UnackedQuery(payload: payload))?.wantsSubjects == true else { return }
+            try checkRead(of: topic, filters: [])
+        case .consumerRetry, .consumerTerminate:
+            guard !request.consumer.isEmpty else { return }
+            let acknowledgements: ByteString = "$JS.ACK.\(topic).\(request.consumer).>"
+            guard permissions.mayPublish(toAll: Array(acknowledgements.utf8)) else {
+                throw Forbidden(publishTo: acknowledgements)
+            }
         case .streamSnapshot:
             try checkRead(of: topic, filters: [])
             if let snapshot = try? SnapshotRequest.decode(payload) {

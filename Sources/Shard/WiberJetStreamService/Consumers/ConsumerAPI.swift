@@ -83,6 +83,21 @@ final class ConsumerAPI {
             consumer.unpin()
             respond(to: request, after: [], topic) { _ in }
         case .consumerReset: try reset(request, consumer, topic, slot)
+        case .consumerUnacked:
+            consumer.listUnacked(try UnackedQuery(payload: request.payload)) {
+                [unowned self] page in
+                respond(to: request, with: page, consumer, topic, slot)
+            }
+        case .consumerRetry, .consumerTerminate:
+            let wanted = try InterventionRequest(
+                request.endpoint,
+                rest: request.filter,
+                payload: request.payload
+            )
+            do { try consumer.intervene(wanted.intervention, in: wanted.sequence) } catch {
+                throw wanted.error(for: error)
+            }
+            respond(to: request, after: [consumer], topic) { $0.field("success", true) }
         default: throw .badRequest
         }
     }
@@ -401,13 +416,32 @@ final class ConsumerAPI {
         explains: Bool,
         into json: inout JSONWriter
     ) {
-        consumer.info().writeFields(
+        (explains ? consumer.explainedInfo() : consumer.info()).writeFields(
             into: &json,
             stream: groups[slot].configuration.name,
             now: shard.clock.estimate,
             explains: explains
         )
         json.object("cluster", stream.writeCluster)
+    }
+
+    private func respond(
+        to request: APIRequest,
+        with page: UnackedPage,
+        _ consumer: ConsumerRunner,
+        _ topic: TopicConsumers,
+        _ slot: GroupSlot
+    ) {
+        guard service[slot] === topic else { return responder.fail(request, .unavailable) }
+        whenDue(request, scanned: [], topic, slot) { [unowned self] error in
+            if let error { return responder.fail(request, error) }
+            guard topic[request.consumer] === consumer else {
+                return responder.fail(request, .unavailable)
+            }
+            respond(to: request, after: [consumer], topic) {
+                UnackedPage.table.write(page, into: &$0)
+            }
+        }
     }
 
     /// Makes a response now, and sends it once the state of `consumers` is committed.

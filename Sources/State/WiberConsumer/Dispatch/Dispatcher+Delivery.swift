@@ -386,8 +386,11 @@ extension Dispatcher {
         let deadline = pass.now.adding(limit: ackWait(afterDelivery: delivery.count))
         ackDeadline = min(ackDeadline, deadline)
         let dueAt = Timestamp(deadline: deadline, now: pass.now, time: pass.time)
+        let sent = CoarseInstant(pass.now)
         func mark(_ open: inout OpenMessage) {
-            if delivery.count == 1 { open.firstDelivery = delivery.consumerSequence }
+            if delivery.count == 1 {
+                (open.firstDelivery, open.firstSent) = (delivery.consumerSequence, sent)
+            }
             (open.deliveries, open.length) = (UInt32(clamping: delivery.count), length)
             (open.deadline, open.dueAt, open.wait, open.stage) = (deadline, dueAt, .ack, .waiting)
         }

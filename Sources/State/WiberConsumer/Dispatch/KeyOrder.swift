@@ -31,6 +31,9 @@ struct KeyOrder {
     var next: Sequence? { ready.first }
     var memoryBytes: Int { links.capacity * 56 + tails.capacity * 16 + ready.count * 8 }
 
+    /// Returns whether a later message with the same key waits for this one.
+    func hasSuccessor(_ sequence: Sequence) -> Bool { links[sequence]?.next != nil }
+
     mutating func removeNext() { ready.popFirst() }
 
     /// Adds the next open message, which waits for nothing if it has no key.

@@ -31,6 +31,8 @@ struct ProgressTracker {
     private var newDeaths: [Sequence]
     private var loggedCounts: DeadLetterCounts
     private var loggedActivity: ConsumerActivity
+    /// The number of messages that this leader has made done or exhausted, without deleted ones.
+    private(set) var doneCount: UInt64 = 0
 
     init(_ progress: ConsumerProgress, ordersByKey: Bool) {
         self.progress = progress
@@ -61,7 +63,7 @@ struct ProgressTracker {
     /// Moves the cursor past a message, which stays open unless `message` is `nil`.
     mutating func take(_ sequence: Sequence, keeping message: OpenMessage?) {
         progress.marks.cursor = sequence.next
-        if let message { progress.open.insert(message) }
+        if let message { progress.open.insert(message) } else { doneCount &+= 1 }
         raise(to: .soon)
     }
 
@@ -123,6 +125,8 @@ struct ProgressTracker {
     @discardableResult
     mutating func finish(from start: Sequence, to end: Sequence) -> Bool {
         if finished != nil { listFinished(from: start, to: end) }
+        let count = progress.open.count
+        defer { doneCount &+= UInt64(count - progress.open.count) }
         return forget(from: start, to: end)
     }
 
@@ -195,6 +199,7 @@ struct ProgressTracker {
         if message.sequence < logged.cursor, !message.isChanged { changed.append(message.sequence) }
         closed?.append(message.sequence)
         progress.open.remove(at: position)
+        doneCount &+= 1
         raise(to: .soon)
     }
 

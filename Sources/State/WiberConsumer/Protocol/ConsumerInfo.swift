@@ -26,6 +26,8 @@ public enum ConsumerCondition: Equatable, Sendable {
     case scanning
     /// No client subscribes to the deliver subject of a push consumer.
     case noSubscriber
+    /// Messages are available, and a worker that was recently active has not asked for them yet.
+    case workerBusy
     /// As many messages wait for an acknowledgement as `max_ack_pending` allows.
     case ackPendingFull
     /// The node has reached `consumer_memory`.
@@ -80,6 +82,8 @@ public struct ConsumerInfo: Equatable, Sendable {
     public var deadLetters = DeadLetterStatus()
     /// The reason why the consumer is or is not delivering.
     public var condition = ConsumerCondition.caughtUp(nextRedelivery: nil)
+    /// The recent activity; `nil` unless the client has asked for an explanation.
+    public var activity: ActivityReport?
 
     /// Creates the state of a consumer that has delivered nothing.
     public init(configuration: ConsumerConfiguration, created: Timestamp) {

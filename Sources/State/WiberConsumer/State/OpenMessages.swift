@@ -30,6 +30,8 @@ struct OpenMessage: Sendable {
     var deliveries: UInt32 = 0
     /// The size of the message's body, in bytes; 0 unless this leader has delivered it.
     var length: UInt32 = 0
+    /// The time of the first delivery, if this leader has made it.
+    var firstSent = CoarseInstant()
     /// Whether the message arrived too late for event-time order.
     var isLate = false
     var wait = RetryTimer.Wait.ack
@@ -39,6 +41,22 @@ struct OpenMessage: Sendable {
 
     /// Whether the message was delivered, and its ``deadline`` is running.
     var isTimed: Bool { deliveries > 0 && (stage == .waiting || stage == .inherited) }
+}
+
+/// An optional instant in tenths of a second, which fits into the padding of an ``OpenMessage``.
+struct CoarseInstant: Sendable {
+    private static let tick: UInt64 = 100_000_000
+
+    /// The number of the tick, from 1.
+    private var number: UInt32 = 0
+
+    init() {}
+
+    init(_ instant: Instant) { number = UInt32(clamping: instant.nanoseconds / Self.tick + 1) }
+
+    var instant: Instant? {
+        number == 0 ? nil : Instant(nanoseconds: UInt64(number - 1) * Self.tick)
+    }
 }
 
 /// A consumer's open messages, sorted by sequence.

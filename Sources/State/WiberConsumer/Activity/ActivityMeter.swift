@@ -1,0 +1,206 @@
+public import WiberBase
+
+/// Watches a consumer on its leader, to tell a slow worker from an absent one and a stuck consumer.
+///
+/// Events update the meter, so it needs no timer. Nothing here is logged, or affects a delivery.
+public struct ActivityMeter {
+    /// The figures that the meter takes from a dispatcher after each run.
+    public struct Reading {
+        /// The number of messages that have become done under this leader.
+        var done: UInt64
+        /// The open and the matching messages; `nil` without a filter, and during a scan.
+        var filteredBacklog: UInt64?
+        var isPaused: Bool
+        var lastDelivery: Instant?
+    }
+
+    /// The silence after which a worker without a message counts as absent.
+    private static let absence = Instant.Span.seconds(10)
+    /// The time without progress after which a consumer is stuck.
+    private static let patience = Instant.Span.seconds(30)
+    /// The same if a redelivered message holds up others.
+    private static let patienceWithFailure = Instant.Span.seconds(5)
+    /// The same if a worker still has time for its message, which holds up no other.
+    private static let patienceWithLease = Instant.Span.seconds(120)
+    private static let paceMax = Instant.Span.seconds(300)
+
+    /// The time at which the meter began to watch.
+    public let start: Instant
+    private var done = RecentCounts()
+    /// The arrivals of a consumer with filters; any other consumer has those of its topic.
+    private var inflow = Inflow()
+    private var last = Reading(done: 0, isPaused: false)
+    /// The last reading that had a filtered backlog.
+    private var lastCounted: (backlog: UInt64, done: UInt64)?
+    /// The last time at which a message became done, or a pause ended.
+    private var lastProgress: Instant
+    private var lastPull: Instant?
+    /// The time of the last acknowledgement of any kind.
+    private var lastAnswer: Instant?
+    /// The time of the last in-progress acknowledgement.
+    private var lastExtension: Instant?
+    /// The longest recent silence that ended with an acknowledgement.
+    private var pace = Instant.Span(nanoseconds: 0)
+
+    /// Creates a meter that has seen nothing.
+    public init(at now: Instant) { (start, lastProgress) = (now, now) }
+
+    // MARK: Events
+
+    /// Notes a request for messages.
+    public mutating func notePull(at now: Instant) { lastPull = now }
+
+    /// Notes a worker's verdict on a message.
+    public mutating func note(_ verdict: Acknowledgement, at now: Instant) {
+        switch verdict {
+        case .ack, .next, .terminate:
+            let silence = now.since(max(lastAnswer ?? start, last.lastDelivery ?? start))
+            pace.nanoseconds -= pace.nanoseconds / 16
+            pace = max(pace, min(silence, Self.paceMax))
+        case .inProgress: lastExtension = now
+        case .nak, .unknown: break
+        }
+        lastAnswer = now
+    }
+
+    /// Notes that the filters have changed, so that the next backlog says nothing about arrivals.
+    public mutating func noteNewFilters() { (inflow, lastCounted) = (Inflow(), nil) }
+
+    /// Counts the changes since the last reading.
+    public mutating func observe(_ reading: Reading, at now: Instant) {
+        if reading.done > last.done || last.isPaused { lastProgress = now }
+        done.add(reading.done &- last.done, at: now)
+        last = reading
+        guard let backlog = reading.filteredBacklog else { return }
+        if let old = lastCounted {
+            let total = backlog &+ reading.done &- old.done
+            let common = min(total, old.backlog)
+            inflow.add(arrived: total - common, deleted: old.backlog - common, at: now)
+        }
+        lastCounted = (backlog, reading.done)
+    }
+
+    // MARK: Reporting
+
+    /// Adds the activity to a consumer's state, and refines the condition with it.
+    ///
+    /// `topic` has the arrivals of the whole topic.
+    public func explain(
+        _ info: inout ConsumerInfo,
+        of dispatcher: borrowing Dispatcher,
+        topic: Inflow,
+        _ host: any DispatchHost
+    ) {
+        let (now, time) = (host.now, host.time)
+        func age(_ past: Timestamp) -> UInt64 {
+            (time.rawValue - min(time, past).rawValue) / 1_000_000
+        }
+        var report = ActivityReport()
+        report.observedMilliseconds = now.since(start).milliseconds
+        report.lastPullMilliseconds = lastPull.map { now.since($0).milliseconds }
+        report.lastDeliveryMilliseconds = info.lastDelivery.map(age)
+        report.lastAckMilliseconds = info.lastAck.map(age)
+        report.oldestUnacked = dispatcher.unacked(from: .zero, limit: 1, since: start, host).first
+
+        var inflow = info.configuration.filters.isEmpty ? topic : self.inflow
+        // A topic deletes its oldest messages, which only a consumer at its start still needs.
+        if info.configuration.filters.isEmpty,
+            dispatcher.progress.cursor > host.firstKept(from: .zero)
+        {
+            inflow.ignoreDeletions()
+        }
+        let history = BacklogHistory(inflow, done: done, since: start, now: now)
+        let backlog = info.pending + info.ackPending
+        history.describe(backlog: backlog, in: &report)
+        let isOld = backlog > 0 && Int64(clamping: backlog) > history.growth
+        report.isStuck = isStuck(info, report.oldestUnacked, hasOldBacklog: isOld, now)
+        if report.isStuck || last.isPaused, backlog > 0 { report.drainMilliseconds = nil }
+        info.condition = condition(info, report, now)
+        info.activity = report
+    }
+
+    /// Returns a limit in milliseconds, which is longer for workers that are known to be slow.
+    private func allowing(_ span: Instant.Span) -> UInt64 {
+        max(span, pace.scaled(by: 2)).milliseconds
+    }
+
+    private func isRecent(_ instant: Instant?, within span: Instant.Span, _ now: Instant) -> Bool {
+        instant.map { now.since($0).milliseconds < allowing(span) } ?? false
+    }
+
+    private func isStuck(
+        _ info: ConsumerInfo,
+        _ oldest: UnackedMessage?,
+        hasOldBacklog: Bool,
+        _ now: Instant
+    ) -> Bool {
+        guard !info.condition.isDeliberateWait else { return false }
+        let sinceProgress = now.since(lastProgress).milliseconds
+        guard let oldest else { return hasOldBacklog && sinceProgress >= allowing(Self.patience) }
+        let quiet = min(sinceProgress, oldest.ageMilliseconds)
+        let keepsFailing = oldest.deliveries > 2
+        if oldest.isBlocking, keepsFailing || oldest.deliveries > 1 && oldest.state != .inProgress {
+            if quiet >= allowing(Self.patienceWithFailure) { return true }
+            // One key can be stuck while the others make progress.
+            let most = info.configuration.ackPendingMax
+            let isKey = most == 0 || info.ackPending < most
+            if isKey, keepsFailing, oldest.ageMilliseconds >= allowing(Self.patience) {
+                return true
+            }
+        }
+        if oldest.state == .inProgress || isRecent(lastExtension, within: Self.patience, now) {
+            return false
+        }
+        guard !oldest.isBlocking else { return quiet >= allowing(Self.patience) }
+        // A worker has asked for this delay.
+        if oldest.state == .delayed, info.pending == 0, !keepsFailing { return false }
+        let hasLease = oldest.state == .inFlight && oldest.deliveries == 1
+        return quiet >= allowing(hasLease ? Self.patienceWithLease : Self.patience)
+    }
+
+    private func condition(
+        _ info: ConsumerInfo,
+        _ report: ActivityReport,
+        _ now: Instant
+    ) -> ConsumerCondition {
+        let oldest = report.oldestUnacked
+        // The times of the last delivery and acknowledgement are logged, and survive a failover.
+        let sinceAck = report.lastAckMilliseconds ?? .max
+        let silence = min(sinceAck, report.lastDeliveryMilliseconds ?? .max)
+        let isPulling = isRecent(lastPull, within: Self.absence, now)
+        let isFull = info.condition == .ackPendingFull || info.condition == .flowControlStalled
+        if isFull, !report.isStuck,
+            oldest?.state == .inProgress || sinceAck < allowing(Self.patience)
+        {
+            return .workerBusy
+        }
+        // A mirror or a source reads its consumer without a subscription.
+        if info.condition == .noSubscriber, info.configuration.ackPolicy == .flowControl, isPulling
+        {
+            return .workerBusy
+        }
+        let limit = oldest?.state == .inFlight ? Self.patienceWithLease : Self.absence
+        guard info.condition == .noPullRequest,
+            isPulling || isRecent(lastAnswer, within: Self.absence, now)
+                || oldest?.state == .inProgress || silence < allowing(limit)
+        else { return info.condition }
+        return .workerBusy
+    }
+}
+
+extension ConsumerCondition {
+    /// Whether the consumer waits because of its settings or its leader, and not for a worker.
+    fileprivate var isDeliberateWait: Bool {
+        switch self {
+        case .paused, .scanning, .reordering, .throttled: true
+        case .deadLettersBlocked, .noSubscriber, .workerBusy, .ackPendingFull, .memoryFull,
+            .keysBusy, .caughtUp, .noPullRequest, .standingBy, .flowControlStalled, .congested,
+            .delivering:
+            false
+        }
+    }
+}
+
+extension Instant.Span {
+    var milliseconds: UInt64 { nanoseconds / 1_000_000 }
+}

@@ -137,6 +137,11 @@ extension EndToEnd {
             try awaitFreeDisks(cluster)
             let got = try wiber(new, ["topic", "get", "events", "17", "--json"])
             #expect(got.isSuccess && got.output.contains("events.3"), "\(got.errors)")
+            for order in [[], ["--newest-first"]] {
+                let words = ["topic", "search", "events", "Msg-Id: 17", "--to", "100", "--json"]
+                let found = try wiber(new, words + order)
+                #expect(found.output.contains(#""sequence":17,"#), "\(found.errors)")
+            }
             try client(new, "replay", Self.count)
             try eventually("the manifest has all messages", within: .seconds(200)) {
                 try HTTP.get("/api/topics/events", port: new.httpPort).text.contains(

@@ -170,6 +170,7 @@ extension EndToEnd {
                 ("POST /api/kv/vault/pin", #"{"data":""}"#, 403),
                 ("GET /api/kv/vault/pin", "", 403), ("GET /api/kv/vault/pin/history", "", 403),
                 ("GET /api/topics/orders/history", "", 403),
+                ("GET /api/topics/orders/search?text=private", "", 403),
                 ("GET /api/topics/orders/messages/1", "", 403),
                 ("GET /api/topics/orders/backup", "", 403), ("DELETE /api/topics/orders", "", 403),
             ] {
@@ -216,7 +217,8 @@ extension EndToEnd {
                 ].flatMap { ["\($0)?subs=1&offset=", "\($0)?subs=1&offset=\(number)&limit="] }
                 let positions = [
                     "history?from=", "history?before=", "history?limit=", "removed?from=",
-                    "messages/", "messages?next=orders&from=",
+                    "messages/", "messages?next=orders&from=", "search?text=a&from=",
+                    "search?text=a&order=newest&to=", "search?text=a&limit=",
                 ].map { "/api/topics/orders/" + $0 }
                 for start in pages + positions + ["/api/logs?after="] {
                     let status = try guarded.send("GET " + start + number, as: "reader").status

@@ -81,6 +81,7 @@ struct HTTPRouteCase {
         Self("GET /api/mqtt/sessions", status: 404),
         Self("GET /api/topics"), Self("GET /api/topics/{name}"),
         Self("GET /api/topics/{name}/history", isDenied: true),
+        Self("GET /api/topics/{name}/search", query: "?text=private", isDenied: true),
         Self("GET /api/topics/{name}/messages", query: "?last=orders.private", isDenied: true),
         Self("GET /api/topics/{name}/messages/{sequence}", isDenied: true),
         Self("GET /api/topics/{name}/removed", isDenied: true),

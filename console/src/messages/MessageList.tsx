@@ -43,7 +43,7 @@ const MessageItem = memo(function MessageItem({ message, onOpen }: { message: Sh
   );
 });
 
-function MessageDetail({ message }: { message: ShownMessage }) {
+export function MessageDetail({ message }: { message: ShownMessage }) {
   const facts: Fact[] = [
     ["Subject", message.subject],
     ["Time", formatExactTime(message.time)],

@@ -9,6 +9,7 @@ import { DelayedMessages } from "../messages/DelayedMessages";
 import { MessageBrowser } from "../messages/MessageBrowser";
 import { PublishButton } from "../messages/PublishButton";
 import { Tail } from "../messages/Tail";
+import { SearchTab } from "../search/SearchTab";
 import { MonitoringOnly } from "../shell/MonitoringOnly";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
@@ -18,6 +19,7 @@ import { TopicSettings } from "./TopicSettings";
 
 const allTabs = [
   { id: "messages", title: "Messages", View: MessageBrowser },
+  { id: "search", title: "Search", View: SearchTab },
   { id: "tail", title: "Live tail", View: Tail },
   { id: "delayed", title: "Delayed", View: DelayedMessages },
   { id: "consumers", title: "Consumers", View: ConsumerTable },
@@ -28,7 +30,8 @@ const allTabs = [
 
 export function TopicPage({ name, tab }: { name: string; tab?: string }) {
   const { canChange, info } = useSession();
-  const isRefused = ({ id }: { id: string }) => info.monitoring_only && ["messages", "tail", "delayed"].includes(id);
+  const isRefused = ({ id }: { id: string }) =>
+    info.monitoring_only && ["messages", "search", "tail", "delayed"].includes(id);
   const polled = usePoll(name, (signal) => get<Topic>(endpoint(["topics", name]), signal), { intervalMs: 500 });
   const tabs = allTabs.filter(({ id }) => id !== "archive" || polled.data?.tiering);
   const current = tabs.find(({ id }) => id === tab) ?? tabs.filter((entry) => !isRefused(entry))[0];

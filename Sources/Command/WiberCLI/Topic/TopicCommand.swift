@@ -19,6 +19,7 @@ struct TopicCommand: ParsableCommand {
             """,
         subcommands: [
             List.self, Info.self, Create.self, Update.self, Delete.self, View.self, Get.self,
+            Search.self,
             Purge.self, Remove.self, Removed.self, Move.self, Replicas.self, Promote.self,
         ],
         aliases: ["stream"]

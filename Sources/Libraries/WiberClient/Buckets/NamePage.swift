@@ -1,4 +1,4 @@
-/// One page of the keys or objects of a bucket, in the order of their names.
+/// One page of the keys or objects of a bucket.
 package struct NamePage<Entry> {
     /// The entries on the page.
     package private(set) var entries: [Entry] = []

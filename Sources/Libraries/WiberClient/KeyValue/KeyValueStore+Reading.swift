@@ -89,11 +89,12 @@ extension KeyValueStore {
 
     /// Returns the latest revisions of some keys, which include delete markers.
     ///
-    /// `filter` is a pattern if it has a wildcard, and otherwise a part of the key. Only the
-    /// entries on the page are read, and their values are truncated to `length` bytes.
+    /// `filter` is a pattern if it has a wildcard, and otherwise a part of the key. The values
+    /// are truncated to `length` bytes.
     package func page(
         filter: String,
         range: Range<Int>,
+        order: PageOrder = PageOrder(),
         truncatedTo length: Int
     ) async throws -> NamePage<KeyValueEntry> {
         let isPattern = filter.contains { $0 == "*" || $0 == ">" }
@@ -102,7 +103,23 @@ extension KeyValueStore {
             isPattern || filter.isEmpty
                 || subject.dropFirst(bucket.subjectPrefix.count).firstRange(of: filter) != nil
         }
-        let sorted = subjects.sorted { $0.precedesInBytes($1) }
+        var ranks: [String: PageOrder.Rank] = [:]
+        if order.key != .name {
+            try await bucket.list(
+                pattern,
+                from: .lastPerSubject,
+                headersOnly: order.key != .content,
+                sizeMax: PageOrder.readMax
+            ) { message in
+                ranks[message.subject] =
+                    switch order.key {
+                    case .name, .time: .init(number: message.sequence)
+                    case .size: .init(number: UInt64(entry(message).size))
+                    case .content: .init(text: Array(message.payload.bytes.prefix(64)))
+                    }
+            }
+        }
+        let sorted = order.subjects(of: subjects.map { (Array($0.utf8), $0) }, ranks: ranks)
         return try await NamePage(names: sorted, range: range) { subject in
             try await bucket.last(on: subject).map { entry($0).truncated(to: length) }
         }

@@ -69,8 +69,12 @@ public struct ObjectStore: Sendable {
 
     /// Returns some descriptions, which include those of deleted objects.
     ///
-    /// `filter` is a part of the name. Only the descriptions on the page are read.
-    package func page(filter: String, range: Range<Int>) async throws -> NamePage<ObjectInfo> {
+    /// `filter` is a part of the name.
+    package func page(
+        filter: String,
+        range: Range<Int>,
+        order: PageOrder = PageOrder()
+    ) async throws -> NamePage<ObjectInfo> {
         var found: [(name: [UInt8], subject: String)] = []
         for subject in try await bucket.subjects(matching: infoPrefix + ">") {
             guard let bytes = [UInt8](urlSafeBase64: subject.dropFirst(infoPrefix.count)),
@@ -79,7 +83,24 @@ public struct ObjectStore: Sendable {
             else { continue }
             found.append((bytes, subject))
         }
-        let subjects = found.sorted { $0.name.lexicographicallyPrecedes($1.name) }.map(\.subject)
+        var ranks: [String: PageOrder.Rank] = [:]
+        if order.key != .name {
+            try await bucket.list(
+                infoPrefix + ">",
+                from: .lastPerSubject,
+                sizeMax: PageOrder.readMax
+            ) { message in
+                guard let info = ObjectInfo(message) else { return }
+                let number: UInt64 =
+                    switch order.key {
+                    case .name, .time: info.revision
+                    case .size: info.size
+                    case .content: (info.sha256 ?? []).prefix(8).reduce(0) { $0 << 8 | UInt64($1) }
+                    }
+                ranks[message.subject] = .init(number: number)
+            }
+        }
+        let subjects = order.subjects(of: found, ranks: ranks)
         return try await NamePage(names: subjects, range: range) { subject in
             try await bucket.last(on: subject).flatMap(ObjectInfo.init)
         }

@@ -52,6 +52,22 @@ extension LineClient {
         }
     }
 
+    /// Like ``read(_:)``, but repeats the request for a minute while the node is too busy for it.
+    package func readWhenAdmitted(_ path: String) async throws -> String {
+        let end = ContinuousClock.now + .seconds(Self.readWait)
+        while true {
+            let response = try await overHTTP {
+                try await http(timeout: Self.readWait).follow(path)
+            }
+            do {
+                return try await Self.acceptedBody(of: response)
+            } catch {
+                guard response.status == 429, .now < end else { throw error }
+                try await Task.sleep(for: .milliseconds(300))
+            }
+        }
+    }
+
     /// The path that lists the topics of all accounts, for a user who oversees the cluster.
     package static let topicsOfAllAccounts = "/api/topics?account=*"
 

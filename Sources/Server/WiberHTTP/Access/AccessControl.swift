@@ -100,7 +100,9 @@ struct AccessControl: RouterMiddleware {
             if let refusal = choice.refusal { return refusal }
             return try await answer(choice.request)
         }
-        if RouteRule(route).isAudited || response.status == .forbidden && user != nil {
+        if RouteRule(route).isAudited || caller.startsSearch.load(ordering: .relaxed)
+            || response.status == .forbidden && user != nil
+        {
             let target = request.uri.path + (caller.created.withLock { $0 }.map { "/" + $0 } ?? "")
             logins.record(
                 route,

@@ -27,6 +27,8 @@ final class Caller: Sendable {
     let overseesCluster: Bool
     /// The name of the topic, consumer or node that the request's body creates, for the audit log.
     let created = Mutex<String?>(nil)
+    /// Whether the request is the first page of a search, which alone goes to the audit log.
+    let startsSearch = Atomic(false)
 
     init(user: User?, address: String, _ choice: AccountChoice?) {
         self.user = user

@@ -84,6 +84,7 @@ struct RouteRule: Sendable {
         "GET /api/cluster",
         "GET /api/topics", "GET /api/topics/{name}", "GET /api/topics/{name}/history",
         "GET /api/topics/{name}/messages", "GET /api/topics/{name}/messages/{sequence}",
+        "GET /api/topics/{name}/search",
         "GET /api/topics/{name}/removed", "GET /api/topics/{name}/delayed",
         "GET /api/consumers", "GET /api/topics/{name}/consumers",
         "GET /api/topics/{name}/consumers/{consumer}",

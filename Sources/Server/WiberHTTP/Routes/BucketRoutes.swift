@@ -43,11 +43,15 @@ struct BucketRoutes: Sendable {
         }
         router.get("/api/objects/:name") { request, context in
             let (name, query) = (context.name, request.parameters)
-            return await respond { jetStream in
+            return await respond(scanning: "OBJ_" + name) { jetStream in
                 let store = try jetStream.objectStore(name)
                 let (filter, range) = try Self.page(query)
                 return try await store.bucket.withRemedies {
-                    let page = try await store.page(filter: filter, range: range)
+                    let page = try await store.page(
+                        filter: filter,
+                        range: range,
+                        order: Self.order(query)
+                    )
                     return [
                         "bucket": try await store.bucket.status().fields, "total": page.total,
                         "objects": page.entries.map(Self.summary),
@@ -62,6 +66,7 @@ struct BucketRoutes: Sendable {
                 let page = try await store.page(
                     filter: filter,
                     range: range,
+                    order: Self.order(query),
                     truncatedTo: Self.previewLength
                 )
                 return [
@@ -138,6 +143,20 @@ struct BucketRoutes: Sendable {
             )
         }
         return (value("filter") ?? "", Int(offset)..<Int(offset) + limit)
+    }
+
+    private static func order(_ query: [(name: String, value: String)]) throws -> PageOrder {
+        func value(_ name: String) -> String? { query.first { $0.name == name }?.value }
+        let direction = value("order") ?? "ascending"
+        guard let key = PageOrder.Key(rawValue: value("sort") ?? "name"),
+            ["ascending", "descending"].contains(direction)
+        else {
+            throw ClientError.refused(
+                "Invalid `sort` or `order`. Use sort=name, time, size or content, and"
+                    + " order=ascending or descending."
+            )
+        }
+        return PageOrder(key, isDescending: direction == "descending")
     }
 
     private func withKey(

@@ -86,6 +86,7 @@ package struct NodeRoutes: Sendable {
         BackupRoutes(host: host).add(to: router)
         MessageRoutes(host: host).add(to: router)
         TopicDataRoutes(host: host).add(to: router)
+        SearchRoutes(host: host).add(to: router)
         BucketRoutes(host: host).add(to: router)
         DelayedRoutes(host: host).add(to: router)
         MQTTRoutes(host: host).add(to: router)

@@ -3,6 +3,7 @@ import "./styles/base.css";
 import "./styles/shell.css";
 import "./styles/components.css";
 import "./styles/pages.css";
+import "./styles/data.css";
 import { createRoot } from "react-dom/client";
 import { App } from "./shell/App";
 import { installTheme } from "./shell/theme";

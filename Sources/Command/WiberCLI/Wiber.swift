@@ -45,7 +45,8 @@ struct Wiber: AsyncParsableCommand {
             CommandGroup(
                 name: "Security",
                 subcommands: [
-                    AccountCommand.self, TLSCommand.self, PasswordCommand.self, NKeyCommand.self,
+                    AccountCommand.self, UserCommand.self, TLSCommand.self, PasswordCommand.self,
+                    NKeyCommand.self,
                 ]
             ),
             CommandGroup(

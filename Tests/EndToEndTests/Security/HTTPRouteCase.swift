@@ -33,15 +33,19 @@ struct HTTPRouteCase {
         return switch parts[1] {
         case "routes", "console": "shared"
         case "topics", "consumers", "buckets", "kv", "objects", "mqtt": "account"
+        case "subscribe", "publish", "request", "users", "account": "account"
         case "cluster": parts.count == 2 ? "account" : "cluster"
-        case "accounts", "nodes", "stats", "logs", "guides", "sandboxes": "cluster"
+        case "accounts", "connected", "nodes", "stats", "logs", "guides", "sandboxes": "cluster"
         default: nil
         }
     }
 
     var request: String {
         ["name": name, "sequence": "1", "consumer": "billing", "key": "pin", "id": "none"]
-            .reduce(route) { $0.replacing("{\($1.key)}", with: $1.value) } + query
+            .reduce(route) { $0.replacing("{\($1.key)}", with: $1.value) }.replacing(
+                "{object}",
+                with: "copy"
+            ) + query
     }
 
     /// Every route, in an order in which each request finds what it needs.
@@ -94,6 +98,11 @@ struct HTTPRouteCase {
         Self("GET /api/kv/{name}", name: "vault", isDenied: true),
         Self("GET /api/kv/{name}/{key}", name: "vault", isDenied: true),
         Self("GET /api/kv/{name}/{key}/history", name: "vault", isDenied: true),
+        Self("GET /api/kv/{name}/{key}/value", name: "vault", isDenied: true),
+        Self("GET /api/objects/{name}/{object}", name: "files", status: 404, isDenied: true),
+        Self("GET /api/topics/{name}/messages/{sequence}/payload", isDenied: true),
+        Self("GET /api/subscribe", query: "?subject=orders.private&seconds=0", isDenied: true),
+        Self("GET /api/account"),
         Self("GET /api/guides"), Self("GET /api/guides/{id}", status: 404),
         Self("POST /api/sandboxes", status: 400), Self("POST /api/sandboxes/{name}", status: 404),
         Self("DELETE /api/sandboxes/{name}", status: 204),
@@ -107,6 +116,12 @@ struct HTTPRouteCase {
         Self("POST /api/topics/{name}/messages", body: #"{"data":"x"}"#),
         Self("POST /api/kv/{name}/{key}", name: "vault", body: #"{"data":"x"}"#),
         Self("DELETE /api/kv/{name}/{key}", name: "vault"),
+        Self("PUT /api/objects/{name}/{object}", name: "files", isDenied: true),
+        Self("DELETE /api/objects/{name}/{object}", name: "files", isDenied: true),
+        Self("POST /api/publish", body: #"{"subject":"news","data":"x"}"#),
+        Self("POST /api/request", body: #"{"subject":"news","data":"x"}"#),
+        Self("GET /api/users"), Self("GET /api/connected"),
+        Self("GET /api/nodes/{name}/connected", name: "n1"),
         Self("POST /api/topics/{name}/consumers", body: #"{"name":"all"}"#, isDenied: true),
         Self("POST /api/topics/{name}/consumers/{consumer}/pause"),
         Self("POST /api/topics/{name}/consumers/{consumer}/resume"),

@@ -16,7 +16,10 @@ export class ApiError extends Error {
 export const apiEvents = new EventTarget();
 
 /** The first segments of the routes that act in an account. */
-const inAccount: unknown[] = ["topics", "consumers", "buckets", "kv", "objects", "mqtt"];
+const inAccount: unknown[] = [
+  "topics", "consumers", "buckets", "kv", "objects", "mqtt",
+  "subscribe", "publish", "request", "users", "account",
+];
 
 export type Query = Record<string, string | number | undefined>;
 

@@ -45,14 +45,14 @@ export function KeyPage({ bucket, name }: { bucket: string; name: string }) {
         )}
       </PageHeader>
       <Loaded polled={polled} noun="the key">
-        {(revisions) => <Revisions key={revisions[0].revision} revisions={revisions} />}
+        {(revisions) => <Revisions key={revisions[0].revision} bucket={bucket} revisions={revisions} />}
       </Loaded>
     </div>
   );
 }
 
 /** The history, newest first, and the value of the selected revision. */
-function Revisions({ revisions }: { revisions: Revision[] }) {
+function Revisions({ bucket, revisions }: { bucket: string; revisions: Revision[] }) {
   const [selected, select] = useState<number>();
   const shown = revisions.find((row) => row.revision === selected) ?? revisions[0];
   const payload = useMemo(() => ({ ...preparePayload(shown), size: shown.size }), [shown]);
@@ -82,7 +82,14 @@ function Revisions({ revisions }: { revisions: Revision[] }) {
     <div className="page">
       <Panel title={`Revision ${shown.revision}${shown === revisions[0] ? " (latest)" : ""}`}>
         {shown.operation === "put"
-          ? <div className="flush-section"><PayloadView key={shown.revision} title="Value" payload={payload} /></div>
+          ? (
+            <div className="flush-section">
+              <PayloadView
+                key={shown.revision} title="Value" payload={payload}
+                downloadUrl={endpoint(["kv", bucket, shown.key, "value"], { revision: shown.revision })}
+              />
+            </div>
+          )
           : <Empty title="This key has no value">It was deleted at {formatTime(shown.time)}.</Empty>}
       </Panel>
       <Panel title="History"><DataTable columns={columns} rows={revisions} rowKey={(row) => row.revision} /></Panel>

@@ -1,14 +1,28 @@
 import { StoredObject } from "../api/types";
 import { Column } from "../components/DataTable";
 import { formatBytes, formatTime, missing } from "../components/format";
+import { DialogButton } from "../components/FormDialog";
 import { Badge } from "../components/Status";
+import { useSession } from "../shell/session";
 import { BucketBrowser } from "./BucketBrowser";
+import { ObjectActions, UploadDialog } from "./ObjectActions";
 
 export function ObjectsPage({ bucket }: { bucket: string }) {
+  const { canChange } = useSession();
+  const actionColumn: Column<StoredObject> = {
+    title: "Actions",
+    isUntitled: true,
+    cell: (row) => <ObjectActions bucket={bucket} object={row} />,
+  };
+  const uploadButton = canChange && (
+    <DialogButton label="Upload object" className="primary">
+      {(close) => <UploadDialog bucket={bucket} onClose={close} />}
+    </DialogButton>
+  );
   return (
     <BucketBrowser
-      name={bucket} noun="objects" columns={columns} rowKey={(row) => row.name} filterHint="Part of a name"
-      example={`wiber object put ${bucket} FILE`}
+      name={bucket} noun="objects" columns={[...columns, actionColumn]} rowKey={(row) => row.name}
+      filterHint="Part of a name" example={`wiber object put ${bucket} FILE`} actions={uploadButton}
     />
   );
 }

@@ -1,6 +1,9 @@
-import { memo, useState } from "react";
+import { memo, useContext, useState } from "react";
+import { endpoint } from "../api/client";
 import { formatBytes, formatExactTime, formatTime } from "../components/format";
 import { Fact, Facts } from "../components/Layout";
+import { useSession } from "../shell/session";
+import { DeleteMessageButton, StoringTopic } from "./DeleteMessage";
 import { ShownMessage } from "./payload";
 import { PayloadView } from "./PayloadView";
 
@@ -11,10 +14,11 @@ interface Props {
 }
 
 export function MessageList({ messages, onOpen }: Props) {
+  const first = useContext(StoringTopic) === undefined ? "Number" : "Sequence";
   return (
     <div>
       <div className="message-row message-heading" aria-hidden="true">
-        <span>Sequence</span><span>Time</span><span>Subject</span><span>Payload</span><span>Size</span>
+        <span>{first}</span><span>Time</span><span>Subject</span><span>Payload</span><span>Size</span>
       </div>
       <ul className="message-list" aria-label="Messages">
         {messages.map((message) => <MessageItem key={message.sequence} message={message} onOpen={onOpen} />)}
@@ -25,6 +29,9 @@ export function MessageList({ messages, onOpen }: Props) {
 
 const MessageItem = memo(function MessageItem({ message, onOpen }: { message: ShownMessage; onOpen?: () => void }) {
   const [isOpen, setOpen] = useState(false);
+  // The live tail does not load its messages again.
+  const [isDeleted, setDeleted] = useState(false);
+  if (isDeleted) return null;
   function toggle() {
     if (!isOpen) onOpen?.();
     setOpen(!isOpen);
@@ -38,14 +45,18 @@ const MessageItem = memo(function MessageItem({ message, onOpen }: { message: Sh
         <span className="mono muted">{message.size ? message.preview : "(empty)"}</span>
         <span className="muted">{formatBytes(message.size)}</span>
       </button>
-      {isOpen && <MessageDetail message={message} />}
+      {isOpen && <MessageDetail message={message} onDeleted={() => setDeleted(true)} />}
     </li>
   );
 });
 
-export function MessageDetail({ message }: { message: ShownMessage }) {
+export function MessageDetail({ message, onDeleted }: { message: ShownMessage; onDeleted?: () => void }) {
+  const topic = useContext(StoringTopic);
+  const { canChange } = useSession();
+  const { sequence } = message;
   const facts: Fact[] = [
     ["Subject", message.subject],
+    ["Reply to", message.replyTo],
     ["Time", formatExactTime(message.time)],
     ["Event time", message.event_time && formatExactTime(message.event_time)],
     ["Message ID", message.id],
@@ -54,9 +65,15 @@ export function MessageDetail({ message }: { message: ShownMessage }) {
 
   return (
     <div className="message-detail">
-      <PayloadView title="Payload" payload={message} />
+      <PayloadView
+        title="Payload" payload={message}
+        downloadUrl={topic && endpoint(["topics", topic, "messages", sequence, "payload"])}
+      />
       <div>
-        <h3>Details</h3>
+        <div className="action-row">
+          <h3>Details</h3>
+          {canChange && topic && onDeleted && <DeleteMessageButton {...{ topic, sequence, onDeleted }} />}
+        </div>
         <Facts layout="rows" facts={facts.filter(([, value]) => value != null)} />
         <h3>Headers</h3>
         {message.headers.length ? <Facts layout="rows" facts={message.headers} /> : <small>None</small>}

@@ -7,8 +7,15 @@ type Format = "text" | "json" | "hex";
 
 const formats: Choice<Format>[] = [["text", "Text"], ["json", "JSON"], ["hex", "Hex"]];
 
+interface Props {
+  title: string;
+  payload: ShownPayload;
+  /** The address of all the bytes, as a file. */
+  downloadUrl?: string;
+}
+
 /** Bytes as text, JSON or hex. */
-export function PayloadView({ title, payload }: { title: string; payload: ShownPayload }) {
+export function PayloadView({ title, payload, downloadUrl }: Props) {
   const text = useMemo(() => toText(payload.bytes), [payload]);
   const json = useMemo(() => (payload.isBinary ? undefined : indentJson(text)), [text]);
   const [format, setFormat] = useState<Format>(payload.isBinary ? "hex" : json ? "json" : "text");
@@ -17,10 +24,13 @@ export function PayloadView({ title, payload }: { title: string; payload: ShownP
     <div>
       <div className="action-row">
         <h3>{title}</h3>
-        <Segmented
-          aria-label={`${title} format`} value={format} onChange={setFormat}
-          choices={formats.filter(([choice]) => choice !== "json" || json)}
-        />
+        <div className="actions">
+          <Segmented
+            aria-label={`${title} format`} value={format} onChange={setFormat}
+            choices={formats.filter(([choice]) => choice !== "json" || json)}
+          />
+          {downloadUrl && <a className="button small" href={downloadUrl} download>Download</a>}
+        </div>
       </div>
       <pre className={format === "hex" ? "payload" : "payload wrapped"} tabIndex={0} aria-label={title}>
         {format === "hex" ? hexDump(payload.bytes) : format === "json" ? json : text}

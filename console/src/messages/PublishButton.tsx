@@ -4,7 +4,7 @@ import { Topic } from "../api/types";
 import { DialogButton, FormDialog } from "../components/FormDialog";
 import { Field, Select, TextInput } from "../components/Inputs";
 
-const emptyDraft = { subject: "", payload: "", encoding: "text", id: "", eventTime: "", headers: "" };
+export const emptyDraft = { subject: "", payload: "", encoding: "text", id: "", eventTime: "", delay: "", headers: "" };
 type Draft = typeof emptyDraft;
 
 /** Opens the publish form. The draft outlives the dialog, so that a similar message is quick to send. */
@@ -25,6 +25,7 @@ export function PublishButton({ topic }: { topic: Topic }) {
     const url = endpoint(["topics", topic.name, "messages"]);
     const reply = await change<{ sequence: number; duplicate: boolean }>("POST", url, requestBody(draft));
     if (reply.duplicate) return `Not stored again: this is a duplicate of message ${reply.sequence}.`;
+    if (draft.delay.trim()) return "Published. The message is on the Delayed tab until it is due.";
     return `Published message ${reply.sequence}.`;
   }
 
@@ -43,6 +44,7 @@ export function PublishButton({ topic }: { topic: Topic }) {
           <Field label="Event time" hint="Optional. Such as 2026-01-31T12:00:00Z.">
             <TextInput {...bind("eventTime")} />
           </Field>
+          <Field label="Delay" hint="Optional. Such as 90s or 1h30m."><TextInput {...bind("delay")} /></Field>
           <Field label="Headers" hint="Optional. One “Name: value” on each line." isWide>
             {textArea("headers", 2)}
           </Field>
@@ -62,7 +64,7 @@ function isWildcard(token: string): boolean {
   return token === "*" || token === ">";
 }
 
-function requestBody({ subject, payload, encoding, id, eventTime, headers }: Draft): object {
+export function requestBody({ subject, payload, encoding, id, eventTime, delay, headers }: Draft): object {
   const values = new Map<string, string[]>();
   const add = (name: string, value: string) => values.set(name, [...values.get(name) ?? [], value.trim()]);
   for (const line of headers.split("\n").filter((line) => line.trim())) {
@@ -72,6 +74,7 @@ function requestBody({ subject, payload, encoding, id, eventTime, headers }: Dra
   }
   if (id.trim()) add("Nats-Msg-Id", id);
   if (eventTime.trim()) add("Wiber-Event-Time", eventTime);
+  if (delay.trim()) add("Wiber-Delay", delay);
   return {
     subject: subject.trim() || undefined,
     headers: values.size ? Object.fromEntries(values) : undefined,

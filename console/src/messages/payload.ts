@@ -20,6 +20,8 @@ type MessageFields = Pick<Message, "sequence" | "time" | "subject" | "lamport" |
 
 export interface ShownMessage extends ShownPayload, MessageFields {
   headers: [name: string, value: string][];
+  /** Only in a core NATS request. */
+  replyTo?: string;
 }
 
 export function preparePayload({ data, data_base64 }: Pick<Message, "data" | "data_base64">): ShownPayload {

@@ -1,4 +1,5 @@
 import { Component, ReactNode, useEffect, useState } from "react";
+import { AccessPage } from "../access/AccessPage";
 import { apiEvents, endpoint, get } from "../api/client";
 import { usePoll } from "../api/poll";
 import { ConsoleInfo } from "../api/types";
@@ -16,6 +17,7 @@ import { EdgePage } from "../edge/EdgePage";
 import { Guides } from "../guides";
 import { describeHealth } from "../overview/health";
 import { OverviewPage } from "../overview/OverviewPage";
+import { SubjectsPage } from "../subjects/SubjectsPage";
 import { TimePage } from "../time/TimePage";
 import { TopicPage } from "../topics/TopicPage";
 import { TopicsPage } from "../topics/TopicsPage";
@@ -34,14 +36,16 @@ const sections = [
   { id: "topics", title: "Topics" },
   { id: "consumers", title: "Consumers" },
   { id: "buckets", title: "Buckets" },
+  { id: "subjects", title: "Subjects" },
   { id: "connections", title: "Connections" },
+  { id: "access", title: "Access" },
   { id: "edge", title: "Edge" },
   { id: "time", title: "Time" },
   guides,
 ];
 
 /** The sections for a user who is confined to one account. */
-const accountSections = ["topics", "consumers", "buckets", "edge"];
+const accountSections = ["topics", "consumers", "buckets", "subjects", "access", "edge"];
 
 export function App() {
   const [needsLogin, setNeedsLogin] = useState(false);
@@ -88,7 +92,7 @@ function Console({ info, route }: { info: ConsoleInfo; route: string[] }) {
       {session.login?.user && <UserMenu login={session.login} />}
     </>
   );
-  const refused = [!info.guides && guides.id, info.monitoring_only && "buckets"];
+  const refused = [!info.guides && guides.id, ...(info.monitoring_only ? ["buckets", "subjects", "access"] : [])];
   const isRefused = info.monitoring_only && refused.includes(path[0]);
   const hidden = [...refused, !session.cluster.data?.mqtt && !session.cluster.data?.leafnodes && "edge"];
   return (
@@ -119,6 +123,10 @@ function Page({ path: [section, ...rest] }: { path: string[] }) {
       if (rest[1] === "objects") return <ObjectsPage key={rest[0]} bucket={rest[0]} />;
       if (rest.length < 3) return <KeysPage key={rest[0]} bucket={rest[0]} />;
       return <KeyPage key={rest.join("/")} bucket={rest[0]} name={rest[2]} />;
+    case "subjects":
+      return <SubjectsPage />;
+    case "access":
+      return <AccessPage tab={rest[0]} />;
     case "connections":
       return <ConnectionsPage />;
     case "edge":

@@ -6,6 +6,7 @@ import { Facts, PageHeader } from "../components/Layout";
 import { Badge, Empty, Loaded } from "../components/Status";
 import { ConsumerTable } from "../consumers/ConsumerTable";
 import { DelayedMessages } from "../messages/DelayedMessages";
+import { StoringTopic } from "../messages/DeleteMessage";
 import { MessageBrowser } from "../messages/MessageBrowser";
 import { PublishButton } from "../messages/PublishButton";
 import { Tail } from "../messages/Tail";
@@ -57,7 +58,9 @@ export function TopicPage({ name, tab }: { name: string; tab?: string }) {
                 </a>
               ))}
             </nav>
-            {isRefused(current) ? <MonitoringOnly /> : <current.View topic={topic} />}
+            <StoringTopic.Provider value={name}>
+              {isRefused(current) ? <MonitoringOnly /> : <current.View topic={topic} />}
+            </StoringTopic.Provider>
           </div>
         )}
       </Loaded>

@@ -3,6 +3,7 @@ import { getTopics } from "../api/client";
 import { nextOffset, useList } from "../api/list";
 import { Topic } from "../api/types";
 import { Column, ListTable } from "../components/DataTable";
+import { formatBytes } from "../components/format";
 import { TextInput, useDebounced } from "../components/Inputs";
 import { Panel } from "../components/Layout";
 import { Badge, Empty, Loaded } from "../components/Status";
@@ -62,7 +63,12 @@ export function TopicTable({ title, columns, pageSize, children }: Props) {
 export const nameColumn: Column<Topic> = {
   title: "Topic",
   sortKey: ({ name }) => name,
-  cell: ({ name }) => <a className="clipped strong" href={href("topics", name)} title={name}>{name}</a>,
+  cell: ({ name, tiering }) => (
+    <>
+      <a className="clipped strong" href={href("topics", name)} title={name}>{name}</a>
+      {tiering && <small>Tiered, {formatBytes(tiering.archived_bytes)} in the archive</small>}
+    </>
+  ),
 };
 
 export const leaderColumn: Column<Topic> = {

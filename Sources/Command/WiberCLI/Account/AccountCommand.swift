@@ -5,18 +5,18 @@ import WiberAdminClient
 struct AccountCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "account",
-        abstract: "List the accounts.",
+        abstract: "List and describe the accounts.",
         discussion: """
             An account has its own subjects, topics, buckets and users. A command acts in the \
             account of its user. A user who oversees the cluster can choose another account with \
-            --account, in `backup`, `restore`, `cluster status`, `cluster transfer`, `mqtt`, and all \
-            `topic` commands but `view` and `promote`.
+            --account, in `backup`, `restore`, `cluster status`, `cluster transfer`, `mqtt`, \
+            `account info`, `user ls`, and all `topic` commands but `view` and `promote`.
 
             Examples:
               wiber account ls
               wiber topic ls --account billing
             """,
-        subcommands: [List.self]
+        subcommands: [List.self, Info.self]
     )
 
     struct List: AsyncParsableCommand {

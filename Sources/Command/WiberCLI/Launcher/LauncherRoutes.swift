@@ -98,7 +98,9 @@ final class LauncherRoutes: Sendable {
     }
 
     private func forward(_ request: Request) async throws -> Response {
-        let body = Array(try await request.body.collect(upTo: Self.bodyMax).readableBytesView)
+        let isRelayed = Response.needsRelay(request)
+        let body =
+            isRelayed ? [] : Array(buffer: try await request.body.collect(upTo: Self.bodyMax))
         let (method, target) = (request.method, request.uri.string)
         let type = request.headers[.contentType] ?? "text/plain"
         let paused = configuration.nodes.map(\.name).filter {
@@ -115,13 +117,17 @@ final class LauncherRoutes: Sendable {
         return await calls.respond {
             for node in nodes {
                 do {
-                    let response = try await Response.forwarding(
-                        method,
-                        target,
-                        body: body,
-                        type: type,
-                        with: NodeHTTPClient(ServerAddress(host: node.host, port: node.httpPort))
-                    )
+                    let client = NodeHTTPClient(ServerAddress(host: node.host, port: node.httpPort))
+                    let response: Response =
+                        isRelayed
+                        ? try await .relaying(request, with: client)
+                        : try await .forwarding(
+                            method,
+                            target,
+                            body: body,
+                            type: type,
+                            with: client
+                        )
                     self.preferred.withLock { $0 = node.name }
                     return response
                 } catch ClientError.unreachable {

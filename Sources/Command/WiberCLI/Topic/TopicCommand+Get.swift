@@ -13,6 +13,7 @@ extension TopicCommand {
 
                 Examples:
                   wiber topic get orders 17
+                  wiber topic get orders 17 --raw > payload.bin
                   wiber topic get orders --last orders.eu.paid
                   wiber topic get orders --next orders.eu.paid --from 18 --json
                   wiber topic get orders --since 2026-11-23T08:00:00Z
@@ -30,6 +31,7 @@ extension TopicCommand {
         @Option(help: "With --next, start the search at this sequence.") var from: UInt64?
         @Option(help: "Read the first message at or after this time, such as 2026-11-23T08:00:00Z.")
         var since: String?
+        @Flag(help: "Print only the payload's bytes, without a final newline.") var raw = false
         @OptionGroup var client: ClientOptions
 
         func validate() throws {
@@ -42,6 +44,9 @@ extension TopicCommand {
             guard since.map({ Timestamp(rfc3339: $0) != nil }) ?? true else {
                 throw ValidationError("--since takes a time such as 2026-11-23T08:00:00Z.")
             }
+            guard !raw || client.output == .text else {
+                throw ValidationError("Use either --raw or --json, not both.")
+            }
             guard from == nil || next != nil else {
                 throw ValidationError("--from requires --next SUBJECT.")
             }
@@ -52,6 +57,7 @@ extension TopicCommand {
                 let reply = try await LineClient(servers: client.serverWithAccount).read(path)
                 switch client.output {
                 case .json: Terminal.say(reply)
+                case .text where raw: MessagePrinter.write(try StoredMessage(json: reply).payload)
                 case .text: Terminal.show(try StoredMessage(json: reply))
                 }
             }

@@ -58,6 +58,7 @@ package struct NodeHTTPClient: Sendable {
     /// Sends a request, and returns the response as soon as its headers have arrived.
     ///
     /// `target` is the percent-encoded path and query. A redirect is returned, not followed.
+    /// `upload` takes the place of `body`.
     ///
     /// - Throws: ``ClientError``, or `CancellationError`. The request may have been sent, unless
     ///   the error is ``ClientError/unreachable(address:reason:)``, or
@@ -66,12 +67,13 @@ package struct NodeHTTPClient: Sendable {
         _ method: String,
         _ target: String,
         body: [UInt8] = [],
-        type: String = "application/json"
+        type: String = "application/json",
+        streaming upload: Upload? = nil
     ) async throws -> NodeResponse {
         var client = self
         if let login = client.login.take() {
             return try await login.send(with: client) {
-                try await $0.send(method, target, body: body, type: type)
+                try await $0.send(method, target, body: body, type: type, streaming: upload)
             }
         }
         var request = HTTPClientRequest(url: try url(of: addingAccount(to: target)))
@@ -80,10 +82,12 @@ package struct NodeHTTPClient: Sendable {
         for (name, value) in headers { request.headers.replaceOrAdd(name: name, value: value) }
         if method != "GET" { request.headers.add(name: "Content-Type", value: type) }
         if !body.isEmpty { request.body = .bytes(ByteBuffer(bytes: body)) }
+        if let upload { request.body = .stream(upload, length: .known(upload.length)) }
+        let length = upload.map { Int(clamping: min($0.length, 1 << 40)) } ?? body.count
         let exchange = HTTPExchange(with: address, timeout: timeout, configuration)
         let response = try await exchange.start(
             request,
-            uploadTime: body.count / Self.uploadRateMin
+            uploadTime: length / Self.uploadRateMin
         )
         return NodeResponse(response, of: exchange)
     }

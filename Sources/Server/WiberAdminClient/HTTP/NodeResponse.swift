@@ -30,7 +30,7 @@ package final class NodeResponse {
     /// Reads the next part of a body of any length, and returns `nil` at its end.
     ///
     /// - Throws: ``ClientError`` if the server stops sending, or closes before the end.
-    func next() async throws -> [UInt8]? {
+    package func next() async throws -> [UInt8]? {
         let part = try await exchange.next(of: &body)
         // A cancelled read must not look like the end of the body.
         try Task.checkCancellation()

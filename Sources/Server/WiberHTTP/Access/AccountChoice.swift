@@ -30,7 +30,8 @@ struct AccountChoice {
         account = user?.account ?? .global
         switch RouteRule.scope(of: route) {
         case .shared: break
-        case .account: choose(for: user, mayCoverAll: route == "GET /api/topics")
+        case .account:
+            choose(for: user, mayCoverAll: route == "GET /api/topics" || route == "GET /api/users")
         case .cluster where overseesCluster: account = .global
         case .cluster: refusal = user.map { Self.confined($0, "concerns the whole cluster") }
         }

@@ -25,7 +25,7 @@ final class Caller: Sendable {
     let coversAllAccounts: Bool
     /// Whether the user may act in every account, and see the nodes.
     let overseesCluster: Bool
-    /// The name of the topic, consumer or node that the request's body creates, for the audit log.
+    /// The name or subject that the request's body or query gives, for the audit log.
     let created = Mutex<String?>(nil)
     /// Whether the request is the first page of a search, which alone goes to the audit log.
     let startsSearch = Atomic(false)
@@ -75,6 +75,16 @@ final class Caller: Sendable {
         return try await WiberClient.withRouteConnection({ try client.connect() }, body)
     }
 
+    /// Runs `body` with a NATS connection to the shard that has exactly the user's permissions.
+    func withPlainClient<Result>(
+        of host: ShardHost,
+        _ body: (WiberClient) async throws -> Result
+    ) async throws -> Result {
+        guard isCurrent(on: host) else { throw Self.refusal(Self.outdated) }
+        let client = InProcessClient(of: host, actingUser, from: address)
+        return try await WiberClient.withRouteConnection({ try client.connect() }, body)
+    }
+
     /// The user of an in-process connection, which takes its account from the user.
     private var actingUser: User? {
         guard isVisiting else { return user }
@@ -101,7 +111,8 @@ final class Caller: Sendable {
         return user
     }
 
-    private func isCurrent(on host: ShardHost) -> Bool {
+    /// Whether the user and its access are still as they were at the start of the request.
+    func isCurrent(on host: ShardHost) -> Bool {
         let policy = host.authenticator.policy
         guard policy.protectsData else { return true }
         guard let user, policy.current(user) == user else { return false }

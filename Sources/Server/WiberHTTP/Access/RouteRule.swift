@@ -24,7 +24,9 @@ struct RouteRule: Sendable {
                 (nil, false)
             } else if Self.reading.contains(route) || Self.natsPages.contains(route) {
                 (.reader, false)
-            } else if Self.writing.contains(route) {
+            } else if Self.exporting.contains(route) {
+                (.reader, true)
+            } else if Self.writing.contains(route) || Self.inspecting.contains(route) {
                 (.operator, false)
             } else {
                 (Self.managing.contains(route) ? .operator : .admin, true)
@@ -34,6 +36,7 @@ struct RouteRule: Sendable {
     /// The scope of a route; an unlisted one is only for the users who oversee the cluster.
     static func scope(of route: String) -> Scope {
         if open.contains(route) || shared.contains(route) { return .shared }
+        if exporting.contains(route) || route == "GET /api/users" { return .account }
         return inAccount.contains(route) || writing.contains(route) || managing.contains(route)
             ? .account : .cluster
     }
@@ -89,9 +92,20 @@ struct RouteRule: Sendable {
         "GET /api/consumers", "GET /api/topics/{name}/consumers",
         "GET /api/topics/{name}/consumers/{consumer}",
         "GET /api/topics/{name}/consumers/{consumer}/unacked",
-        "GET /api/buckets", "GET /api/objects/{name}", "GET /api/kv/{name}",
+        "GET /api/account", "GET /api/buckets", "GET /api/objects/{name}", "GET /api/kv/{name}",
         "GET /api/kv/{name}/{key}", "GET /api/kv/{name}/{key}/history",
         "GET /api/mqtt/sessions",
+    ]
+
+    /// The routes with which a reader takes bulk data out of one account.
+    private static let exporting: Set = [
+        "GET /api/objects/{name}/{object}", "GET /api/kv/{name}/{key}/value",
+        "GET /api/topics/{name}/messages/{sequence}/payload", "GET /api/subscribe",
+    ]
+
+    /// The routes that show the users and their permissions.
+    private static let inspecting: Set = [
+        "GET /api/users", "GET /api/connected", "GET /api/nodes/{name}/connected",
     ]
 
     /// The routes that write messages in one account.
@@ -117,5 +131,7 @@ struct RouteRule: Sendable {
         "POST /api/topics/{name}/consumers/{consumer}/unacked/{sequence}/retry",
         "POST /api/topics/{name}/consumers/{consumer}/unacked/{sequence}/terminate",
         "DELETE /api/mqtt/sessions/{id}",
+        "PUT /api/objects/{name}/{object}", "DELETE /api/objects/{name}/{object}",
+        "POST /api/publish", "POST /api/request",
     ]
 }

@@ -88,6 +88,10 @@ package struct NodeRoutes: Sendable {
         TopicDataRoutes(host: host).add(to: router)
         SearchRoutes(host: host).add(to: router)
         BucketRoutes(host: host).add(to: router)
+        ObjectRoutes(host: host).add(to: router)
+        PayloadRoutes(host: host).add(to: router)
+        SubjectRoutes(host: host, logins: logins).add(to: router)
+        UserRoutes(host: host, remote: remote, node: node.name).add(to: router)
         DelayedRoutes(host: host).add(to: router)
         MQTTRoutes(host: host).add(to: router)
         addStatus(to: router)
@@ -213,8 +217,8 @@ extension Response {
             throw ClientError.unexpected("HTTP \(answer.status)")
         }
         var headers = HTTPFields()
-        for name in ["Content-Type", "Location", "X-Total-Count"].compactMap({ HTTPField.Name($0) })
-        {
+        let names = ["Content-Type", "Content-Disposition", "Location", "X-Total-Count"]
+        for name in names.compactMap({ HTTPField.Name($0) }) {
             headers[name] = answer.header(name.rawName)
         }
         return Response(

@@ -13,7 +13,7 @@ struct RemoteDocuments: Sendable {
     /// The documents under `/api/nodes/{name}/`, and their paths on the other node.
     static let paths = [
         "stats": "/api/stats", "logs": "/api/logs", "connz": "/connz", "timez": "/timez",
-        "leafz": "/leafz",
+        "leafz": "/leafz", "connected": "/api/connected",
     ]
 
     let tickets: NodeTickets
@@ -42,13 +42,26 @@ struct RemoteDocuments: Sendable {
         }
     }
 
-    private func fetch(_ target: String, from name: String) async throws -> Response {
-        guard var client = try await Self.client(of: name, host) else {
-            return .error(.notFound, "The cluster has no node with this name.")
-        }
+    /// Returns a document of another node; `nil` if that node does not deliver it.
+    func document(_ target: String, from name: String) async -> [UInt8]? {
+        guard let client = try? await authorizedClient(of: name),
+            let answer = try? await client.send("GET", target), answer.status == 200
+        else { return nil }
+        return try? await answer.bytes()
+    }
+
+    private func authorizedClient(of name: String) async throws -> NodeHTTPClient? {
+        var client = try await Self.client(of: name, host)
         // A node without users has checked no role, and must not open a node that has users.
         if Caller.current.user != nil {
-            client.headers["Authorization"] = "Bearer " + tickets.ticket(for: name)
+            client?.headers["Authorization"] = "Bearer " + tickets.ticket(for: name)
+        }
+        return client
+    }
+
+    private func fetch(_ target: String, from name: String) async throws -> Response {
+        guard let client = try await authorizedClient(of: name) else {
+            return .error(.notFound, "The cluster has no node with this name.")
         }
         guard let response = try? await Response.forwarding(.get, target, with: client) else {
             return .unreachable(name)

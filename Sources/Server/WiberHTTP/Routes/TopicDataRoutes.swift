@@ -21,7 +21,7 @@ struct TopicDataRoutes: Sendable {
     private let reads = CallLimit(16)
     private let publishes = CallLimit(16)
 
-    private struct Publish: RequestBody {
+    struct Publish: RequestBody {
         static let keys = ["subject", "data", "data_base64", "headers"]
         let subject: String?
         let data: String?
@@ -34,7 +34,7 @@ struct TopicDataRoutes: Sendable {
         }
     }
 
-    private struct Invalid: Error, CustomStringConvertible { let description: String }
+    struct Invalid: Error, CustomStringConvertible { let description: String }
 
     init(host: ShardHost) { self.host = host }
 
@@ -147,7 +147,7 @@ struct TopicDataRoutes: Sendable {
         }
     }
 
-    private static func payload(of message: Publish, limit: Int) throws(Invalid) -> [UInt8] {
+    static func payload(of message: Publish, limit: Int) throws(Invalid) -> [UInt8] {
         let forms = [message.data.map { Array($0.utf8) }, message.dataBase64.map { Array($0) }]
         guard let payload = forms[0] ?? forms[1], forms.contains(nil) else {
             throw Invalid(description: "Give either data or data_base64. Example: \(example)")
@@ -166,7 +166,7 @@ struct TopicDataRoutes: Sendable {
         return payload
     }
 
-    private static func headers(of message: Publish) throws(Invalid) -> Headers {
+    static func headers(of message: Publish) throws(Invalid) -> Headers {
         var fields: [Headers.Field] = []
         for (name, values) in (message.headers ?? [:]).sorted(by: { $0.key < $1.key }) {
             for value in values {
@@ -214,7 +214,7 @@ struct TopicDataRoutes: Sendable {
     private static func status(of error: ClientError, isChange: Bool) -> HTTPResponse.Status {
         guard case .refused = error else { return .gatewayTimeout }
         return switch error.code {
-        case "NO_TOPIC", "NO_BUCKET", "NO_KEY": isChange ? .badRequest : .notFound
+        case "NO_TOPIC", "NO_BUCKET", "NO_KEY", "NO_OBJECT": isChange ? .badRequest : .notFound
         case "FORBIDDEN": .forbidden
         case "CONFLICT": .conflict
         case "OVERLOADED", "LIMIT": .tooManyRequests

@@ -36,7 +36,10 @@ struct BodyBudget: RouterMiddleware {
     ) async throws -> Response {
         let announced = request.headers[.contentLength].flatMap { Int($0) } ?? 0
         let isChunked = request.headers[.transferEncoding] != nil
-        let size = min(isChunked ? .max : announced, Self.limit(of: request))
+        // An object is streamed, so only a window of it is in memory.
+        let isStreamed = context.endpointPath == ObjectRoutes.path
+        let most = isStreamed ? Self.chunkedSizeMax : Self.limit(of: request)
+        let size = min(isChunked ? .max : announced, most)
         // The routes that are open to everyone read no large body.
         guard size > Self.smallSize, HTTPConnection.current?.isAdmitted == true else {
             return try await next(request, context)

@@ -1,5 +1,5 @@
 import WiberAuth
-import WiberBase
+package import WiberBase
 import WiberJSON
 package import WiberShardContext
 import WiberSubject
@@ -69,6 +69,21 @@ package final class AccountMonitor {
             uses[account] = use
         }
         return uses
+    }
+
+    /// The users who are connected in one account, or in all; it takes O(clients) time.
+    package func connectedUsers(in wanted: AccountName?) -> [ConnectedUser] {
+        shard.work.charge(steps: 4 * sessions.count)
+        var found: [AccountName: [ByteString: ConnectedUser]] = [:]
+        for session in sessions.values where wanted ?? session.account == session.account {
+            guard let account = account(of: session) else { continue }
+            let user = session.identity?.user
+            let first = ConnectedUser(account: account, user: user)
+            found[account, default: [:]][user?.name ?? "", default: first].connections += 1
+        }
+        return found.sorted { $0.key < $1.key }.flatMap { entry in
+            entry.value.sorted { $0.key < $1.key }.map(\.value)
+        }
     }
 
     // MARK: Pages

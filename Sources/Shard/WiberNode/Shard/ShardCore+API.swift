@@ -145,6 +145,11 @@ extension ShardCore {
         frontend.monitor.accounts.accstatzJSON(query)
     }
 
+    /// The users who are connected to this node, in one account or in all.
+    public func connectedUsers(in account: AccountName?) -> [ConnectedUser] {
+        frontend.monitor.accounts.connectedUsers(in: account)
+    }
+
     /// The JSON of `/gatewayz`.
     public func gatewayzJSON() -> [UInt8] { frontend.monitor.gatewayzJSON() }
 

@@ -1,0 +1,108 @@
+import ArgumentParser
+import WiberAdminClient
+
+/// The command `wiber user`.
+struct UserCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "user",
+        abstract: "List the users.",
+        discussion: """
+            Users are defined in the configuration file, by JWTs, or by an auth callout.
+
+            Examples:
+              wiber user ls
+            """,
+        subcommands: [List.self]
+    )
+
+    struct List: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "ls",
+            abstract: "List an account's users, with their roles, permissions and connections.",
+            discussion: """
+                This needs the role operator. A user with a JWT or from an auth callout is listed \
+                only while it is connected. The list never has passwords, hashes or tokens.
+
+                Examples:
+                  wiber user ls
+                  wiber user ls --account billing
+                  wiber user ls --all-accounts --json
+                """,
+            aliases: ["list"]
+        )
+
+        @Flag(help: "List the users of all accounts.") var allAccounts = false
+        @OptionGroup var client: ClientOptions
+
+        func run() async throws {
+            try await client.guarded {
+                let line = try LineClient(servers: client.serverWithAccount)
+                let reply = try await line.read("/api/users" + (allAccounts ? "?account=*" : ""))
+                guard client.output == .text else { return Terminal.say(reply) }
+                let listing = try Listing(json: reply)
+                let heading = [
+                    "USER", "ACCOUNT", "CREDENTIAL", "ROLE", "CONNECTIONS", "PERMISSIONS",
+                ]
+                Table(
+                    columns: [.text, .text, .label, .label, .number, .text],
+                    rows: [heading] + listing.users.map(\.row)
+                ).print()
+                for note in listing.notes { Terminal.say(Terminal.safe(note)) }
+            }
+        }
+    }
+
+    private struct Listing: JSONReply {
+        let authentication: String
+        let callout: Bool
+        let users: [Entry]
+        let unreachable: [String]
+
+        var notes: [String] {
+            var notes = unreachable.map {
+                "Node \($0) did not answer, so its connections are missing."
+            }
+            if authentication == "none" {
+                notes.append("Authentication is off, so every client may do everything.")
+            } else if authentication == "operator" || callout {
+                let source = callout ? "from the auth callout" : "with a JWT"
+                notes.append("A user \(source) is listed only while it is connected.")
+            }
+            return notes
+        }
+    }
+
+    private struct Entry: Decodable {
+        struct Rules: Decodable {
+            let allow: [String]?
+            let deny: [String]
+
+            var text: String {
+                let allowed = allow.map { $0.isEmpty ? "nothing" : $0.joined(separator: ", ") }
+                return (allowed ?? "all")
+                    + (deny.isEmpty ? "" : " except " + deny.joined(separator: ", "))
+            }
+        }
+
+        struct Grants: Decodable {
+            let publish, subscribe: Rules
+            let responses: Bool
+        }
+
+        let name, account, credential: String
+        let label, role: String?
+        let permissions: Grants?
+        let connections: UInt64
+
+        var row: [String] {
+            let grants = permissions.map {
+                "publish \($0.publish.text); subscribe \($0.subscribe.text)"
+                    + ($0.responses ? "; reply to requests" : "")
+            }
+            return [
+                label.map { "\($0) (\(name))" } ?? (name.isEmpty ? "(anonymous)" : name), account,
+                credential, role ?? "-", Units.count(connections), grants ?? "all",
+            ]
+        }
+    }
+}

@@ -506,9 +506,9 @@ targets += folder(
         pure(
             "WiberGuides",
             [
-                "WiberBase", "WiberClientProtocols", "WiberJSON", "WiberLog", "WiberNode",
-                "WiberPeerProtocol", "WiberRaft", "WiberReplica", "WiberShardContext", "WiberSim",
-                "WiberTime",
+                "WiberBase", "WiberClientProtocols", "WiberConsumer", "WiberJSON", "WiberLog",
+                "WiberNode", "WiberPeerProtocol", "WiberRaft", "WiberReplica", "WiberShardContext",
+                "WiberSim", "WiberTime",
             ]
         ),
         pure("WiberModelCheck", ["WiberBase", "WiberRaft", "WiberSim"]),

@@ -3,7 +3,7 @@ import WiberJSON
 
 /// An interactive guide: a scripted story and a sandbox, run by the simulator (docs/guides.md).
 package enum Guide: String, CaseIterable, Sendable {
-    case election, replication, storage, topics, failures, clocks
+    case election, replication, storage, topics, consumers, failures, clocks
     case eventTime = "event-time"
 
     /// The name of the topic that every guide shows.
@@ -29,12 +29,37 @@ package enum Guide: String, CaseIterable, Sendable {
         return topic
     }
 
+    /// The rule for the first event, which introduces the subject.
+    var openingRule: GuideRule {
+        switch self {
+        case .election: .copies
+        case .replication: .sameLogs
+        case .storage: .writeAhead
+        case .topics: .topic
+        case .consumers: .consumer
+        case .failures: .majority
+        case .clocks: .clocksDiffer
+        case .eventTime: .twoTimes
+        }
+    }
+
+    /// Whether the viewer gets the events of this kind that have no caption.
+    ///
+    /// A guide that is not about Raft leaves out its steps, so that the rules stay on the subject.
+    func shows(_ kind: GuideEvent.Kind) -> Bool {
+        switch self {
+        case .election, .replication, .storage, .topics, .failures: true
+        case .consumers, .clocks, .eventTime: !kind.isStepOfRaft
+        }
+    }
+
     private var title: String {
         switch self {
         case .election: "Leader election"
         case .replication: "Log replication and commit"
         case .storage: "Message storage"
         case .topics: "Topics, retention and deduplication"
+        case .consumers: "Consumers and workers"
         case .failures: "Partitions and catch-up"
         case .clocks: "Clocks"
         case .eventTime: "Event-time order"
@@ -43,10 +68,11 @@ package enum Guide: String, CaseIterable, Sendable {
 
     private var summary: String {
         switch self {
-        case .election: "How nodes notice that their leader is gone, and agree on a new one."
+        case .election: "Why copies need a leader, and how the nodes agree on a new one."
         case .replication: "What happens between a publish and its acknowledgement."
         case .storage: "How a write-ahead log and checksums survive power cuts and corruption."
         case .topics: "How a topic numbers messages, recognizes retries and deletes old messages."
+        case .consumers: "How workers share messages, and what happens when one of them fails."
         case .failures: "What each side of a split network can do, and how the logs agree again."
         case .clocks: "How Lamport and hybrid clocks keep messages in order when a clock is wrong."
         case .eventTime: "How a window puts delayed messages back into the order of their events."
@@ -75,6 +101,11 @@ package enum Guide: String, CaseIterable, Sendable {
             [
                 "Publish twice with the same message ID, with a leader crash in between.",
                 "Publish more than \(Self.retainedMessages) messages, and watch the oldest expire.",
+            ]
+        case .consumers:
+            [
+                "Publish twice for one customer. Which answers to the first free the second?",
+                "Crash the leader while a worker has a message. Does any message come twice?",
             ]
         case .failures:
             [

@@ -48,21 +48,34 @@ struct GuideNode: Equatable {
                 json.field("term", entry.term)
                 json.field("text", entry.messages.map(\.label).joined(separator: " "))
                 json.field("sequence", entry.messages.first?.sequence)
-                json.field("state", state(of: entry))
+                json.field("state", state(of: entry).rawValue)
             }
         }
     }
 
-    private func state(of entry: GuideEntry) -> String {
-        if corrupt.contains(entry.index) { return "corrupt" }
-        if let last = entry.messages.last, last.sequence < firstSequence { return "expired" }
-        if entry.index > durable { return "memory" }
-        return entry.index <= commit ? "committed" : "durable"
+    /// The labels of the messages in the log, joined.
+    var labels: String { log.flatMap(\.messages).map(\.label).joined() }
+
+    /// The state of the entry that has a message; `nil` if the log lacks it.
+    func state(of label: String) -> GuideEntry.State? {
+        log.first { $0.messages.contains { $0.label == label } }.map(state(of:))
+    }
+
+    private func state(of entry: GuideEntry) -> GuideEntry.State {
+        if corrupt.contains(entry.index) { return .corrupt }
+        if let last = entry.messages.last, last.sequence < firstSequence { return .expired }
+        if entry.index > durable { return .memory }
+        return entry.index <= commit ? .committed : .durable
     }
 }
 
 /// A log entry, decoded from its chunk.
 struct GuideEntry: Equatable {
+    /// How far an entry has come on one node.
+    enum State: String {
+        case memory, durable, committed, expired, corrupt
+    }
+
     /// A message in the entry.
     struct Message: Equatable {
         let label: String

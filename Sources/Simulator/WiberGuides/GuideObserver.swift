@@ -11,8 +11,6 @@ final class GuideObserver {
     /// The most entries of a log that a snapshot has.
     private static let logLengthMax: UInt64 = 24
 
-    /// The newest snapshot of each node.
-    private(set) var nodes: [GuideNode]
     private(set) var group: GroupID?
     private let guide: Guide
     private let world: World
@@ -22,14 +20,13 @@ final class GuideObserver {
     private var subscribers: [GuideSubscriber] = []
     /// The highest index that any node has committed.
     private var committed: UInt64 = 0
-    private var isOutlier: [Bool]
 
     init(_ guide: Guide, world: World, timeline: GuideTimeline) {
         self.guide = guide
         self.world = world
         self.timeline = timeline
-        nodes = Array(repeating: GuideNode(), count: guide.nodeCount)
-        isOutlier = Array(repeating: false, count: guide.nodeCount)
+        timeline.picture.nodes = Array(repeating: GuideNode(), count: guide.nodeCount)
+        timeline.picture.clocks = Array(repeating: GuideClock(), count: guide.nodeCount)
         guard guide == .eventTime else { return }
         // The story's window reads last, so that at a caption all windows have read the same entry.
         let others = GuideSubscriber.windows.filter { $0 != GuideSubscriber.scriptWindow }
@@ -38,18 +35,20 @@ final class GuideObserver {
         }
     }
 
+    /// The newest snapshot of each node.
+    var nodes: [GuideNode] { timeline.picture.nodes }
+
     /// Records the state of every node, as the start of the timeline.
     func recordAll() {
         for nodeIndex in nodes.indices {
             record(nodes[nodeIndex], nodeIndex)
-            sampleClock(nodeIndex)
+            record(timeline.picture.clocks[nodeIndex], nodeIndex)
         }
     }
 
     /// Records the changes of a node since its last snapshot.
     func inspect(at nodeIndex: Int) {
         let (old, new) = (nodes[nodeIndex], snapshot(nodeIndex))
-        sampleClock(nodeIndex)
         guard new != old else { return }
         record(new, nodeIndex)
         for event in new.events(since: old, on: nodeIndex) { timeline.add(event, at: world.now) }
@@ -77,7 +76,7 @@ final class GuideObserver {
     }
 
     private func record(_ node: GuideNode, _ nodeIndex: Int) {
-        nodes[nodeIndex] = node
+        timeline.picture.nodes[nodeIndex] = node
         timeline.add(to: .states, at: world.now) { json in
             json.field("node", GuideNode.name(nodeIndex))
             node.write(into: &json)
@@ -108,7 +107,8 @@ final class GuideObserver {
         node.durable = view.durable.rawValue
         node.commit = view.commit.rawValue
         node.firstSequence = view.firstSequence.rawValue
-        let last = view.last.index.rawValue
+        // The consumers guide draws no logs.
+        let last = guide == .consumers ? 0 : view.last.index.rawValue
         node.log = (last - min(last, Self.logLengthMax)..<last).compactMap {
             entry($0 + 1, on: nodeIndex)
         }
@@ -149,6 +149,13 @@ final class GuideObserver {
 
     private func noteStamps(_ log: [GuideEntry], since old: [GuideEntry], on nodeIndex: Int) {
         for message in log.filter({ !old.contains($0) }).flatMap(\.messages) {
+            let stamp = timeline.time(of: message.time)
+            timeline.picture.stamps.append(message)
+            timeline.add(to: .stamps, at: world.now) { json in
+                json.field("text", message.label)
+                json.field("timestamp", millisecondsOf: stamp)
+                json.field("lamport", message.lamport)
+            }
             let text = "stamps \(message.label) with the Lamport value \(message.lamport)"
             var event = GuideEvent(.stamped, on: nodeIndex, "\(GuideNode.name(nodeIndex)) \(text)")
             event.labels = [message.label]
@@ -158,49 +165,47 @@ final class GuideObserver {
 
     private func store(_ entry: GuideEntry) {
         for message in entry.messages {
-            let stamp = timeline.time(of: message.time)
+            timeline.picture.stored += message.label
             let eventTime = message.eventTime.map(timeline.time(of:))
             timeline.add(to: .stored, at: world.now) { json in
                 json.field("sequence", message.sequence)
                 json.field("text", message.label)
-                json.field("timestamp", millisecondsOf: stamp)
-                json.field("lamport", message.lamport)
                 json.field("eventTime", millisecondsOf: eventTime)
             }
         }
         for index in subscribers.indices { subscribers[index].read(entry, at: world.now) }
     }
 
-    private func sampleClock(_ nodeIndex: Int) {
-        guard timeline.hasBegun, let status = world.machines[nodeIndex].core?.inspector.timeStatus
-        else {
-            return
-        }
-        if guide == .clocks {
-            let hlc = status.latest.hlc > .zero ? timeline.time(of: status.latest.hlc) : nil
-            timeline.add(to: .clocks, at: world.now) { [own = status.own, last = status.latest] in
-                $0.field("node", own.name)
-                $0.field("state", own.state.rawValue)
-                $0.field("offset", millisecondsOf: own.reading?.clusterOffset)
-                $0.field("hlc", millisecondsOf: hlc)
-                $0.field("lamport", last.lamport)
-            }
-        }
+    /// Reads a node's clocks, which are up to date only at the end of its turn.
+    func sampleClock(_ nodeIndex: Int) {
+        guard let inspector = world.machines[nodeIndex].core?.inspector else { return }
+        let (old, status) = (timeline.picture.clocks[nodeIndex], inspector.timeStatus)
+        let error = inspector.clocks.time.rawValue &- MachineClock.epoch &- world.now
         let state = status.own.state
-        guard isOutlier[nodeIndex] ? state == .ok : state == .outlier else { return }
-        isOutlier[nodeIndex].toggle()
-        let event =
-            isOutlier[nodeIndex]
-            ? GuideEvent(
-                .outlier,
-                on: nodeIndex,
-                "\(status.own.name) finds that its clock is wrong"
-            )
-            : GuideEvent(
-                .clockRecovered,
-                on: nodeIndex,
-                "\(status.own.name) trusts its clock again"
-            )
-        timeline.add(event, at: world.now)
+        let clock = GuideClock(
+            clusterError: Int64(bitPattern: error) / 1_000_000,
+            hybrid: status.latest.hlc,
+            lamport: status.latest.lamport,
+            isOutlier: state == .unsynchronized ? old.isOutlier : state == .outlier
+        )
+        guard clock != old else { return }
+        record(clock, nodeIndex)
+        guard clock.isOutlier != old.isOutlier else { return }
+        let text = clock.isOutlier ? "finds that its clock is wrong" : "trusts its clock again"
+        let kind: GuideEvent.Kind = clock.isOutlier ? .outlier : .clockRecovered
+        timeline.add(GuideEvent(kind, on: nodeIndex, "\(status.own.name) \(text)"), at: world.now)
+    }
+
+    private func record(_ clock: GuideClock, _ nodeIndex: Int) {
+        timeline.picture.clocks[nodeIndex] = clock
+        guard guide == .clocks else { return }
+        let hybrid = clock.hybrid > .zero ? timeline.time(of: clock.hybrid) : nil
+        timeline.add(to: .clocks, at: world.now) { json in
+            json.field("node", GuideNode.name(nodeIndex))
+            json.field("outlier", clock.isOutlier)
+            json.field("clusterError", signed: clock.clusterError)
+            json.field("hlc", millisecondsOf: hybrid)
+            json.field("lamport", clock.lamport)
+        }
     }
 }

@@ -7,12 +7,16 @@ package final class GuideSandbox {
         var node: String?
         var peer: String?
         var id: String?
+        var key: String?
+        var worker: String?
         var milliseconds: Int64?
     }
 
     /// The longest run, in nanoseconds of simulated time (10 minutes).
     private static let lengthMax: Int64 = 600_000_000_000
     private static let publishesMax = 200
+    /// Each record of the consumers guide lists all messages, so it takes fewer.
+    private static let consumerPublishesMax = 26
 
     private let run: GuideSimulation
     private var publishCount = 0
@@ -51,6 +55,9 @@ package final class GuideSandbox {
     }
 
     private func perform(_ command: Command) throws(GuideError) {
+        if let workers = run.workers, command.worker != nil || command.action == "publish" {
+            return try perform(command, with: workers)
+        }
         let all = Array(run.nodeIndexes)
         switch command.action {
         case "advance":
@@ -82,15 +89,43 @@ package final class GuideSandbox {
         }
     }
 
-    private func publish(_ command: Command) throws(GuideError) {
-        guard publishCount < Self.publishesMax else {
-            throw GuideError("A sandbox takes \(Self.publishesMax) publishes. Start a new one.")
+    private func perform(_ command: Command, with workers: GuideWorkers) throws(GuideError) {
+        var delay: UInt64 = 0
+        if command.milliseconds != nil { delay = UInt64(try milliseconds(command, in: 0...10_000)) }
+        if command.action == "publish" {
+            guard let key = command.key, (1...16).contains(key.utf8.count),
+                key.utf8.allSatisfy({ (UInt8(ascii: "a")...UInt8(ascii: "z")).contains($0) })
+            else { throw GuideError("Invalid key: use 1 to 16 lowercase letters.") }
+            try workers.publish(nextLabel(of: Self.consumerPublishesMax), key: key, delay: delay)
+            publishCount += 1
+            return
         }
-        let nodeIndex = try nodeIndex(command.node)
+        guard let index = workers.indices.first(where: { GuideWorkers.name($0) == command.worker })
+        else { throw GuideError("Unknown worker: use w1 or w2.") }
+        switch command.action {
+        case "ack": try workers.answer(.ack, by: index)
+        case "nak": try workers.answer(.nak(delay: delay), by: index)
+        case "terminate": try workers.answer(.terminate, by: index)
+        case "crash": workers.crash(index)
+        case "restart": workers.restart(index)
+        default:
+            throw GuideError(
+                "Unknown action for a worker: use ack, nak, terminate, crash or restart."
+            )
+        }
+    }
+
+    private func nextLabel(of countMax: Int) throws(GuideError) -> String {
+        guard publishCount < countMax else {
+            throw GuideError("This sandbox takes \(countMax) publishes. Start a new one.")
+        }
         let letter = String(UnicodeScalar(UInt8(ascii: "A") + UInt8(publishCount % 26)))
-        var request = GuideClient.Request(
-            label: publishCount < 26 ? letter : "\(letter)\(publishCount / 26 + 1)"
-        )
+        return publishCount < 26 ? letter : "\(letter)\(publishCount / 26 + 1)"
+    }
+
+    private func publish(_ command: Command) throws(GuideError) {
+        var request = GuideClient.Request(label: try nextLabel(of: Self.publishesMax))
+        let nodeIndex = try nodeIndex(command.node)
         if let id = command.id {
             guard (1...16).contains(id.utf8.count), id.utf8.allSatisfy({ (33...126).contains($0) })
             else { throw GuideError("Invalid message ID: use 1 to 16 characters without spaces.") }
@@ -136,6 +171,8 @@ package final class GuideSandbox {
                 case "node": command.node = try reader.text()
                 case "peer": command.peer = try reader.text()
                 case "id": command.id = try reader.text()
+                case "key": command.key = try reader.text()
+                case "worker": command.worker = try reader.text()
                 case "ms": command.milliseconds = try reader.integer()
                 default: try reader.skip()
                 }

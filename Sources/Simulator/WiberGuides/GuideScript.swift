@@ -2,27 +2,35 @@ import WiberJSON
 
 /// Runs a guide's script, which causes faults, waits for events and attaches captions to them.
 ///
-/// A script never names a node or a time. It takes both from events, so it works with any seed.
+/// A script never names a node or a time. It takes both from events, and checks each caption
+/// against the picture at its event.
 package struct GuideScript {
-    /// The seed of the stories that readers see.
-    package static let defaultSeed: UInt64 = 1
+    /// The number of seeds that a story may try.
+    ///
+    /// A few runs take a turn that the captions do not describe, such as an unplanned split vote.
+    static let attemptsMax: UInt64 = 8
 
     let run: GuideSimulation
 
     /// Runs a story to its end, and returns its timeline as JSON.
     ///
-    /// - Throws: ``GuideError`` if an event that the script waits for does not happen.
-    package static func json(
-        of guide: Guide,
-        seed: UInt64 = defaultSeed
-    ) throws(GuideError) -> [UInt8] {
-        let run = try tell(guide, seed: seed)
+    /// - Throws: ``GuideError`` if no run matches the captions.
+    package static func json(of guide: Guide) throws(GuideError) -> [UInt8] {
+        let run = try tell(guide)
         var json = JSONWriter()
         json.object { json in
             run.describe(into: &json)
             run.drain(into: &json)
         }
         return json.bytes
+    }
+
+    /// Returns the first run that matches the captions.
+    static func tell(_ guide: Guide, from first: UInt64 = 1) throws(GuideError) -> GuideSimulation {
+        for seed in first..<first + attemptsMax - 1 {
+            if let run = try? tell(guide, seed: seed) { return run }
+        }
+        return try tell(guide, seed: first + attemptsMax - 1)
     }
 
     static func tell(_ guide: Guide, seed: UInt64) throws(GuideError) -> GuideSimulation {
@@ -32,6 +40,7 @@ package struct GuideScript {
         case .replication: try script.tellReplication()
         case .storage: try script.tellStorage()
         case .topics: try script.tellTopics()
+        case .consumers: try script.tellConsumers()
         case .failures: try script.tellFailures()
         case .clocks: try script.tellClocks()
         case .eventTime: try script.tellEventTime()
@@ -68,8 +77,30 @@ package struct GuideScript {
         return found
     }
 
-    func say(at event: GuideEvent, _ heading: String, _ text: String) {
-        run.timeline.caption(event, heading, text)
+    /// Adds the next caption, if its `claim` is true of the picture that the reader sees beside it.
+    func say(
+        at event: GuideEvent,
+        _ heading: String,
+        _ text: String,
+        rule: GuideRule? = nil,
+        claim: (GuidePicture) -> Bool
+    ) throws(GuideError) {
+        guard claim(event.picture) else {
+            throw GuideError("The story stopped: the picture does not show '\(heading)'.")
+        }
+        guard !run.timeline.events.contains(where: { $0.caption != nil && $0.time >= event.time })
+        else { throw GuideError("The story stopped: '\(heading)' came too early.") }
+        run.timeline.caption(event, heading, text, rule: rule)
+    }
+
+    /// The events of a kind so far, up to and including `end`.
+    func events(_ kind: GuideEvent.Kind, until end: GuideEvent) -> [GuideEvent] {
+        run.timeline.events.filter { $0.kind == kind && $0.time <= end.time }
+    }
+
+    /// Whether the client has had an OK for a message by the time of `event`.
+    func isAcknowledged(_ label: String, at event: GuideEvent) -> Bool {
+        events(.acknowledged, until: event).contains { $0.labels == [label] }
     }
 
     /// The first event, with the leader and the followers at that time.

@@ -20,7 +20,10 @@ package struct GuideError: Error, CustomStringConvertible {
 /// The simulator's checkers do not stop it. They know only the random workload, and a reader may
 /// damage more than a cluster is built to survive.
 final class GuideSimulation: WorldObserver {
-    let timeline = GuideTimeline()
+    let timeline: GuideTimeline
+    /// The consumer's clients, in the consumers guide.
+    let workers: GuideWorkers?
+    private let consumer: ConsumerObserver?
     private let guide: Guide
     private let world: World
     private let observer: GuideObserver
@@ -36,22 +39,45 @@ final class GuideSimulation: WorldObserver {
         settings.disk.job = 6_000_000...9_000_000
         // The storage guide shows the write-ahead log, so entries must stay in it.
         settings.log.flushThreshold = 32 << 10
-        if guide == .clocks { settings.clock.offsets = [4_000_000, 0, -3_000_000] }
+        // The clocks must differ by more than this slow network lets the nodes measure.
+        if guide == .clocks { settings.clock.offsets = [40_000_000, 0, -30_000_000] }
         self.guide = guide
         world = World(settings)
+        timeline = GuideTimeline(guide)
+        consumer = guide == .consumers ? ConsumerObserver(world: world, timeline: timeline) : nil
+        workers = guide == .consumers ? GuideWorkers(world, timeline, seed: seed) : nil
         observer = GuideObserver(guide, world: world, timeline: timeline)
         client = GuideClient(world: world, timeline: timeline)
         world.observer = self
         for nodeIndex in nodeIndexes { world.start(nodeIndex) }
         advance(milliseconds: 1_500)
         world.handle(0, .admin(1, .createTopic(guide.topic)))
-        guard run(until: { nodes.allSatisfy { $0.commit > 0 } }) else {
+        guard run(until: { nodes.allSatisfy { $0.commit > 0 } }), startConsumer() else {
             throw GuideError("The simulated cluster did not form. Try again.")
         }
         advance(milliseconds: 300)
         timeline.begin(at: world.now)
         observer.recordAll()
-        note(.began, leader, "\(GuideNode.name(leader ?? 0)) leads the topic \(Guide.topicName)")
+        consumer?.record()
+        let text = "\(GuideNode.name(leader ?? 0)) leads the topic \(Guide.topicName)"
+        var event = GuideEvent(.began, on: leader, text)
+        event.rule = guide.openingRule
+        timeline.add(event, at: world.now)
+    }
+
+    /// Creates the guide's consumer if it has one, and returns whether that worked.
+    private func startConsumer() -> Bool {
+        guard let workers else { return true }
+        let letters = TopicConfiguration(name: ConsumerPicture.deadLetterTopic, replicas: 3)
+        world.handle(0, .admin(2, .createTopic(letters)))
+        guard run(until: { world.leader(of: ConsumerPicture.deadLetterTopic) != nil }) else {
+            return false
+        }
+        workers.createConsumer()
+        guard run(until: { timeline.picture.consumer.host != nil }) else { return false }
+        advance(milliseconds: 100)
+        workers.start()
+        return true
     }
 
     var nodeIndexes: Range<Int> { 0..<guide.nodeCount }
@@ -83,13 +109,11 @@ final class GuideSimulation: WorldObserver {
     func describe(into json: inout JSONWriter) {
         json.object("guide", guide.describe)
         json.object("rules") { json in
-            for rule in GuideRule.all {
-                json.object(rule.kind.rawValue) { json in
-                    json.field("name", rule.name)
-                    json.field("why", rule.reason)
-                }
+            for (kind, rule) in GuideRule.all {
+                json.object(kind.rawValue, rule.write)
             }
         }
+        if guide == .consumers { json.object("consumerSettings", ConsumerPicture.describeSettings) }
         guard guide == .eventTime else { return }
         json.field("window", GuideSubscriber.scriptWindow)
         json.array("windows", GuideSubscriber.windows) { json, window in
@@ -100,7 +124,9 @@ final class GuideSimulation: WorldObserver {
     // MARK: Callbacks from the world
 
     func turnEnded(_ nodeIndex: Int, _ effects: [ShardEffect]) {
+        observer.sampleClock(nodeIndex)
         observer.inspect(at: nodeIndex)
+        consumer?.inspect(at: nodeIndex)
         for effect in effects {
             if case .write(let connection, let bytes) = effect {
                 client.written(bytes, by: nodeIndex, on: connection)
@@ -111,7 +137,7 @@ final class GuideSimulation: WorldObserver {
     }
 
     func sent(_ bytes: [UInt8], from: Int, to: Int, arriving arrival: UInt64) {
-        guard timeline.hasBegun, let group = observer.group else { return }
+        guard timeline.hasBegun, guide != .consumers, let group = observer.group else { return }
         for traffic in GuideTraffic.decode(bytes, group: group, to: GuideNode.name(to)) {
             let flight = world.now...arrival
             timeline.addMessage(traffic.kind, traffic.label, from: from, to: to, during: flight)
@@ -157,6 +183,7 @@ final class GuideSimulation: WorldObserver {
             world.machines[nodeIndex].isDiskHung = false
         }
         for nodeIndex in nodeIndexes { observer.inspect(at: nodeIndex) }
+        for nodeIndex in victims { consumer?.inspect(at: nodeIndex) }
         let nodeIndex = victims.count == 1 ? victims.first : nil
         let name = nodeIndex.map(GuideNode.name) ?? "Every node"
         note(
@@ -224,9 +251,10 @@ final class GuideSimulation: WorldObserver {
         guard let peer = world.machines[nodeIndex].core?.inspector.timeStatus.peers.first,
             let reading = peer.reading
         else { return }
+        let offset = "\(reading.offset.magnitude / 1_000_000) ± \(reading.bound / 1_000_000) ms"
         let text =
             "\(GuideNode.name(nodeIndex)) measures the clock of \(peer.name):"
-            + " \(reading.offset / 1_000_000) ms from its own, ± \(reading.bound / 1_000_000) ms"
+            + " \(offset) \(reading.offset < 0 ? "behind" : "ahead of") its own"
         note(.measured, nodeIndex, text)
     }
 
@@ -258,6 +286,19 @@ final class GuideSimulation: WorldObserver {
         recordCuts()
         let link = "The link between \(Self.list(side + others)) works again"
         note(.healed, nil, side.count + others.count == 2 ? link : "The network heals")
+    }
+
+    /// Holds up all frames between some nodes, or lets them arrive at last.
+    func setStalled(_ isStalled: Bool, between stalled: [Int]) {
+        for one in stalled {
+            for other in stalled where other != one {
+                (isStalled ? world.network.block : world.network.unblock)(one, other)
+            }
+        }
+        recordCuts()
+        let text =
+            "The network between \(Self.list(stalled)) \(isStalled ? "stalls" : "works again")"
+        note(isStalled ? .cut : .healed, nil, text)
     }
 
     private func recordCuts() {

@@ -73,6 +73,7 @@ struct GuideSubscriber {
             json.field("sequence", sequence)
             json.field("late", isLate)
         }
+        if window == Self.scriptWindow { timeline.picture.delivered += label }
         let text = isLate ? "delivers \(label) late" : "delivers \(label)"
         note(isLate ? .late : .released, label, text, at: now)
     }

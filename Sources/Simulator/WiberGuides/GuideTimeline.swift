@@ -8,17 +8,22 @@ import WiberSim
 final class GuideTimeline {
     /// A list in the JSON, other than the events.
     enum Track: String, CaseIterable {
-        case states, messages, cuts, clocks, stored, deliveries, watermarks
+        case states, messages, cuts, clocks, stamps, stored, deliveries, watermarks, consumer
     }
 
     private typealias Record = (inout JSONWriter) -> Void
 
     /// The events that have not been written yet.
     private(set) var events: [GuideEvent] = []
+    /// The state after the newest records, which each event keeps a copy of.
+    var picture = GuidePicture()
+    private let guide: Guide
     private var records: [Track: [Record]] = [:]
     /// The true time at which the timeline begins; `nil` while the cluster forms.
     private var origin: UInt64?
     private var latest: Int64 = -1_000
+
+    init(_ guide: Guide) { self.guide = guide }
 
     var hasBegun: Bool { origin != nil }
 
@@ -47,6 +52,7 @@ final class GuideTimeline {
         var event = event
         latest = nextTime(now)
         event.time = latest
+        event.picture = picture
         events.append(event)
     }
 
@@ -70,9 +76,10 @@ final class GuideTimeline {
         }
     }
 
-    func caption(_ event: GuideEvent, _ heading: String, _ text: String) {
+    func caption(_ event: GuideEvent, _ heading: String, _ text: String, rule: GuideRule?) {
         guard let position = events.firstIndex(where: { $0.time == event.time }) else { return }
         events[position].caption = (heading, text)
+        events[position].rule = rule ?? event.rule
     }
 
     /// Writes everything that was added since the last call, and forgets it.
@@ -81,7 +88,8 @@ final class GuideTimeline {
         for track in Track.allCases {
             json.array(track.rawValue, records[track] ?? []) { $0.object($1) }
         }
-        json.array("events", events) { json, event in json.object { Self.write(event, into: &$0) } }
+        let shown = events.filter { $0.caption != nil || guide.shows($0.kind) }
+        json.array("events", shown) { json, event in json.object { Self.write(event, into: &$0) } }
         records = [:]
         events = []
     }
@@ -95,6 +103,7 @@ final class GuideTimeline {
         json.field("node", event.nodeIndex.map(GuideNode.name))
         json.field("text", event.text)
         if let window = event.window { json.field("window", window) }
+        if let rule = event.rule { json.object("rule", rule.write) }
         guard let caption = event.caption else { return }
         json.field("heading", caption.heading)
         json.field("caption", caption.text)

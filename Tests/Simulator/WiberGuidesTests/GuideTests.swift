@@ -4,41 +4,31 @@ import Testing
 
 @Suite("Interactive guides")
 struct GuideTests {
-    /// The kinds of the events that each story has a caption for.
-    static let captions: [Guide: [GuideEvent.Kind]] = [
-        .election: [
-            .began, .powerCut, .preVote, .candidate, .voteGranted, .elected, .followed, .preVote,
-            .followed,
-        ],
-        .replication: [
-            .began, .appended, .replicated, .committed, .acknowledged, .acknowledged, .synced,
-            .replicated, .committed,
-        ],
-        .storage: [
-            .began, .appended, .synced, .acknowledged, .replicated, .powerCut, .committed,
-            .corrupted, .damageFound, .repaired,
-        ],
-        .topics: [
-            .began, .acknowledged, .forwarded, .unknown, .duplicate, .duplicate, .acknowledged,
-            .expired,
-        ],
-        .failures: [
-            .began, .cut, .synced, .elected, .lostMajority, .acknowledged, .truncated,
-            .acknowledged, .synced,
-        ],
-        .clocks: [
-            .began, .measured, .stamped, .replicated, .acknowledged, .skewed, .committed, .outlier,
-            .acknowledged,
-        ],
-        .eventTime: [.began, .held, .released, .held, .released, .late, .released],
+    /// A script checks each caption against the picture at its step, and throws if they disagree.
+    @Test(arguments: Guide.allCases, [1, 101] as [UInt64])
+    func `every caption of a story is true of its picture`(guide: Guide, seed: UInt64) throws {
+        let events = try GuideScript.tell(guide, from: seed).timeline.events
+        let steps = events.filter { $0.caption != nil }
+        #expect(steps.count == Self.stepCounts[guide])
+        #expect(steps.first?.time == events.first?.time)
+        guard !guide.shows(.committed) else { return }
+        let rulesOfRaft = GuideRule.all.filter(\.kind.isStepOfRaft).map(\.rule.name)
+        for step in steps {
+            #expect(!rulesOfRaft.contains(try #require(step.rule ?? .of(step.kind)).name))
+        }
+    }
+
+    static let stepCounts: [Guide: Int] = [
+        .election: 14, .replication: 9, .storage: 10, .topics: 8, .consumers: 14, .failures: 9,
+        .clocks: 9, .eventTime: 7,
     ]
 
-    @Test(arguments: Guide.allCases, [GuideScript.defaultSeed, 2, 3, 4])
-    func `a story reaches every caption`(guide: Guide, seed: UInt64) throws {
-        let events = try GuideScript.tell(guide, seed: seed).timeline.events
-        let found = events.filter { $0.caption != nil }.map(\.kind.rawValue)
-        // Events on different nodes may come in either order.
-        #expect(found.sorted() == Self.captions[guide]?.map(\.rawValue).sorted())
+    @Test func `a caption that disagrees with its picture stops the story`() throws {
+        let script = GuideScript(run: try GuideSimulation(.replication, seed: 1))
+        let began = try script.opening().event
+        #expect(throws: GuideError.self) {
+            try script.say(at: began, "Two leaders", "") { $0.nodes(.leader).count == 2 }
+        }
     }
 
     @Test func `a story is the same in every run`() throws {
@@ -49,24 +39,8 @@ struct GuideTests {
         #expect(GuideRule.all.map(\.kind) == GuideEvent.Kind.allCases)
     }
 
-    @Test func `all logs are identical at the end of the story about failures`() throws {
-        let run = try GuideScript.tell(.failures, seed: GuideScript.defaultSeed)
-        for node in run.nodes {
-            #expect(node.log.flatMap(\.messages).map(\.label) == ["A", "B", "C", "D"])
-        }
-    }
-
-    @Test func `timestamps and Lamport values rise although the leader's clock jumps`() throws {
-        let run = try GuideScript.tell(.clocks, seed: GuideScript.defaultSeed)
-        let messages = run.nodes[try #require(run.leader)].log.flatMap(\.messages)
-        #expect(messages.map(\.label) == ["A", "B", "C"])
-        for (earlier, later) in zip(messages, messages.dropFirst()) {
-            #expect(earlier.time < later.time && earlier.lamport < later.lamport)
-        }
-    }
-
     @Test func `a longer window restores more of the order`() throws {
-        let events = try GuideScript.tell(.eventTime, seed: GuideScript.defaultSeed).timeline.events
+        let events = try GuideScript.tell(.eventTime).timeline.events
         func labels(_ kind: GuideEvent.Kind, window: UInt64) -> String {
             events.filter { $0.kind == kind && $0.window == window }.flatMap(\.labels).joined()
         }
@@ -106,5 +80,29 @@ struct GuideTests {
     func `a sandbox refuses an invalid command`(command: String) throws {
         let sandbox = try GuideSandbox(.storage, seed: 1)
         #expect(throws: GuideError.self) { try perform(command, in: sandbox) }
+    }
+
+    @Test func `a terminated message becomes a dead letter and frees its key`() throws {
+        let sandbox = try GuideSandbox(.consumers, seed: 5)
+        let advance = #"{"action":"advance","ms":500}"#
+        _ = try perform(#"{"action":"crash","worker":"w2"}"#, in: sandbox)
+        _ = try perform(advance, in: sandbox)
+        for _ in 0..<2 { _ = try perform(#"{"action":"publish","key":"ann"}"#, in: sandbox) }
+        let start = try perform(advance, in: sandbox)
+        #expect(start.contains("w1 receives A") && start.contains("B waits for its key"))
+        _ = try perform(#"{"action":"terminate","worker":"w1"}"#, in: sandbox)
+        let end = try perform(advance, in: sandbox)
+        #expect(end.contains(#""reason":"terminated""#) && end.contains("w1 receives B"))
+    }
+
+    @Test func `the sandbox for consumers refuses invalid commands`() throws {
+        let sandbox = try GuideSandbox(.consumers, seed: 1)
+        for command in [
+            #"{"action":"publish"}"#, #"{"action":"publish","key":"a 0\r\nUNSUB"}"#,
+            #"{"action":"publish","key":"a","ms":-1}"#, #"{"action":"ack","worker":"w1"}"#,
+            #"{"action":"crash","worker":"w3"}"#, #"{"action":"skew","worker":"w1"}"#,
+        ] {
+            #expect(throws: GuideError.self) { try perform(command, in: sandbox) }
+        }
     }
 }

@@ -42,6 +42,7 @@ export function Ring({ timeline, t, nodes, active, selected, onSelect, showsHear
   const messages = messagesAt(timeline, t).filter(({ kind }) => kind !== "heartbeat" || (showsHeartbeats && !isStill));
   const summary = nodes.map(({ node, role, term }) => `${node}: ${role}, term ${term}`).join(". ");
   const hasClient = timeline.sandbox !== undefined || timeline.stored.length > 0;
+  const newestTerm = Math.max(...nodes.map(({ role, term }) => (role === "leader" ? term : 0)));
   const viewBox = names.length > 3 ? "-225 -232 450 438" : "-225 -252 450 420";
   return (
     <svg className="guide-ring" viewBox={viewBox} role="img" aria-label={summary}>
@@ -56,7 +57,8 @@ export function Ring({ timeline, t, nodes, active, selected, onSelect, showsHear
       )}
       {nodes.map((state) => (
         <Node key={state.node} state={state} point={points[state.node]} t={t} isActive={state.node === active}
-          isSelected={state.node === selected} onSelect={onSelect} />
+          isSelected={state.node === selected} isOutdated={state.role === "leader" && state.term < newestTerm}
+          onSelect={onSelect} />
       ))}
       {messages.map((message, place) => {
         const part = isStill ? 0.5 : (t - message.t) / (message.arrives - message.t);
@@ -82,10 +84,12 @@ interface NodeProps {
   t: number;
   isActive: boolean;
   isSelected: boolean;
+  /** Whether it still calls itself the leader, although a newer term has one. */
+  isOutdated: boolean;
   onSelect?: (node: string) => void;
 }
 
-function Node({ state, point, t, isActive, isSelected, onSelect }: NodeProps) {
+function Node({ state, point, t, isActive, isSelected, isOutdated, onSelect }: NodeProps) {
   const { node, role, term, skew, silentSince } = state;
   const silence = silentSince === null ? 0 : Math.min(1, (t - silentSince) / timeoutMaxMs);
   const isAbove = point.y < 0;
@@ -105,7 +109,7 @@ function Node({ state, point, t, isActive, isSelected, onSelect }: NodeProps) {
       {role === "down" && <path className="cross" d="M-4-23 4-15M4-23-4-15" />}
       <text className="name" y="2">{node}</text>
       <text className="term" y="16">term {term}</text>
-      <text className="role" y={isAbove ? -45 : 55}>{role}</text>
+      <text className="role" y={isAbove ? -45 : 55}>{isOutdated ? "outdated leader" : role}</text>
       {note && <text className="note" y={isAbove ? -61 : 71}>{note}</text>}
     </g>
   );

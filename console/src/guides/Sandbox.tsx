@@ -1,4 +1,5 @@
 import { useState } from "react";
+import { ConsumerControls } from "./ConsumerControls";
 import { Player } from "./player";
 import { Command, isExported, useSandbox } from "./source";
 import { Failure, Loading, Notice } from "./Status";
@@ -32,7 +33,18 @@ function Session({ guide, onReset }: { guide: GuideInfo; onReset: () => void }) 
       const more = await send(command);
       if (more) player.resume(more.end);
     };
-    return <Controls {...{ timeline, node, act, refusal, onReset }} onSelect={setChoice} />;
+    return (
+      <section className="card guide-controls" aria-label="Sandbox controls">
+        {timeline.consumerSettings
+          ? <ConsumerControls {...{ timeline, act, onReset }} />
+          : <Controls {...{ timeline, node, act, onReset }} onSelect={setChoice} />}
+        {refusal && <p className="guide-refusal" role="alert">{refusal}</p>}
+        <div className="guide-row guide-ideas">
+          <span>Try this</span>
+          <ul>{guide.ideas.map((idea) => <li key={idea}>{idea}</li>)}</ul>
+        </div>
+      </section>
+    );
   };
   return (
     <Viewer timeline={timeline} lead={lead} advance={(ms) => send({ action: "advance", ms })} selected={node}
@@ -46,11 +58,10 @@ interface ControlsProps {
   onSelect: (node: string) => void;
   act: (command: Command) => void;
   onReset: () => void;
-  refusal?: string;
 }
 
 /** Commands apply at the end of the run, so the controls show that state and not the playhead's. */
-function Controls({ timeline, node, onSelect, act, onReset, refusal }: ControlsProps) {
+function Controls({ timeline, node, onSelect, act, onReset }: ControlsProps) {
   const { guide, end } = timeline;
   const state = nodesAt(timeline, end).find((one) => one.node === node);
   const skew = state?.skew ?? 0;
@@ -59,7 +70,7 @@ function Controls({ timeline, node, onSelect, act, onReset, refusal }: ControlsP
   );
   const isDown = state?.role === "down";
   return (
-    <section className="card guide-controls" aria-label="Sandbox controls">
+    <>
       <div className="guide-row">
         <span>Node</span>
         <div className="guide-segments" role="group" aria-label="Node to act on">
@@ -89,12 +100,7 @@ function Controls({ timeline, node, onSelect, act, onReset, refusal }: ControlsP
         {button("Heal all", { action: "heal" }, !lastAt(timeline.cuts, end)?.links.length)}
       </div>
       <Publish node={node} hasEventTime={timeline.windows !== undefined} act={act} onReset={onReset} />
-      {refusal && <p className="guide-refusal" role="alert">{refusal}</p>}
-      <div className="guide-row guide-ideas">
-        <span>Try this</span>
-        <ul>{guide.ideas.map((idea) => <li key={idea}>{idea}</li>)}</ul>
-      </div>
-    </section>
+    </>
   );
 }
 

@@ -1,5 +1,6 @@
 import { ReactNode, useMemo, useState } from "react";
 import { Clocks } from "./Clocks";
+import { Consumer } from "./Consumer";
 import { EventOrder } from "./EventOrder";
 import { Logs } from "./Logs";
 import { Player, usePlayer } from "./player";
@@ -31,29 +32,36 @@ export function Viewer({ timeline, lead, advance, selected, onSelect }: Props) {
   const nodes = nodesAt(timeline, t);
   const past = events.slice(0, countUntil(events, t));
   const event = past[past.length - 1];
+  const feed = <Feed events={past} onSeek={player.seek} />;
 
   return (
     <div className={`guide-viewer ${timeline.guide.id}`}>
       {lead(player, stops)}
       <Rule event={event} timeline={timeline} />
-      <section className="card guide-stage">
-        <Ring timeline={timeline} t={t} nodes={nodes} active={event.node} selected={selected} onSelect={onSelect}
-          showsHeartbeats={!player.isFastForward} />
-        {player.isFastForward && <p className="guide-stage-note">Only heartbeats. Fast-forwarding…</p>}
-      </section>
-      <div className="guide-side">
-        {window !== undefined && <EventOrder timeline={timeline} t={t} window={window} onWindow={setWindow} />}
-        {timeline.guide.id === "clocks" && <Clocks timeline={timeline} t={t} nodes={nodes} />}
-        <Logs nodes={nodes} topic={timeline.guide.topic} showsSequences={timeline.guide.id === "topics"} />
-        {window === undefined && timeline.guide.id !== "clocks" && <Feed events={past} onSeek={player.seek} />}
-      </div>
+      {timeline.consumerSettings ? (
+        <Consumer timeline={timeline} settings={timeline.consumerSettings} t={t} nodes={nodes} feed={feed} />
+      ) : (
+        <>
+          <section className="card guide-stage">
+            <Ring timeline={timeline} t={t} nodes={nodes} active={event.node} selected={selected} onSelect={onSelect}
+              showsHeartbeats={!player.isFastForward} />
+            {player.isFastForward && <p className="guide-stage-note">Only heartbeats. Fast-forwarding…</p>}
+          </section>
+          <div className="guide-side">
+            {window !== undefined && <EventOrder timeline={timeline} t={t} window={window} onWindow={setWindow} />}
+            {timeline.guide.id === "clocks" && <Clocks timeline={timeline} t={t} nodes={nodes} />}
+            <Logs nodes={nodes} topic={timeline.guide.topic} showsSequences={timeline.guide.id === "topics"} />
+            {window === undefined && timeline.guide.id !== "clocks" && feed}
+          </div>
+        </>
+      )}
       <Transport player={player} stops={stops} end={end} isLive={isLive} />
     </div>
   );
 }
 
 function Rule({ event, timeline }: { event: GuideEvent; timeline: Timeline }) {
-  const rule = timeline.rules[event.kind];
+  const rule = event.rule ?? timeline.rules[event.kind];
   return (
     <section className="card guide-rule" aria-label="The rule that just applied">
       <p className="guide-eyebrow">Just now: {event.text}</p>

@@ -1,5 +1,6 @@
 import "./guides.css";
 import "./stage.css";
+import "./consumer.css";
 import { Sandbox } from "./Sandbox";
 import { loadGuides, useLoaded } from "./source";
 import { Failure, Loading, Notice } from "./Status";
@@ -36,6 +37,7 @@ const pictures: Record<string, string> = {
   replication: "M3 4h18v4H3zM3 10h18v4H3zM3 16h12v4H3zM9 4v16M15 4v16",
   storage: "M4 6c0-4 16-4 16 0s-16 4-16 0v12c0 4 16 4 16 0V6M4 12c0 4 16 4 16 0",
   topics: "M3 4h8l10 10-7 7L3 11zM7.5 8.5h.01",
+  consumers: "M3 12h7M10 12c4 0 3-6 7-6M10 12c4 0 3 6 7 6M17 4h4v4h-4zM17 16h4v4h-4z",
   failures: "M3 12h5M16 12h5M14 3l-4 7 4 4-4 7",
   clocks: "M12 3a9 9 0 1 0 0 18 9 9 0 0 0 0-18M12 7v5l3 2",
   "event-time": "M3 7h3c6 0 5 10 11 10h4M3 17h3c6 0 5-10 11-10h4M18 4l3 3-3 3M18 14l3 3-3 3",

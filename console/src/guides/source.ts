@@ -9,10 +9,14 @@ declare global {
 }
 
 export interface Command {
-  action: "advance" | "publish" | "crash" | "power-cut" | "restart" | "corrupt" | "skew" | "cut" | "heal";
+  action:
+    | "advance" | "publish" | "crash" | "power-cut" | "restart" | "corrupt" | "skew" | "cut" | "heal"
+    | "ack" | "nak" | "terminate";
   node?: string;
   peer?: string;
   id?: string;
+  key?: string;
+  worker?: string;
   ms?: number;
 }
 

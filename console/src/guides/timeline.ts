@@ -37,12 +37,47 @@ export interface Message {
   label?: string;
 }
 
+export interface Rule {
+  name: string;
+  why: string;
+}
+
+/** A message in the consumer's topic, in its delay queue or in the dead-letter topic. */
+export interface Job {
+  sequence: number;
+  text: string;
+  key: string;
+  state: "ready" | "blocked" | "in-flight" | "overdue" | "returned" | "failed" | "dead" | "done";
+  deliveries: number;
+  /** The end of the ack wait or of the delay. */
+  deadline: number | null;
+  reason: string | null;
+}
+
+export interface ConsumerState {
+  t: number;
+  node: string | null;
+  messages: Job[];
+  delayed: Job[];
+  dead: Job[];
+  workers: { name: string; up: boolean; job: string | null; attempt: number }[];
+}
+
+export interface ConsumerSettings {
+  name: string;
+  ackWait: number;
+  maxDeliver: number;
+  deadLetterTopic: string;
+}
+
 export interface GuideEvent {
   t: number;
   kind: string;
   node: string | null;
   text: string;
   window?: number;
+  /** Replaces the rule of its kind. */
+  rule?: Rule;
   heading?: string;
   caption?: string;
 }
@@ -54,15 +89,18 @@ export interface Tracks {
   messages: Message[];
   events: GuideEvent[];
   cuts: { t: number; links: string[][] }[];
-  clocks: { t: number; node: string; state: string; offset: number | null; hlc: number | null; lamport: number }[];
-  stored: { t: number; sequence: number; text: string; timestamp: number; lamport: number; eventTime: number | null }[];
+  clocks: { t: number; node: string; outlier: boolean; clusterError: number; hlc: number | null; lamport: number }[];
+  stamps: { t: number; text: string; timestamp: number; lamport: number }[];
+  stored: { t: number; sequence: number; text: string; eventTime: number | null }[];
   deliveries: { t: number; window: number; sequence: number; late: boolean }[];
   watermarks: { t: number; window: number; value: number }[];
+  consumer: ConsumerState[];
 }
 
 export interface Timeline extends Tracks {
   guide: GuideInfo;
-  rules: Record<string, { name: string; why: string }>;
+  rules: Record<string, Rule>;
+  consumerSettings?: ConsumerSettings;
   window?: number;
   windows?: { window: number }[];
   sandbox?: string;
@@ -82,9 +120,11 @@ export function extend(timeline: Timeline, more: Tracks): Timeline {
     events: join(timeline.events, more.events),
     cuts: join(timeline.cuts, more.cuts),
     clocks: timeline.clocks.filter(({ t }) => t > oldest).concat(more.clocks),
+    stamps: join(timeline.stamps, more.stamps),
     stored: join(timeline.stored, more.stored),
     deliveries: join(timeline.deliveries, more.deliveries),
     watermarks: join(timeline.watermarks, more.watermarks),
+    consumer: join(timeline.consumer, more.consumer),
   };
 }
 

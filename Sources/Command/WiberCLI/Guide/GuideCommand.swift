@@ -9,7 +9,8 @@ struct GuideCommand: AsyncParsableCommand {
         abstract: "Learn how Wiber works from interactive guides in your browser.",
         discussion: """
             The guides run Wiber's own code on a simulated network, and need no cluster. They \
-            cover elections, replication, storage, topics, failures, clocks and event time.
+            cover elections, replication, storage, topics, consumers, failures, clocks and event \
+            time.
 
             Examples:
               wiber guide

@@ -1,16 +1,18 @@
 import WiberBase
 
 /// A client's connection in the NATS protocol, with subscriptions and requests.
-final class NATSSession {
+package final class NATSSession {
     /// A message that the client has received.
-    struct Message {
+    package struct Message {
         var subject: String
-        var reply: String?
+        /// The subject for an answer, such as an acknowledgement.
+        package var reply: String?
         var headers: String
-        var payload: [UInt8]
+        /// The message's content.
+        package var payload: [UInt8]
 
         /// The code of a status message, such as 409.
-        var status: Int? {
+        package var status: Int? {
             headers.hasPrefix("NATS/1.0 ") ? Int(headers.dropFirst(9).prefix(3)) : nil
         }
 
@@ -20,7 +22,8 @@ final class NATSSession {
         }
     }
 
-    typealias Handler = (Message, World) -> Void
+    /// Handles a message that has arrived.
+    package typealias Handler = (Message, World) -> Void
 
     private let client: SimClient
     private var input: [UInt8] = []
@@ -34,17 +37,23 @@ final class NATSSession {
     /// The start of the reply subjects, which is the same for the clients of one name in all accounts.
     private let inbox: String
 
-    init(name: String, of team: Team? = nil, seed: UInt64) {
+    init(name: String, of team: Team?, seed: UInt64) {
         client = SimClient(name: team.map { "\(name)\($0.rawValue)" } ?? name, seed: seed)
         inbox = "_INBOX.\(name)"
         (client.session, client.team) = (self, team)
     }
 
+    /// Creates a client of the global account, which is not connected yet.
+    package convenience init(name: String, seed: UInt64) {
+        self.init(name: name, of: nil, seed: seed)
+    }
+
     var name: String { client.name }
-    var isOpen: Bool { client.link != nil }
+    /// Whether the client has a connection.
+    package var isOpen: Bool { client.link != nil }
 
     /// Tries to connect to a random node, and forgets all subscriptions and requests.
-    func connect(_ world: World) {
+    package func connect(_ world: World) {
         (input, subscriptions, requests) = ([], [:], [:])
         client.reconnect(world)
         let login = client.team.map { #","user":"\#($0.user)","pass":"\#(Team.password)""# } ?? ""
@@ -57,32 +66,34 @@ final class NATSSession {
         }
     }
 
-    func disconnect(_ world: World) { client.disconnect(world) }
+    /// Closes the connection.
+    package func disconnect(_ world: World) { client.disconnect(world) }
 
     // MARK: Sending
 
     /// Returns a subject that nobody has used.
-    func newSubject() -> String {
+    package func newSubject() -> String {
         subjectCount += 1
         return "to.\(name).\(subjectCount)"
     }
 
     /// Subscribes to a subject, and returns the subscription's number.
     @discardableResult
-    func subscribe(_ subject: String, _ world: World, handler: @escaping Handler) -> Int {
+    package func subscribe(_ subject: String, _ world: World, handler: @escaping Handler) -> Int {
         subscriptionCount += 1
         subscriptions[subscriptionCount] = handler
         client.send("SUB \(subject) \(subscriptionCount)\r\n", world)
         return subscriptionCount
     }
 
-    func unsubscribe(_ number: Int, _ world: World) {
+    /// Ends the subscription with this number.
+    package func unsubscribe(_ number: Int, _ world: World) {
         guard subscriptions.removeValue(forKey: number) != nil else { return }
         client.send("UNSUB \(number)\r\n", world)
     }
 
     /// Publishes a message; each of `headers` is a line such as `Name: value`.
-    func publish(
+    package func publish(
         _ subject: String,
         _ payload: [UInt8],
         reply: String = "",
@@ -100,7 +111,7 @@ final class NATSSession {
     }
 
     /// Sends a request, whose response may never come.
-    func request(
+    package func request(
         _ subject: String,
         _ payload: [UInt8],
         headers: [String] = [],

@@ -12,7 +12,7 @@ import urllib.error
 from harness import PHONE, Browser, assert_no_horizontal_overflow, request, until
 from playwright.sync_api import expect
 
-GUIDES = ["election", "replication", "storage", "topics", "failures", "clocks", "event-time"]
+GUIDES = ["election", "replication", "storage", "topics", "consumers", "failures", "clocks", "event-time"]
 SANDBOXES_MAX = 4
 WIBER = os.environ["WIBER_BINARY"]
 
@@ -73,6 +73,13 @@ def move_slider(page):
     expect(page.locator(".guide-window output")).to_contain_text("3 late")
 
 
+def assert_consumer_has_finished(page):
+    """Starts at the end of the consumers story."""
+    states = ["done"] * 3 + ["dead letter"] + ["done"] * 3 + ["in flight"]
+    expect(page.locator("[data-job] .state")).to_contain_text(states)
+    expect(page.locator(".guide-shelf li")).to_have_text("D ann, no attempts left")
+
+
 def test_every_story_reaches_its_end(browser, url):
     page = browser.open(url, reduced_motion="reduce", viewport=PHONE)
     for guide in GUIDES:
@@ -94,6 +101,19 @@ def test_a_new_leader_replaces_one_that_crashed(browser, server, url):
     page.get_by_role("button", name=f"Publish through {new}").click()
     expect(page.locator(".guide-feed")).to_contain_text("The client gets OK 1 for A")
     page.get_by_role("link", name="Story").click()
+    until(lambda: not workers(server), "the sandbox to end with its page")
+    page.close()
+
+
+def test_a_terminated_message_becomes_a_dead_letter(browser, server, url):
+    page = browser.open(url + "/#/guides/consumers/sandbox")
+    page.get_by_label("Speed").select_option("4", timeout=90_000)
+    page.get_by_role("button", name="Order from ann").click()
+    # A worker keeps its message until it answers, so this also works after the ack wait has ended.
+    page.locator("button:enabled", has_text="Terminate").first.click()
+    expect(page.locator(".guide-shelf li")).to_contain_text("A ann")
+    expect(page.locator("[data-job=A] .state")).to_have_text("dead letter")
+    page.get_by_role("link", name="Guides").first.click()
     until(lambda: not workers(server), "the sandbox to end with its page")
     page.close()
 
@@ -124,6 +144,8 @@ def test_the_export_works_without_a_server(browser):
         index = pathlib.Path(directory, "index.html").as_uri()
         page = browser.open(index, reduced_motion="reduce")
         expect(page.get_by_role("link", name="Start the story")).to_have_count(len(GUIDES))
+        walk_story(page, index, "consumers")
+        assert_consumer_has_finished(page)
         walk_story(page, index, "event-time")
         move_slider(page)
         page.get_by_role("link", name="Sandbox", exact=True).click()
@@ -134,6 +156,7 @@ def main():
     with Browser() as browser, guide_server() as (server, url):
         test_every_story_reaches_its_end(browser, url)
         test_a_new_leader_replaces_one_that_crashed(browser, server, url)
+        test_a_terminated_message_becomes_a_dead_letter(browser, server, url)
         test_sandboxes_are_limited_and_end_with_the_server(server, url)
         test_the_export_works_without_a_server(browser)
 

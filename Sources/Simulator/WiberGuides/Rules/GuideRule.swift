@@ -1,18 +1,37 @@
-/// The rule behind a kind of event, for a reader who has never heard of Raft.
+import WiberJSON
+
+/// The rule behind an event, for a reader who has never heard of Raft.
 struct GuideRule {
-    let kind: GuideEvent.Kind
     let name: String
     let reason: String
 
-    private init(_ kind: GuideEvent.Kind, _ name: String, _ reason: String) {
-        self.kind = kind
+    init(_ name: String, _ reason: String) {
         self.name = name
         self.reason = reason
     }
 
+    func write(into json: inout JSONWriter) {
+        json.field("name", name)
+        json.field("why", reason)
+    }
+
+    /// Creates the rule for a kind of event.
+    static func rule(
+        _ kind: GuideEvent.Kind,
+        _ name: String,
+        _ reason: String
+    ) -> (kind: GuideEvent.Kind, rule: GuideRule) {
+        (kind, GuideRule(name, reason))
+    }
+
+    /// The rule that explains a kind of event.
+    static func of(_ kind: GuideEvent.Kind) -> GuideRule? { all.first { $0.kind == kind }?.rule }
+
     /// One rule for each kind of event.
-    static let all = [
-        GuideRule(
+    static let all = ofCluster + ofConsumers
+
+    private static let ofCluster = [
+        rule(
             .began,
             "Leaders send heartbeats",
             """
@@ -20,7 +39,7 @@ struct GuideRule {
             their leader, none of them starts an election.
             """
         ),
-        GuideRule(
+        rule(
             .crashed,
             "A crash is noticed quickly",
             """
@@ -28,7 +47,7 @@ struct GuideRule {
             that and need not wait for a timeout. The node loses its memory and keeps its disk.
             """
         ),
-        GuideRule(
+        rule(
             .powerCut,
             "A power cut is silent",
             """
@@ -36,7 +55,7 @@ struct GuideRule {
             stop. Data that was not synced to disk may be lost.
             """
         ),
-        GuideRule(
+        rule(
             .restarted,
             "A node restarts as a follower",
             """
@@ -44,7 +63,7 @@ struct GuideRule {
             win a new election before it leads again.
             """
         ),
-        GuideRule(
+        rule(
             .gaveUp,
             "Stop rather than guess",
             """
@@ -52,7 +71,7 @@ struct GuideRule {
             replicas.
             """
         ),
-        GuideRule(
+        rule(
             .cut,
             "Silence is ambiguous",
             """
@@ -60,7 +79,7 @@ struct GuideRule {
             even if the silent node is still running.
             """
         ),
-        GuideRule(
+        rule(
             .healed,
             "Nodes reconnect by themselves",
             """
@@ -68,15 +87,15 @@ struct GuideRule {
             within about a second.
             """
         ),
-        GuideRule(
+        rule(
             .skewed,
-            "Consensus ignores the time of day",
+            "A system clock can jump",
             """
-            Timeouts use a stopwatch that never jumps. A wrong system clock cannot break \
-            elections or commits.
+            An operator or a time server can set it at any moment. Timeouts therefore use a \
+            stopwatch that never jumps, and timestamps use cluster time.
             """
         ),
-        GuideRule(
+        rule(
             .corrupted,
             "Disks can change data silently",
             """
@@ -84,7 +103,7 @@ struct GuideRule {
             after a restart.
             """
         ),
-        GuideRule(
+        rule(
             .preVote,
             "Ask before calling an election",
             """
@@ -93,7 +112,7 @@ struct GuideRule {
             cluster.
             """
         ),
-        GuideRule(
+        rule(
             .preVoteGranted,
             "Agree only if the leader is gone",
             """
@@ -101,7 +120,7 @@ struct GuideRule {
             is at least as up to date as its own.
             """
         ),
-        GuideRule(
+        rule(
             .voteGranted,
             "One vote per term",
             """
@@ -110,7 +129,7 @@ struct GuideRule {
             twice.
             """
         ),
-        GuideRule(
+        rule(
             .voteRefused,
             "A vote must be safe",
             """
@@ -119,7 +138,7 @@ struct GuideRule {
             win.
             """
         ),
-        GuideRule(
+        rule(
             .candidate,
             "Every election has a new term",
             """
@@ -127,7 +146,7 @@ struct GuideRule {
             asks the others for their votes. A higher term always overrules a lower one.
             """
         ),
-        GuideRule(
+        rule(
             .elected,
             "A majority elects the leader",
             """
@@ -135,7 +154,7 @@ struct GuideRule {
             therefore never have two leaders.
             """
         ),
-        GuideRule(
+        rule(
             .followed,
             "Follow the leader of the newest term",
             """
@@ -143,7 +162,7 @@ struct GuideRule {
             entries only from that leader.
             """
         ),
-        GuideRule(
+        rule(
             .steppedDown,
             "A higher term wins",
             """
@@ -151,7 +170,7 @@ struct GuideRule {
             a follower at once.
             """
         ),
-        GuideRule(
+        rule(
             .lostMajority,
             "A leader needs a majority",
             """
@@ -159,7 +178,7 @@ struct GuideRule {
             steps down, so that clients get an error and can try another node.
             """
         ),
-        GuideRule(
+        rule(
             .transferred,
             "A leader can hand over",
             """
@@ -167,7 +186,7 @@ struct GuideRule {
             wait for a timeout.
             """
         ),
-        GuideRule(
+        rule(
             .published,
             "Clients can use any node",
             """
@@ -175,7 +194,7 @@ struct GuideRule {
             before it treats the message as stored.
             """
         ),
-        GuideRule(
+        rule(
             .forwarded,
             "Only the leader writes",
             """
@@ -183,7 +202,7 @@ struct GuideRule {
             the same order.
             """
         ),
-        GuideRule(
+        rule(
             .appended,
             "The leader decides the order",
             """
@@ -191,7 +210,7 @@ struct GuideRule {
             its log. It writes to its disk and sends to the followers at the same time.
             """
         ),
-        GuideRule(
+        rule(
             .termEntry,
             "A new leader starts with an empty entry",
             """
@@ -199,7 +218,7 @@ struct GuideRule {
             entry also commits all entries before it.
             """
         ),
-        GuideRule(
+        rule(
             .replicated,
             "Logs grow only where they match",
             """
@@ -207,7 +226,7 @@ struct GuideRule {
             if it has that entry, so both logs are identical up to this point.
             """
         ),
-        GuideRule(
+        rule(
             .synced,
             "Sync before confirming",
             """
@@ -215,7 +234,7 @@ struct GuideRule {
             the disk has stored it. Only then does this copy count.
             """
         ),
-        GuideRule(
+        rule(
             .committed,
             "A majority on disk means committed",
             """
@@ -223,7 +242,7 @@ struct GuideRule {
             entry. A committed entry therefore survives any change of leader.
             """
         ),
-        GuideRule(
+        rule(
             .learned,
             "Followers learn what is committed",
             """
@@ -231,7 +250,7 @@ struct GuideRule {
             deliver those messages to their subscribers.
             """
         ),
-        GuideRule(
+        rule(
             .acknowledged,
             "Acknowledge only after the commit",
             """
@@ -239,7 +258,7 @@ struct GuideRule {
             sequence: its position in the topic.
             """
         ),
-        GuideRule(
+        rule(
             .duplicate,
             "One message per ID",
             """
@@ -247,7 +266,7 @@ struct GuideRule {
             with the original sequence, and stores nothing.
             """
         ),
-        GuideRule(
+        rule(
             .refused,
             "A refusal is final",
             """
@@ -255,7 +274,7 @@ struct GuideRule {
             safely publish it again.
             """
         ),
-        GuideRule(
+        rule(
             .unknown,
             "No answer means unknown",
             """
@@ -263,7 +282,7 @@ struct GuideRule {
             ID, so that it cannot be stored twice.
             """
         ),
-        GuideRule(
+        rule(
             .mismatch,
             "Search backward for a match",
             """
@@ -271,7 +290,7 @@ struct GuideRule {
             an earlier entry, until the logs match.
             """
         ),
-        GuideRule(
+        rule(
             .truncated,
             "The leader's log wins",
             """
@@ -279,7 +298,7 @@ struct GuideRule {
             never committed, so no client was told OK for them.
             """
         ),
-        GuideRule(
+        rule(
             .expired,
             "Retention deletes the oldest messages",
             """
@@ -287,7 +306,7 @@ struct GuideRule {
             deletes the same messages. Sequences are never reused.
             """
         ),
-        GuideRule(
+        rule(
             .snapshot,
             "Skip what has expired",
             """
@@ -295,7 +314,7 @@ struct GuideRule {
             continue from the oldest entry that is left.
             """
         ),
-        GuideRule(
+        rule(
             .recovered,
             "Recover from the write-ahead log",
             """
@@ -303,7 +322,7 @@ struct GuideRule {
             short, which is safe because it never confirmed that write.
             """
         ),
-        GuideRule(
+        rule(
             .damageFound,
             "A damaged replica stays silent",
             """
@@ -311,7 +330,7 @@ struct GuideRule {
             until it is repaired, because it may have lost something that it promised to keep.
             """
         ),
-        GuideRule(
+        rule(
             .repairSent,
             "Repair from another replica",
             """
@@ -319,7 +338,7 @@ struct GuideRule {
             supply it.
             """
         ),
-        GuideRule(
+        rule(
             .repaired,
             "Verify, rewrite and rejoin",
             """
@@ -327,7 +346,7 @@ struct GuideRule {
             part in the group again.
             """
         ),
-        GuideRule(
+        rule(
             .measured,
             "Heartbeats measure clocks",
             """
@@ -335,7 +354,7 @@ struct GuideRule {
             clock's offset to within half a round trip. Cluster time is the median of all clocks.
             """
         ),
-        GuideRule(
+        rule(
             .stamped,
             "Stamp later than everything seen",
             """
@@ -343,7 +362,7 @@ struct GuideRule {
             receiver catches up with them. An effect therefore gets higher values than its cause.
             """
         ),
-        GuideRule(
+        rule(
             .outlier,
             "The majority decides the time",
             """
@@ -351,7 +370,7 @@ struct GuideRule {
             votes, but leaves leadership to the others.
             """
         ),
-        GuideRule(
+        rule(
             .clockRecovered,
             "Trust returns slowly",
             """
@@ -359,7 +378,7 @@ struct GuideRule {
             lead again.
             """
         ),
-        GuideRule(
+        rule(
             .timeEntry,
             "A quiet topic releases everything",
             """
@@ -367,7 +386,7 @@ struct GuideRule {
             subscriber then releases all messages that it still holds.
             """
         ),
-        GuideRule(
+        rule(
             .held,
             "Hold until the watermark passes",
             """
@@ -375,7 +394,7 @@ struct GuideRule {
             newer messages, because an older one may still arrive.
             """
         ),
-        GuideRule(
+        rule(
             .released,
             "Release in event-time order",
             """
@@ -383,7 +402,7 @@ struct GuideRule {
             delivers the message.
             """
         ),
-        GuideRule(
+        rule(
             .late,
             "Behind the watermark means late",
             """

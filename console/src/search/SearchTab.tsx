@@ -1,6 +1,6 @@
 import "./search.css";
 import { endpoint, get } from "../api/client";
-import { usePoll } from "../api/poll";
+import { refreshAll, usePoll } from "../api/poll";
 import { Match } from "../api/search";
 import { History, Topic } from "../api/types";
 import { Column, DataTable } from "../components/DataTable";
@@ -124,7 +124,7 @@ function FoundMessage({ topic, sequence }: { topic: string; sequence: number }) 
     <Panel title={`Message ${sequence}`} actions={back}>
       <Loaded polled={polled} noun="the message">
         {([message]) => message
-          ? <MessageDetail message={message} />
+          ? <MessageDetail message={message} onDeleted={refreshAll} />
           : <Empty title="This message does not exist">It may have expired, or been deleted.</Empty>}
       </Loaded>
     </Panel>

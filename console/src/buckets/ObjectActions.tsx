@@ -25,7 +25,7 @@ export function ObjectActions({ bucket, object: { name, deleted, link } }: { buc
           {(close) => (
             <FormDialog title={`Delete ${name}?`} submitLabel="Delete" isDestructive onSubmit={remove} onClose={close}>
               <p className="wide">
-                {link ? "This deletes the link, and keeps its target." : "This deletes the object, and cannot be undone."}
+                {link ? "This deletes the link, and keeps its target." : "This cannot be undone."}
               </p>
             </FormDialog>
           )}
@@ -69,7 +69,9 @@ export function UploadDialog({ bucket, onClose }: { bucket: string; onClose: () 
       onClose={onClose}
     >
       <Field label="File" isWide>
-        <input className="input" type="file" disabled={isSending} onChange={(event) => choose(event.target.files?.[0])} />
+        <input
+          className="input" type="file" disabled={isSending} onChange={(event) => choose(event.target.files?.[0])}
+        />
       </Field>
       <Field label="Name" hint="An object with this name is replaced once the upload is complete." isWide>
         <TextInput value={name} onChange={setName} disabled={isSending} />

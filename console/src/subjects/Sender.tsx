@@ -64,8 +64,9 @@ export function Sender() {
     setBusy(false);
   }
 
+  const modeChoice = <Segmented aria-label="What to send" choices={modes} value={mode} onChange={setMode} />;
   return (
-    <Panel title="Send" actions={<Segmented aria-label="What to send" choices={modes} value={mode} onChange={setMode} />}>
+    <Panel title="Send" actions={modeChoice}>
       <form className="flush-section send-form" onSubmit={submit}>
         <div className="search-form">
           <Field label="Subject" isWide><TextInput placeholder="Such as orders.eu" {...bind("subject")} /></Field>

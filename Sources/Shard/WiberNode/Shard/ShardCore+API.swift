@@ -72,9 +72,7 @@ extension ShardCore {
         status.clusterStatus(confinedTo: account).json
     }
 
-    /// The state of the nodes, and of the topics of one account or of all.
-    ///
-    /// It has the nodes' certificates and budgets only `withNodeDetails`.
+    /// The state of the nodes and topics, with certificates and budgets only `withNodeDetails`.
     public func healthSnapshot(of account: AccountName?, withNodeDetails: Bool) -> HealthSnapshot {
         status.healthSnapshot(of: account, withNodeDetails: withNodeDetails)
     }

@@ -387,6 +387,7 @@ targets += folder(
                 "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
                 "WiberClient", "WiberConfig", "WiberConsumer", "WiberCredentials", "WiberFrontend",
                 "WiberJSON", "WiberJetStream", "WiberNIO", "WiberNode", "WiberShardContext",
+                "WiberClientProtocols", "WiberLog", "WiberPeerProtocol", "WiberTime",
                 "WiberSubject", "Crypto", "HTTPTypes", "Hummingbird", "HummingbirdCore", "Logging",
                 "NIOCore", "NIOPosix", "NIOSSL", "NIOTLS",
             ]
@@ -459,6 +460,7 @@ targets += folder(
             "WiberHTTPTests",
             [
                 "WiberAdminClient", "WiberAuth", "WiberBase", "WiberFrontend", "WiberHTTP",
+                "WiberClientProtocols", "WiberPeerProtocol", "WiberTime",
                 "WiberJetStream", "WiberNode", "WiberShardContext", "Hummingbird", "NIOCore",
                 "NIOEmbedded",
             ]

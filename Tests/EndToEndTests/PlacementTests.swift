@@ -140,7 +140,7 @@ extension EndToEnd {
             try eventually("the status names the node and the setting") {
                 let status = try wiber("cluster status", at: node).output
                 return status.contains("Node n1 has exhausted disk_quota.")
-                    && status.contains("Degraded: ") && status.contains("an exhausted budget.")
+                    && status.contains("Degraded: ") && status.contains("1 exhausted budget")
             }
             #expect(try client.history("load", from: 1, limit: 1).messages.count == 1)
             let purged = try wiber("topic purge load --yes", at: node)

@@ -37,7 +37,8 @@ struct Wiber: AsyncParsableCommand {
             CommandGroup(
                 name: "Cluster",
                 subcommands: [
-                    Serve.self, ClusterCommand.self, TimeCommand.self, Ping.self,
+                    Serve.self, ClusterCommand.self, DoctorCommand.self, TimeCommand.self,
+                    Ping.self,
                     ConfigCommand.self, UpgradeCommand.self,
                 ]
             ),

@@ -110,6 +110,21 @@ extension EndToEnd {
             #expect(rows.contains { $0.hasPrefix("orders ") && $0.hasSuffix(" UNDER-REPLICATED") })
             #expect(rows.contains { $0.hasPrefix("single ") && $0.hasSuffix(" NO LEADER") })
 
+            try eventually("the doctor names the node, and then the topic") {
+                let doctor = try others[0].run("doctor")
+                let titles = lines(doctor).filter { $0.hasPrefix("CRITICAL ") }
+                return doctor.exit == .code(3)
+                    && titles == [
+                        "CRITICAL Node \(victim.id) is down.",
+                        "CRITICAL Topic single has no leader.",
+                    ]
+            }
+            try eventually("the disks of the other nodes are known") {
+                let usage = try others[0].run("cluster usage")
+                return usage.errors.contains(victim.id)
+                    && lines(usage).count { $0.contains(" max_connections ") } == 2
+            }
+
             try others[1].kill()
             let lost = try status(
                 at: others[0],

@@ -88,7 +88,7 @@ extension EndToEnd {
     @Suite("The console and the guides in a browser")
     struct BrowserTests {
         @Test(arguments: [
-            "accounts.py", "console.py", "data.py", "edge.py", "guides.py", "login.py",
+            "accounts.py", "console.py", "data.py", "doctor.py", "edge.py", "guides.py", "login.py",
             "search.py",
         ])
         func `a user's path works in Chromium`(script: String) throws {

@@ -33,7 +33,8 @@ struct HTTPRouteCase {
         return switch parts[1] {
         case "routes", "console": "shared"
         case "topics", "consumers", "buckets", "kv", "objects", "mqtt": "account"
-        case "subscribe", "publish", "request", "users", "account": "account"
+        case "subscribe", "publish", "request", "users", "account", "doctor": "account"
+        case "usage": "cluster"
         case "cluster": parts.count == 2 ? "account" : "cluster"
         case "accounts", "connected", "nodes", "stats", "logs", "guides", "sandboxes": "cluster"
         default: nil
@@ -82,6 +83,8 @@ struct HTTPRouteCase {
         Self("GET /api/nodes/{name}/connz", name: "n1"),
         Self("GET /api/nodes/{name}/timez", name: "n1"),
         Self("GET /api/nodes/{name}/leafz", name: "n1"),
+        Self("GET /api/nodes/{name}/usage", name: "n1"), Self("GET /api/usage"),
+        Self("GET /api/doctor"),
         Self("GET /api/mqtt/sessions", status: 404),
         Self("GET /api/topics"), Self("GET /api/topics/{name}"),
         Self("GET /api/topics/{name}/history", isDenied: true),

@@ -54,7 +54,6 @@ export interface ClusterNode {
   clock: ClockState;
   clock_offset_ms: number | null;
   certificate?: Certificate;
-  exhausted_budgets?: { name: string; effect: string; remedy: string }[];
 }
 
 export interface Cluster {

@@ -2,6 +2,7 @@ import { change, endpoint } from "../api/client";
 import { PageHeader } from "../components/Layout";
 import { Loaded, Notice } from "../components/Status";
 import { showToast } from "../components/Toasts";
+import { Attention } from "../overview/Attention";
 import { describeHealth } from "../overview/health";
 import { useSession } from "../shell/session";
 import { Leadership } from "./Leadership";
@@ -26,7 +27,9 @@ export function ClusterPage() {
       {nodes.length === 0 ? <Loaded polled={cluster} noun="the nodes">{() => null}</Loaded> : (
         <>
           <div className="node-cards">{nodes.map((node) => <NodeCard key={node.id} node={node} />)}</div>
-          {health && health.tone !== "ok" && <Notice tone={health.tone}>{health.sentence}</Notice>}
+          {health && cluster.error
+            ? <Notice tone={health.tone}>{health.sentence}</Notice>
+            : <Attention only={({ topic }) => topic === undefined} />}
           <Leadership />
           {!info.monitoring_only && <Logs />}
         </>

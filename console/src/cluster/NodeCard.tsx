@@ -8,6 +8,7 @@ import { showToast } from "../components/Toasts";
 import { NodeView, useSession } from "../shell/session";
 import { clockConditions } from "../time/conditions";
 import { certificateConditions, describeCertificate } from "./certificates";
+import { NodeUsage } from "./NodeUsage";
 
 export function NodeCard({ node }: { node: NodeView }) {
   const { cluster, stats, traffic, canAdminister } = useSession();
@@ -39,6 +40,7 @@ export function NodeCard({ node }: { node: NodeView }) {
         ["Clock offset", formatOffset(live?.clock_offset_ms)],
         ["Uptime", uptime === undefined ? missing : uptime < 1 ? "0 s" : formatMs(Math.floor(uptime) * 1000)],
       ]} />
+      <NodeUsage node={id} isUp={isUp} />
       {certificate && (
         <p className="muted node-certificate">{warning && <Badge {...warning} />} {describeCertificate(certificate)}</p>
       )}

@@ -6,6 +6,7 @@ import { Facts } from "../components/Layout";
 import { Loading } from "../components/Status";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
+import { Attention } from "./Attention";
 import { describeHealth } from "./health";
 import { Sample } from "./traffic";
 
@@ -27,8 +28,8 @@ export function OverviewPage() {
           <path d={health.tone === "ok" ? "m10 16.5 4 4 8-9" : "M16 9.5v8M16 22.4v.1"} />
         </svg>
         <p role="status">{health.sentence}</p>
-        {health.tone !== "ok" && <a className="button" href={href("cluster")}>Show the nodes</a>}
       </div>
+      <Attention />
       <Facts layout="figures" facts={[
         ["Nodes up", <a href={href("cluster")}>{nodes.length ? `${upCount} of ${nodes.length}` : missing}</a>],
         ["Topics", <a href={href("topics")}>{formatCount(stats?.topics)}</a>],

@@ -15,6 +15,7 @@ import { ConsumerPage } from "../consumers/ConsumerPage";
 import { ConsumersPage } from "../consumers/ConsumersPage";
 import { EdgePage } from "../edge/EdgePage";
 import { Guides } from "../guides";
+import { Attention } from "../overview/Attention";
 import { describeHealth } from "../overview/health";
 import { OverviewPage } from "../overview/OverviewPage";
 import { SubjectsPage } from "../subjects/SubjectsPage";
@@ -92,6 +93,8 @@ function Console({ info, route }: { info: ConsoleInfo; route: string[] }) {
       {session.login?.user && <UserMenu login={session.login} />}
     </>
   );
+  // A confined user has no overview.
+  const showsFindings = !isVisible(overview.id) && path.length === 1 && path[0] === accountSections[0];
   const refused = [!info.guides && guides.id, ...(info.monitoring_only ? ["buckets", "subjects", "access"] : [])];
   const isRefused = info.monitoring_only && refused.includes(path[0]);
   const hidden = [...refused, !session.cluster.data?.mqtt && !session.cluster.data?.leafnodes && "edge"];
@@ -99,6 +102,7 @@ function Console({ info, route }: { info: ConsoleInfo; route: string[] }) {
     <SessionContext.Provider value={session}>
       <Frame sections={sections.filter(({ id }) => isVisible(id) && !hidden.includes(id))} path={path} status={status}>
         <ErrorBoundary path={path}>
+          {showsFindings && <div className="page confined-findings"><Attention /></div>}
           {!isReady ? <Loading /> : isRefused ? <MonitoringOnly /> : <Page path={path} />}
         </ErrorBoundary>
       </Frame>

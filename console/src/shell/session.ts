@@ -1,5 +1,6 @@
 import { createContext, useContext } from "react";
 import { endpoint, get } from "../api/client";
+import { Diagnosis } from "../api/doctor";
 import { Polled, usePoll } from "../api/poll";
 import { Cluster, ClusterNode, ConsoleInfo, Login, NodeProcess, Stats } from "../api/types";
 import { Traffic, useTraffic } from "../overview/traffic";
@@ -26,6 +27,8 @@ export interface Session {
   /** Whether the user may see the nodes and all accounts. Absent until the server has named the user. */
   overseesCluster?: boolean;
   cluster: Polled<Cluster>;
+  /** What needs attention, and the verdict. */
+  doctor: Polled<Diagnosis>;
   nodes: NodeView[];
   traffic: Traffic;
   /** The cluster-wide figures, as the answering node sees them. */
@@ -42,6 +45,7 @@ export function useSession(): Session {
 
 export function useSessionPolling(info: ConsoleInfo, statsIntervalMs: number): Session {
   const cluster = usePoll("cluster", (signal) => get<Cluster>(endpoint(["cluster"]), signal), { intervalMs: 1000 });
+  const doctor = usePoll("doctor", (signal) => get<Diagnosis>(endpoint(["doctor"]), signal), { intervalMs: 1000 });
   const processes = usePoll(
     info.mode === "launcher" ? "processes" : null,
     (signal) => get<NodeProcess[]>(endpoint(["processes"]), signal),
@@ -63,7 +67,7 @@ export function useSessionPolling(info: ConsoleInfo, statsIntervalMs: number): S
   const latest = cluster.data && !cluster.error ? traffic.latest.get(cluster.data.node) : undefined;
   // A node that starts without a majority does not know its topics yet, and would report zeros.
   const stats = latest?.topics === 0 && !cluster.data?.meta_leader ? undefined : latest;
-  return { info, login, canChange, canAdminister, overseesCluster, cluster, nodes, traffic, stats };
+  return { info, login, canChange, canAdminister, overseesCluster, cluster, doctor, nodes, traffic, stats };
 }
 
 function mergeNodes(cluster: Polled<Cluster>, processes: NodeProcess[]): NodeView[] {

@@ -16,6 +16,8 @@ export function replicaCondition(replica: Replica, topic: Topic, nodes: NodeView
 export function Replicas({ topic }: { topic: Topic }) {
   const { nodes, canChange } = useSession();
   const commit = topic.commit_index;
+  // The commit index can be newer than the leader's report, so progress is measured within the report.
+  const end = Math.max(0, ...topic.replicas.map(({ match_index }) => match_index ?? 0));
   const inSync = topic.replicas.filter((replica) => replicaCondition(replica, topic, nodes).tone === "ok");
   const columns: Column<Replica>[] = [
     { title: "Node", sortKey: ({ node }) => node, cell: ({ node }) => <span className="strong">{node}</span> },
@@ -30,7 +32,7 @@ export function Replicas({ topic }: { topic: Topic }) {
       sortKey: (replica) => replica.match_index,
       isSecondary: true,
       cell: ({ node, match_index }) => (
-        <progress className="replica-progress" aria-label={node} max={commit || 1} value={match_index ?? 0} />
+        <progress className="replica-progress" aria-label={node} max={end || 1} value={match_index ?? 0} />
       ),
     },
     {
@@ -44,8 +46,7 @@ export function Replicas({ topic }: { topic: Topic }) {
       title: "Lag",
       sortKey: ({ match_index }) => match_index === null ? null : -match_index,
       isNumeric: true,
-      cell: ({ match_index }) =>
-        match_index === null || commit === null ? missing : formatCount(Math.max(0, commit - match_index)),
+      cell: ({ match_index }) => match_index === null || !topic.leader ? missing : formatCount(end - match_index),
     },
   ];
 

@@ -9,7 +9,7 @@ struct ClusterCommand: AsyncParsableCommand {
         commandName: "cluster",
         abstract: "Start a local cluster, or inspect and manage a running one.",
         subcommands: [
-            Up.self, Status.self, Transfer.self, Balance.self, Drain.self, AddNode.self,
+            Up.self, Status.self, Usage.self, Transfer.self, Balance.self, Drain.self, AddNode.self,
             RemoveNode.self, ReplaceNode.self,
         ]
     )

@@ -6,8 +6,8 @@ extension ClusterCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show the health of the nodes and the topics.",
             discussion: """
-                The last line is the verdict: Healthy, Degraded or No quorum. The command exits \
-                with status 1 if the cluster has no quorum or no node answers.
+                The last line is the verdict of `wiber doctor`: Healthy, Degraded or No quorum. \
+                The command exits with status 1 if the cluster has no quorum or no node answers.
 
                 A node is SUSPECT when it stops answering, and DEAD after 5 seconds. A topic is \
                 UNDER-REPLICATED while one of its replicas is missing, down or behind. A topic \
@@ -33,21 +33,28 @@ extension ClusterCommand {
                 let line = try LineClient(servers: client.serverWithAccount)
                 let deadline = ContinuousClock.now + Self.electionWait
                 while true {
-                    // The node answers both requests from its own state, without a quorum.
+                    // The node answers without a quorum. The first request may wait, so it goes first.
+                    let doctor = try await line.read("/api/doctor")
                     let cluster = try await line.read("/api/cluster")
-                    let seesAll =
-                        try ClusterReport(json: cluster).account == nil
-                        && line.servers.account == nil
+                    let report = try ClusterReport(json: cluster)
+                    let seesAll = report.account == nil && line.servers.account == nil
                     let topics = try await line.read(
                         seesAll ? LineClient.topicsOfAllAccounts : "/api/topics"
                     )
-                    let overview = try ClusterOverview(cluster: cluster, topics: topics)
-                    if overview.isElecting, ContinuousClock.now < deadline {
+                    let overview = ClusterOverview(
+                        report: report,
+                        topics: try [TopicReport](json: topics),
+                        doctor: try DoctorReport(json: doctor)
+                    )
+                    if overview.isChanging, ContinuousClock.now < deadline {
                         try await Task.sleep(for: .milliseconds(100))
                         continue
                     }
                     switch client.output {
-                    case .json: Terminal.say("{\"cluster\":\(cluster),\"topics\":\(topics)}")
+                    case .json:
+                        Terminal.say(
+                            "{\"cluster\":\(cluster),\"topics\":\(topics),\"doctor\":\(doctor)}"
+                        )
                     case .text: overview.print()
                     }
                     guard overview.hasQuorum else { throw ExitCode(1) }

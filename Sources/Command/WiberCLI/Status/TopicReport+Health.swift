@@ -20,18 +20,6 @@ extension TopicReport {
     /// Whether the topic's uploads to the archive fail or lag.
     var isArchiveBehind: Bool { tiering.map { $0.state != "ok" } ?? false }
 
-    /// Counts the nodes in `down` as neither the leader nor in sync.
-    ///
-    /// The topic's own report can be several seconds old.
-    func discounting(_ down: Set<String>) -> TopicReport {
-        var topic = self
-        if leader.map(down.contains) == true { topic.leader = nil }
-        for index in replicas.indices where down.contains(replicas[index].node) {
-            (topic.replicas[index].matchIndex, topic.replicas[index].current) = (0, false)
-        }
-        return topic
-    }
-
     var health: Health {
         guard leader != nil else { return lost == true ? .lost : .leaderless }
         // A learner is an additional copy that is still being filled.

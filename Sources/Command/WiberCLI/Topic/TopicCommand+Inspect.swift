@@ -58,11 +58,14 @@ extension ClientOptions {
                 line.servers.account == nil
                 ? try line.request("TOPICS") : try await line.read("/api/topics")
             guard output == .text else { return Terminal.say(reply) }
+            TopicTable.print(try [TopicReport](json: reply))
             // The list is still useful if only the client port is reachable.
-            guard let cluster = try? await line.read("/api/cluster") else {
-                return TopicTable.print(try [TopicReport](json: reply))
-            }
-            try ClusterOverview(cluster: cluster, topics: reply).printTopics()
+            guard let cluster = try? await line.read("/api/cluster"),
+                try ClusterReport(json: cluster).metaLeader == nil
+            else { return }
+            Terminal.printError(
+                "Warning: this list may be out of date, because the cluster has no quorum. Run `wiber doctor`."
+            )
         }
     }
 

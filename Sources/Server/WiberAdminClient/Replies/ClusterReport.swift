@@ -19,8 +19,7 @@ package struct ClusterReport: JSONReply {
         package let rttMs, clockOffsetMs: Double?
         /// Its certificate that expires first; `nil` if it uses no TLS.
         package let certificate: Certificate?
-        /// The budgets that it reports as exhausted; `nil` if there are none.
-        package let exhaustedBudgets: [Budget]?
+
         package let version: String?
         package let featureLevelMin, featureLevelMax, wireVersionMin, wireVersionMax: Int?
 
@@ -31,11 +30,6 @@ package struct ClusterReport: JSONReply {
     package struct Certificate: JSONReply {
         package let notAfter, state, kind: String
         package let ports: [String]
-    }
-
-    /// An exhausted budget, with a sentence each on its effect and on what to do.
-    package struct Budget: JSONReply {
-        package let name, effect, remedy: String
     }
 
     package let cluster, clusterId, node: String

@@ -6,9 +6,9 @@ package struct TopicReport: JSONReply {
     package struct Replica: JSONReply {
         package let node, role: String
         /// The end of its log; `nil` before the leader has reported it.
-        package var matchIndex: Int?
+        package let matchIndex: Int?
         /// Whether it has all committed messages.
-        package var current: Bool
+        package let current: Bool
     }
 
     /// The state of a topic's archive, as the leader last reported it.
@@ -28,8 +28,8 @@ package struct TopicReport: JSONReply {
 
     /// The subjects that the topic captures, possibly with wildcards.
     package let subjects: [String]
-    package var leader: String?
-    package var replicas: [Replica]
+    package let leader: String?
+    package let replicas: [Replica]
     /// The number of replicas that the topic should have, or `nil` if it has that many.
     package let wantedReplicas: Int?
     /// The nodes that the topic is moving to, or `nil` if it is not moving.

@@ -60,6 +60,7 @@ struct RouteRule: Sendable {
         "GET /metrics", "GET /timez", "GET /api/stats", "GET /api/cluster",
         "GET /api/nodes/{name}/stats", "GET /api/nodes/{name}/connz", "GET /api/nodes/{name}/timez",
         "GET /api/nodes/{name}/leafz", "GET /api/mqtt/sessions",
+        "GET /api/doctor", "GET /api/usage", "GET /api/nodes/{name}/usage",
         "GET /api/accounts", "GET /api/topics", "GET /api/topics/{name}",
         "GET /api/consumers", "GET /api/topics/{name}/consumers",
         "GET /api/topics/{name}/consumers/{consumer}",
@@ -76,6 +77,7 @@ struct RouteRule: Sendable {
         "GET /api/nodes/{name}/stats", "GET /api/nodes/{name}/logs",
         "GET /api/nodes/{name}/connz", "GET /api/nodes/{name}/timez",
         "GET /api/nodes/{name}/leafz",
+        "GET /api/usage", "GET /api/nodes/{name}/usage",
         "GET /api/guides", "GET /api/guides/{id}",
         "POST /api/sandboxes", "POST /api/sandboxes/{name}", "DELETE /api/sandboxes/{name}",
     ])
@@ -84,7 +86,7 @@ struct RouteRule: Sendable {
 
     /// The routes that read one account.
     private static let inAccount: Set = [
-        "GET /api/cluster",
+        "GET /api/cluster", "GET /api/doctor",
         "GET /api/topics", "GET /api/topics/{name}", "GET /api/topics/{name}/history",
         "GET /api/topics/{name}/messages", "GET /api/topics/{name}/messages/{sequence}",
         "GET /api/topics/{name}/search",

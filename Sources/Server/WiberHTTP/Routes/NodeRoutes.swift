@@ -94,6 +94,7 @@ package struct NodeRoutes: Sendable {
         UserRoutes(host: host, remote: remote, node: node.name).add(to: router)
         DelayedRoutes(host: host).add(to: router)
         MQTTRoutes(host: host).add(to: router)
+        DoctorRoutes(host: host, remote: remote).add(to: router)
         addStatus(to: router)
         remote.add(to: router)
         addIndex(to: router)

@@ -13,7 +13,7 @@ struct RemoteDocuments: Sendable {
     /// The documents under `/api/nodes/{name}/`, and their paths on the other node.
     static let paths = [
         "stats": "/api/stats", "logs": "/api/logs", "connz": "/connz", "timez": "/timez",
-        "leafz": "/leafz", "connected": "/api/connected",
+        "leafz": "/leafz", "connected": "/api/connected", "usage": "/api/usage",
     ]
 
     let tickets: NodeTickets

@@ -368,6 +368,9 @@ class Steps:
         expect(figure(self.page, "Leader")).to_have_text(target)
 
     def test_a_killed_leader_is_replaced_and_comes_back(self):
+        # A consumer without workers would keep the cluster from becoming healthy.
+        for consumer in self.cluster.api("GET", "/api/consumers")["consumers"]:
+            self.cluster.api("DELETE", "/api/topics/{stream_name}/consumers/{name}".format(**consumer))
         self.visit("cluster")
         self.page.get_by_label("Search topics").fill("orders")
         old = self.leader()

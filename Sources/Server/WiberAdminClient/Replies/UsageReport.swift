@@ -1,0 +1,32 @@
+/// The document at `/api/usage`.
+package struct UsageReport: JSONReply {
+    /// The file system of the data directory, whose size is `nil` until the node has measured it.
+    package struct Disk: JSONReply {
+        package let totalBytes, freeBytes: UInt64?
+        /// The size of the node's own files.
+        package let dataBytes: UInt64
+    }
+
+    /// A budget that has a limit.
+    package struct Budget: JSONReply {
+        package let name: String
+        /// `bytes` or `count`.
+        package let unit: String
+        package let used, limit: UInt64
+        package let exhausted: Bool
+    }
+
+    /// The corruption that the node has found since it started.
+    package struct Corruption: JSONReply {
+        /// Numbers of disk regions.
+        package let found, repairing: UInt64
+        package let impairedReplicas, divergedReplicas: UInt64
+    }
+
+    package let node: String
+    package let disk: Disk
+    package let budgets: [Budget]
+    package let corruption: Corruption
+    /// The configured hubs to which the node has no connection.
+    package let hubsDisconnected: UInt64
+}

@@ -1,0 +1,64 @@
+import WiberAdminClient
+import WiberBase
+import WiberShardContext
+
+/// What the leaders of all topics report about their consumers, without the healthy ones.
+struct ConsumerScan: Sendable {
+    /// A consumer that has copied dead letters.
+    struct DeadLetterSource: Sendable {
+        let topic: TopicName
+        let consumer: String
+    }
+
+    /// The time after which a scan asks for no more topics.
+    private static let timeMax = Duration.seconds(20)
+    /// The number of consumers whose descriptions are in memory at once, unless one topic has more.
+    private static let batchSize = 1_024
+
+    /// The findings about the consumers of each topic.
+    private(set) var findings: [TopicName: [Finding]] = [:]
+    /// The consumers that have used each dead-letter topic.
+    private(set) var deadLetterSources: [TopicName: [DeadLetterSource]] = [:]
+    /// The topics whose leaders did not answer, or were not asked in time.
+    private(set) var unchecked: Set<TopicName> = []
+
+    /// Asks the leaders of `topics`, which have these numbers of consumers.
+    static func run(
+        _ topics: [(name: TopicName, consumers: Int)],
+        send: @escaping @Sendable (AccountName, String, [UInt8]) async throws -> AdminOutcome
+    ) async -> Self {
+        var scan = Self()
+        let end = ContinuousClock.now + timeMax
+        var rest = topics.sorted { $0.name < $1.name }[...]
+        while let account = rest.first?.name.account {
+            var (batch, size) = ([TopicName](), 0)
+            while size < batchSize, rest.first?.name.account == account, let next = rest.popFirst()
+            {
+                batch.append(next.name)
+                size += next.consumers
+            }
+            let api = JetStreamCalls(timeMax: end - .now) { try await send(account, $0, $1) }
+            let pages = try? await api.consumers(
+                in: batch.map { .init(topic: $0.name) },
+                explains: true
+            )
+            for (index, topic) in batch.enumerated() { scan.add(pages?[index], of: topic) }
+        }
+        return scan
+    }
+
+    /// Adds the encoded consumers of a topic; `nil` if they could not be read.
+    mutating func add(_ consumers: [[UInt8]]?, of topic: TopicName) {
+        if consumers == nil { unchecked.insert(topic) }
+        for info in (consumers ?? []).lazy.compactMap(EncodedObject.init) {
+            if let finding = ConsumerFindings.finding(about: info, of: topic) {
+                findings[topic, default: []].append(finding)
+            }
+            guard info.object("wiber_dead_letters")?.number("copied") ?? 0 > 0,
+                let target = info.object("config")?.object("metadata")?.text("wiber.dlq")
+            else { continue }
+            let source = DeadLetterSource(topic: topic, consumer: info.text("name") ?? "")
+            deadLetterSources[TopicName(target, in: topic.account), default: []].append(source)
+        }
+    }
+}

@@ -1,0 +1,235 @@
+import WiberAdminClient
+import WiberAuth
+import WiberBase
+import WiberClientProtocols
+import WiberLog
+import WiberNode
+import WiberPeerProtocol
+import WiberTime
+
+/// The findings about the quorum, and about one node.
+struct NodeFindings {
+    /// The percentages of a disk or a budget from which it gets a notice, and a warning.
+    private static let (noticePercent, warningPercent) = (90, 98)
+    /// The time left at which an expiring certificate gets a warning, in nanoseconds.
+    private static let certificateWarning: UInt64 = 3 * 86_400 * 1_000_000_000
+    private static let portNames = [
+        "clients": "client", "http": "HTTP", "peers": "peer", "websocket": "WebSocket",
+        "mqtt": "MQTT", "leafnodes": "leaf node",
+    ]
+
+    private let node: ClusterStatus.Node
+    private let now: Timestamp
+    private var found: [Finding] = []
+
+    static func all(in snapshot: HealthSnapshot, _ usage: Diagnosis.Usage) -> [Finding] {
+        var all: [Finding] = []
+        if let problem = quorumProblem(snapshot.quorum) {
+            let advice =
+                snapshot.cluster.clusterID != .zero ? " " + RecoveryAdvice.lostMajority : ""
+            let text = Finding.Text(
+                title: "The cluster has no quorum",
+                cause:
+                    "Topics and nodes cannot be changed, and this list may be incomplete: \(problem.cause).",
+                remedy: problem.remedy + advice
+            )
+            all.append(Finding(severity: .critical, kind: .noQuorum) { text })
+        }
+        for node in snapshot.cluster.nodes {
+            var findings = NodeFindings(node: node, now: snapshot.time)
+            findings.checkCertificate()
+            if node.isUp {
+                findings.checkClock()
+                findings.checkExhaustion()
+                findings.check(usage)
+            } else {
+                findings.addFailure()
+            }
+            all += findings.found
+        }
+        return all
+    }
+
+    /// A clause that says why there is no quorum, and what to do; `nil` if there is a quorum.
+    static func quorumProblem(_ quorum: HealthSnapshot.Quorum) -> (cause: String, remedy: String)? {
+        switch quorum {
+        case .present: nil
+        case .minority(let up, let voters):
+            (
+                "\(up) of \(voters) voting nodes up, \(voters / 2 + 1) needed",
+                "Start or reconnect the other nodes."
+            )
+        case .notFormed:
+            (
+                "the cluster is not formed yet",
+                "Start all of its nodes, or see `wiber serve --force-bootstrap`."
+            )
+        case .electing: ("the nodes have not elected a meta leader", "Check their logs.")
+        }
+    }
+
+    private mutating func add(
+        _ severity: Finding.Severity,
+        _ kind: Finding.Kind,
+        _ title: String,
+        cause: String,
+        remedy: String
+    ) {
+        let text = Finding.Text(title: title, cause: cause, remedy: remedy)
+        found.append(Finding(severity: severity, kind: kind, node: node.id) { text })
+    }
+
+    // MARK: What heartbeats tell
+
+    private mutating func addFailure() {
+        add(
+            .critical,
+            .nodeDown,
+            "Node \(node.id) is down",
+            cause:
+                "Its heartbeats have stopped. It has a replica of \(Wording.count(node.replicas, "topic")).",
+            remedy:
+                "Start the node, or check its machine and the network. If it is gone for good, run `wiber cluster replace-node \(node.id)`."
+        )
+    }
+
+    private mutating func checkClock() {
+        guard node.clock == .outlier || node.clock == .warn else { return }
+        let offset = node.clockOffset.map {
+            "\($0.magnitude / 1_000_000) ms \($0 < 0 ? "behind" : "ahead of")"
+        }
+        add(
+            node.clock == .outlier ? .warning : .notice,
+            .clockWrong,
+            "The clock of \(node.id) is \(node.clock == .outlier ? "wrong" : "inaccurate")",
+            cause: "It is \(offset ?? "far from") cluster time.",
+            remedy: "Check NTP on that machine. `wiber time` shows all clocks."
+        )
+    }
+
+    /// A node that is down counts too, because an expired certificate may be the reason.
+    private mutating func checkCertificate() {
+        guard let (expiry, state) = node.certificate, state != .ok else { return }
+        let subject =
+            switch expiry.kind {
+            case .own: "The certificate"
+            case .chain: "A chain certificate"
+            case .authority: "An authority"
+            }
+        let ports = expiry.ports.compactMap { Self.portNames[$0.rawValue] }
+        let left = expiry.time.rawValue - min(expiry.time.rawValue, now.rawValue)
+        let isExpired = state == .expired
+        add(
+            isExpired ? .critical : left <= Self.certificateWarning ? .warning : .notice,
+            isExpired ? .certificateExpired : .certificateExpiring,
+            "A certificate of \(node.id) "
+                + (isExpired
+                    ? "has expired"
+                    : "expires in " + Wording.duration(milliseconds: left / 1_000_000)),
+            cause:
+                "\(subject) of \(node.id)'s \(Wording.list(ports)) \(ports.count == 1 ? "port" : "ports")"
+                + " \(isExpired ? "expired" : "expires") at \(expiry.time.rfc3339.prefix(19))Z.",
+            remedy: "Replace the files, and send SIGHUP to the node. Its log names the files."
+        )
+    }
+
+    private mutating func checkExhaustion() {
+        let budgets = node.exhaustedBudgets.budgets
+        // A full file system also exhausts the reserve, which is the same problem.
+        for budget in budgets where budget != .diskReserve || !budgets.contains(.diskSpace) {
+            let exhausted = "Node \(node.id) has exhausted \(budget.name)"
+            let (kind, title): (Finding.Kind, String) =
+                switch budget {
+                case .diskResponse: (.diskHung, "The disk of \(node.id) is hung")
+                case .diskSpace, .diskReserve: (.diskFull, "The disk of \(node.id) is full")
+                case .diskQuota, .dedupMemory, .subjectMemory, .ttlMemory, .consumerMemory,
+                    .clientMemory, .connections, .topics:
+                    (.budgetExhausted, exhausted)
+                }
+            add(.critical, kind, title, cause: budget.effect, remedy: budget.remedy)
+        }
+    }
+
+    // MARK: What only the node knows
+
+    private mutating func check(_ usage: Diagnosis.Usage) {
+        let cause: String
+        switch usage {
+        case .hidden: return
+        case .pending: cause = "The nodes have not all answered yet."
+        case .known(let reports):
+            guard let entry = reports[node.id] else { return }
+            if let report = entry { return check(report) }
+            cause = "The node is up, but its HTTP port does not answer this node."
+        }
+        add(
+            .notice,
+            .nodeUnchecked,
+            "The disk and the budgets of \(node.id) could not be checked",
+            cause: cause,
+            remedy:
+                "If this lasts, check that the nodes can reach each other's HTTP ports, and trust their certificates."
+        )
+    }
+
+    private mutating func check(_ report: UsageReport) {
+        for use in report.budgets { check(use) }
+        check(report.corruption)
+        guard report.hubsDisconnected > 0 else { return }
+        add(
+            .warning,
+            .hubDisconnected,
+            "Node \(node.id) has no connection to \(Wording.count(report.hubsDisconnected, "hub"))",
+            cause: "Messages cross only while one node of this cluster is connected to a hub.",
+            remedy:
+                "Check the hub and the network. The node's log has the reason, and the node keeps trying."
+        )
+    }
+
+    private mutating func check(_ use: UsageReport.Budget) {
+        // IDs move to disk when dedup_memory fills up, so a high use of it is normal.
+        guard let budget = Budget.allCases.first(where: { $0.name == use.name }),
+            budget != .dedupMemory,
+            !use.exhausted, !node.exhaustedBudgets.contains(BudgetSet(budget)), use.limit > 0
+        else { return }
+        let percent = Int(min(100, Double(use.used) * 100 / Double(use.limit)))
+        guard percent >= Self.noticePercent else { return }
+        let isDisk = budget == .diskReserve
+        add(
+            percent >= Self.warningPercent ? .warning : .notice,
+            isDisk ? .diskLow : .budgetLow,
+            isDisk
+                ? "The disk of \(node.id) is \(percent)% full"
+                : "Node \(node.id) has used \(percent)% of \(budget.name)",
+            cause: isDisk
+                ? "Publishes are refused once only the reserve is left."
+                : "At the limit: " + budget.effect,
+            remedy: budget.remedy
+        )
+    }
+
+    private mutating func check(_ damage: UsageReport.Corruption) {
+        let (severity, cause): (Finding.Severity, String)
+        if damage.divergedReplicas > 0 {
+            (severity, cause) = (.critical, "It has committed entries that a leader has lost.")
+        } else if damage.impairedReplicas > 0 {
+            let replicas = Wording.count(damage.impairedReplicas, "replica is", "replicas are")
+            (severity, cause) = (.critical, "\(replicas) out of service, and waiting for a repair.")
+        } else if damage.found > 0 {
+            let open = damage.repairing > 0 ? "A repair is in progress." : "No repair is pending."
+            severity = damage.repairing > 0 ? .warning : .notice
+            cause =
+                "It has found \(Wording.count(damage.found, "corrupt region")) since it started. \(open)"
+        } else {
+            return
+        }
+        add(
+            severity,
+            .corruption,
+            "Node \(node.id) has found corrupt data",
+            cause: cause,
+            remedy:
+                "Check the node's log and its disk. See docs/how-to/recover-from-a-damaged-disk.md."
+        )
+    }
+}

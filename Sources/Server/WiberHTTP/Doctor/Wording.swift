@@ -1,0 +1,40 @@
+/// The numbers and lists in the text of findings.
+enum Wording {
+    /// A number of things: `1 topic`, `1,234 topics`.
+    static func count(
+        _ number: some BinaryInteger,
+        _ noun: String,
+        _ plural: String? = nil
+    ) -> String {
+        var digits = Array(String(number))
+        for index in stride(from: digits.count - 3, to: 0, by: -3) { digits.insert(",", at: index) }
+        return String(digits) + " " + (number == 1 ? noun : plural ?? noun + "s")
+    }
+
+    /// A duration, rounded down to the largest unit of which it has at least two: `90 seconds`.
+    static func duration(milliseconds: UInt64) -> String {
+        let units: [(String, UInt64)] = [
+            ("day", 86_400_000), ("hour", 3_600_000), ("minute", 60_000),
+        ]
+        let (name, length) = units.first { milliseconds >= 2 * $0.1 } ?? ("second", 1_000)
+        return count(milliseconds / length, name)
+    }
+
+    /// A rate in the unit that keeps it readable: `250 messages per second`, `6 messages per minute`.
+    static func rate(_ perSecond: Double) -> String {
+        let (amount, unit) = perSecond < 10 ? (perSecond * 60, "minute") : (perSecond, "second")
+        return count(UInt64(exactly: amount.rounded()) ?? 0, "message") + " per " + unit
+    }
+
+    /// Joins names as in `n1, n2 and n3`.
+    static func list(_ names: [String]) -> String {
+        guard names.count > 1, let last = names.last else { return names.joined() }
+        return names.dropLast().joined(separator: ", ") + " and " + last
+    }
+
+    /// Splits an explanation into its first sentence and the advice that follows, if there is any.
+    static func split(_ explanation: String) -> (cause: String, advice: String?) {
+        let parts = explanation.split(separator: ". ", maxSplits: 1)
+        return parts.count == 2 ? (parts[0] + ".", String(parts[1])) : (explanation, nil)
+    }
+}

@@ -1,0 +1,89 @@
+import { useState } from "react";
+import { addressIn, chosenAccount } from "../api/account";
+import { Finding } from "../api/doctor";
+import { formatMs, plural } from "../components/format";
+import { Panel } from "../components/Layout";
+import { Badge, Condition, Notice } from "../components/Status";
+import { href } from "../shell/route";
+import { useSession } from "../shell/session";
+import "./attention.css";
+
+const severities: Record<Finding["severity"], Condition> = {
+  critical: { tone: "bad", label: "Critical" },
+  warning: { tone: "warn", label: "Warning" },
+  notice: { tone: "neutral", label: "Notice" },
+};
+
+/** The number of findings that are shown until the user asks for all. */
+const foldedCount = 6;
+/** The age of the consumers' check from which it is mentioned. */
+const notableAgeMs = 5000;
+
+/** The server's findings, worst first. It is hidden while there are none. */
+export function Attention({ only }: { only?: (finding: Finding) => boolean }) {
+  const { data, error } = useSession().doctor;
+  const [isUnfolded, setIsUnfolded] = useState(false);
+  const findings = data?.findings.filter(only ?? (() => true)) ?? [];
+  if (!data || findings.length === 0) return null;
+  const age = data.consumers_age_ms ?? 0;
+  const notes = only ? [] : [
+    data.omitted > 0 && `${plural(data.omitted, "more finding is", "more findings are")} of the same kinds.`,
+    age >= notableAgeMs && `The consumers were checked ${formatMs(Math.round(age / 1000) * 1000)} ago.`,
+  ].filter(Boolean);
+  const canFold = findings.length > foldedCount;
+
+  return (
+    <Panel title="Needs attention">
+      {error && <Notice tone="warn">This list is out of date. {error.message}</Notice>}
+      <ol className={error ? "findings outdated" : "findings"}>
+        {findings.slice(0, isUnfolded ? undefined : foldedCount).map((finding) => (
+          <Item key={[finding.kind, finding.node, finding.account, finding.topic, finding.consumer,
+            finding.node && finding.title].join("/")} finding={finding} />
+        ))}
+      </ol>
+      {(canFold || notes.length > 0) && (
+        <div className="flush-footer">
+          <span>{notes.join(" ")}</span>
+          {canFold && (
+            <button className="button small" aria-expanded={isUnfolded} onClick={() => setIsUnfolded(!isUnfolded)}>
+              {isUnfolded ? "Show fewer" : `Show all ${findings.length}`}
+            </button>
+          )}
+        </div>
+      )}
+    </Panel>
+  );
+}
+
+function Item({ finding }: { finding: Finding }) {
+  const { login, overseesCluster } = useSession();
+  const account = finding.account ?? "$G";
+  const isElsewhere = finding.topic !== undefined && account !== (chosenAccount ?? login?.account ?? "$G");
+  const page = href(...pageOf(finding));
+  return (
+    <li>
+      <Badge {...severities[finding.severity]} />
+      <div>
+        {finding.topic !== undefined || overseesCluster
+          ? <a className="strong" href={isElsewhere ? addressIn(account, page) : page}>{finding.title}</a>
+          : <span className="strong">{finding.title}</span>}
+        <p>{withCode(finding.cause)}</p>
+        <p className="muted">{withCode(finding.remedy)}</p>
+      </div>
+    </li>
+  );
+}
+
+/** The page on which the user sees the details, and can act. */
+function pageOf({ kind, topic, consumer }: Finding): string[] {
+  if (topic === undefined) return [kind === "clock_wrong" ? "time" : kind === "hub_disconnected" ? "edge" : "cluster"];
+  if (consumer !== undefined) return ["consumers", topic, consumer];
+  if (kind === "archive_behind") return ["topics", topic, "archive"];
+  if (kind === "consumers_unchecked") return ["topics", topic, "consumers"];
+  return kind.startsWith("topic_") ? ["topics", topic, "replicas"] : ["topics", topic];
+}
+
+/** The server puts commands between backticks. */
+function withCode(text: string) {
+  return text.split("`").map((part, index) => index % 2 ? <code key={index}>{part}</code> : part);
+}

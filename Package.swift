@@ -381,13 +381,14 @@ targets += folder(
                 "Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL", "NIOTLS",
             ]
         ),
+        library("WiberSeries", ["WiberBase", "WiberJSON", "WiberNIO", "WiberNode"]),
         library(
             "WiberHTTP",
             [
                 "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
                 "WiberClient", "WiberConfig", "WiberConsumer", "WiberCredentials", "WiberFrontend",
                 "WiberJSON", "WiberJetStream", "WiberNIO", "WiberNode", "WiberShardContext",
-                "WiberClientProtocols", "WiberLog", "WiberPeerProtocol", "WiberTime",
+                "WiberClientProtocols", "WiberLog", "WiberPeerProtocol", "WiberSeries", "WiberTime",
                 "WiberSubject", "Crypto", "HTTPTypes", "Hummingbird", "HummingbirdCore", "Logging",
                 "NIOCore", "NIOPosix", "NIOSSL", "NIOTLS",
             ]
@@ -406,7 +407,8 @@ targets += folder(
                 "WiberBase",
                 "WiberConfig", "WiberCredentials", "WiberDedup", "WiberFrontend", "WiberHTTP",
                 "WiberJSON",
-                "WiberLog", "WiberNIO", "WiberNode", "WiberRemote", "WiberShardContext",
+                "WiberLog", "WiberNIO", "WiberNode", "WiberRemote", "WiberSeries",
+                "WiberShardContext",
                 "WiberSubject", "Hummingbird", "Logging", "UnixSignals",
             ]
         ),
@@ -465,6 +467,7 @@ targets += folder(
                 "NIOEmbedded",
             ]
         ),
+        tests("WiberSeriesTests", ["WiberBase", "WiberSeries"]),
         tests(
             "WiberServerTests",
             [

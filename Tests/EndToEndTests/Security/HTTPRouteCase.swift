@@ -34,7 +34,7 @@ struct HTTPRouteCase {
         case "routes", "console": "shared"
         case "topics", "consumers", "buckets", "kv", "objects", "mqtt": "account"
         case "subscribe", "publish", "request", "users", "account", "doctor": "account"
-        case "usage": "cluster"
+        case "series", "usage": "cluster"
         case "cluster": parts.count == 2 ? "account" : "cluster"
         case "accounts", "connected", "nodes", "stats", "logs", "guides", "sandboxes": "cluster"
         default: nil
@@ -96,6 +96,9 @@ struct HTTPRouteCase {
         Self("GET /api/consumers"), Self("GET /api/topics/{name}/consumers"),
         Self("GET /api/topics/{name}/consumers/{consumer}"),
         Self("GET /api/topics/{name}/consumers/{consumer}/unacked"),
+        Self("GET /api/series"), Self("GET /api/series/part", query: "?key=0.0.0&end=1"),
+        Self("GET /api/topics/{name}/series"),
+        Self("GET /api/topics/{name}/consumers/{consumer}/series"),
         Self("GET /api/buckets"),
         Self("GET /api/objects/{name}", name: "files", isDenied: true),
         Self("GET /api/kv/{name}", name: "vault", isDenied: true),

@@ -73,15 +73,6 @@ export interface NodeProcess {
   pid?: number | null;
 }
 
-export interface Histogram {
-  /** The upper bounds of the buckets, in seconds. */
-  bounds: number[];
-  /** The count of each bucket, not cumulative. The last bucket has no upper bound. */
-  counts: number[];
-}
-
-export type LatencyKind = "publish" | "commit" | "fsync";
-
 export interface Stats {
   node: string;
   uptime_seconds: number;
@@ -98,7 +89,6 @@ export interface Stats {
   stopped_copies: number;
   archives_behind: number;
   lag_entries: Record<string, number | undefined>;
-  latency: Record<LatencyKind, Histogram>;
 }
 
 export interface Replica {

@@ -11,11 +11,11 @@ import { certificateConditions, describeCertificate } from "./certificates";
 import { NodeUsage } from "./NodeUsage";
 
 export function NodeCard({ node }: { node: NodeView }) {
-  const { cluster, stats, traffic, canAdminister } = useSession();
+  const { cluster, stats, nodeStats, canAdminister } = useSession();
   const { id, member, process, isUp } = node;
   const live = isUp ? member : undefined;
   const lag = stats?.lag_entries[id];
-  const uptime = isUp ? traffic.latest.get(id)?.uptime_seconds : undefined;
+  const uptime = isUp ? nodeStats.get(id)?.uptime_seconds : undefined;
   const address = member && (member.advertise ?? `${member.host}:${member.port}`);
   const details = [address, process?.pid && `PID ${process.pid}`, ...member?.tags ?? []];
   const certificate = member?.certificate;

@@ -98,14 +98,17 @@ function chartOptions(series: string[], format: Props["format"], onPoint: (time?
   };
 }
 
-/** Ticks at round times, except near the edges, where a label would be cut off. */
+const tickSeconds = [10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10_800, 21_600];
+
+/** Ticks at round local times, except near the edges, where a label would be cut off. */
 function timeTicks(start: number, end: number, pixels: number) {
   const msPerPixel = (end - start) / Math.max(1, pixels);
-  const step = 1000 * ([10, 15, 30, 60, 120, 300, 600].find((seconds) => seconds * 1000 >= 64 * msPerPixel) ?? 1800);
+  const step = 1000 * (tickSeconds.find((seconds) => seconds * 1000 >= 64 * msPerPixel) ?? 43_200);
   const margin = 26 * msPerPixel;
+  const zone = new Date(end).getTimezoneOffset() * 60_000;
   const ticks = [];
-  for (let time = Math.ceil((start + margin) / step) * step; time < end - margin; time += step) {
-    ticks.push({ v: time, label: formatClock(new Date(time)) });
+  for (let time = Math.ceil((start + margin - zone) / step) * step + zone; time < end - margin; time += step) {
+    ticks.push({ v: time, label: formatClock(new Date(time)).slice(0, step < 60_000 ? 8 : 5) });
   }
   return ticks;
 }

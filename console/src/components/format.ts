@@ -10,6 +10,11 @@ export function formatCount(value: Maybe): string {
   return value == null ? missing : wholeNumber.format(value);
 }
 
+/** A count in three significant digits, such as `12.3K`. */
+export function formatCompact(value: Maybe): string {
+  return value == null ? missing : compact.format(value);
+}
+
 export function plural(count: number, noun: string, nouns = noun + "s"): string {
   return `${formatCount(count)} ${count === 1 ? noun : nouns}`;
 }

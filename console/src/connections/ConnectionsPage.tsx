@@ -24,7 +24,7 @@ async function loadPart(node: string, state: string, position: number | undefine
 }
 
 export function ConnectionsPage() {
-  const { cluster, nodes, traffic } = useSession();
+  const { cluster, nodes, nodeStats } = useSession();
   const [chosen, setChosen] = useState("");
   const [state, setState] = useState("open");
   const node = chosen || cluster.data?.node;
@@ -35,7 +35,7 @@ export function ConnectionsPage() {
   });
 
   const choices = nodes.map(({ id }): Choice<string> => {
-    const count = traffic.latest.get(id)?.connections;
+    const count = nodeStats.get(id)?.connections;
     return [id, count === undefined ? id : `${id} (${formatCount(count)})`];
   });
   return (

@@ -1,6 +1,7 @@
 import { endpoint, get, hasStatus } from "../api/client";
 import { usePoll } from "../api/poll";
 import { Consumer, ConsumerConfig } from "../api/types";
+import { ConsumerCharts } from "../charts/ConsumerCharts";
 import { capitalize, formatCount, formatMs, formatTime, missing } from "../components/format";
 import { Fact, Facts, PageHeader, Panel } from "../components/Layout";
 import { Badge, Empty, Loaded, Notice } from "../components/Status";
@@ -52,6 +53,7 @@ function Details({ consumer }: { consumer: Consumer }) {
         ["Delivered through", delivered.stream_seq ? formatCount(delivered.stream_seq) : missing],
         ["Acknowledged through", floor.stream_seq ? formatCount(floor.stream_seq) : missing],
       ]} />
+      <ConsumerCharts consumer={consumer} />
       <DeadLetters consumer={consumer} />
       <Panel title="Details">
         <div className="flush-section settings-columns">

@@ -1,22 +1,21 @@
-import { useMemo } from "react";
-import { LatencyKind } from "../api/types";
-import { Chart, ChartRow } from "../components/Chart";
-import { formatBytes, formatCount, formatMs, formatRate, missing } from "../components/format";
+import { OverviewCharts } from "../charts/OverviewCharts";
+import { useClientTraffic, useHistory } from "../charts/series";
+import { formatBytes, formatCount, missing } from "../components/format";
 import { Facts } from "../components/Layout";
 import { Loading } from "../components/Status";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
 import { Attention } from "./Attention";
 import { describeHealth } from "./health";
-import { Sample } from "./traffic";
 
 export function OverviewPage() {
   const session = useSession();
-  const { nodes, stats, traffic } = session;
+  const { nodes, stats, nodeStats } = session;
+  const history = useHistory([]);
+  const traffic = useClientTraffic(history);
   const health = describeHealth(session);
   if (!health) return <Loading />;
-  const connections = [...traffic.latest.values()].reduce((sum, node) => sum + node.connections, 0);
-  const rates = traffic.samples[traffic.samples.length - 1]?.rates;
+  const connections = [...nodeStats.values()].reduce((sum, node) => sum + node.connections, 0);
   const upCount = nodes.filter((node) => node.isUp).length;
 
   return (
@@ -36,38 +35,9 @@ export function OverviewPage() {
         ["Stored messages", formatCount(stats?.messages)],
         ["Stored data", formatBytes(stats?.bytes)],
         ["Connections", <a href={href("connections")}>{stats ? formatCount(connections) : missing}</a>],
-        ["Client traffic", rates ? formatBytes(Math.round(rates.received_bytes + rates.sent_bytes)) + "/s" : missing],
+        ["Client traffic", traffic === undefined ? missing : formatBytes(traffic) + "/s"],
       ]} />
-      <Charts samples={traffic.samples} />
-    </div>
-  );
-}
-
-const latencyCharts: { kind: LatencyKind; title: string; hint: string; emptyText: string }[] = [
-  { kind: "publish", title: "Publish latency", hint: "Until the acknowledgement", emptyText: "No recent publishes" },
-  { kind: "commit", title: "Commit latency", hint: "Until a majority has the entry", emptyText: "No recent commits" },
-  { kind: "fsync", title: "Fsync latency", hint: "Until the disk confirms a write", emptyText: "No recent writes" },
-];
-
-function Charts({ samples }: { samples: Sample[] }) {
-  const [messages, ...latencies] = useMemo(() => {
-    const rows = (values: (sample: Sample) => (number | undefined)[]) =>
-      samples.map((sample): ChartRow => [sample.time, ...values(sample).map((value) => value ?? null)]);
-    return [
-      rows(({ rates }) => [rates?.published_messages, rates?.delivered_messages]),
-      ...latencyCharts.map(({ kind }) => rows(({ latency }) => [latency[kind]?.[0], latency[kind]?.[1]])),
-    ];
-  }, [samples]);
-
-  return (
-    <div className="charts">
-      <Chart
-        title="Messages" hint="Per second, on all nodes" emptyText="Waiting for data"
-        series={["Published", "Delivered"]} rows={messages} format={formatRate}
-      />
-      {latencyCharts.map(({ kind, ...text }, index) => (
-        <Chart key={kind} {...text} series={["p50", "p99"]} rows={latencies[index]} format={formatMs} />
-      ))}
+      <OverviewCharts history={history} />
     </div>
   );
 }

@@ -3,7 +3,7 @@ import { endpoint, get } from "../api/client";
 import { Diagnosis } from "../api/doctor";
 import { Polled, usePoll } from "../api/poll";
 import { Cluster, ClusterNode, ConsoleInfo, Login, NodeProcess, Stats } from "../api/types";
-import { Traffic, useTraffic } from "../overview/traffic";
+import { useNodeStats } from "./nodeStats";
 
 /** One node, as the cluster and the launcher see it. */
 export interface NodeView {
@@ -30,7 +30,8 @@ export interface Session {
   /** What needs attention, and the verdict. */
   doctor: Polled<Diagnosis>;
   nodes: NodeView[];
-  traffic: Traffic;
+  /** The current figures of each node that answers. */
+  nodeStats: Map<string, Stats>;
   /** The cluster-wide figures, as the answering node sees them. */
   stats?: Stats;
 }
@@ -63,11 +64,11 @@ export function useSessionPolling(info: ConsoleInfo, statsIntervalMs: number): S
   const canChange = !info.read_only && (isOpen || login?.role === "admin" || login?.role === "operator");
   const nodes = mergeNodes(cluster, processes.error ? [] : processes.data ?? []);
   const watched = nodes.filter((node) => overseesCluster && node.isUp).map((node) => node.id);
-  const traffic = useTraffic(watched, statsIntervalMs);
-  const latest = cluster.data && !cluster.error ? traffic.latest.get(cluster.data.node) : undefined;
+  const nodeStats = useNodeStats(watched, statsIntervalMs);
+  const latest = cluster.data && !cluster.error ? nodeStats.get(cluster.data.node) : undefined;
   // A node that starts without a majority does not know its topics yet, and would report zeros.
   const stats = latest?.topics === 0 && !cluster.data?.meta_leader ? undefined : latest;
-  return { info, login, canChange, canAdminister, overseesCluster, cluster, doctor, nodes, traffic, stats };
+  return { info, login, canChange, canAdminister, overseesCluster, cluster, doctor, nodes, nodeStats, stats };
 }
 
 function mergeNodes(cluster: Polled<Cluster>, processes: NodeProcess[]): NodeView[] {

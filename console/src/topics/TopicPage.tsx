@@ -1,6 +1,7 @@
 import { endpoint, get, hasStatus } from "../api/client";
 import { usePoll } from "../api/poll";
 import { Topic } from "../api/types";
+import { TopicCharts } from "../charts/TopicCharts";
 import { formatBytes, formatCount, formatRate, missing } from "../components/format";
 import { Facts, PageHeader } from "../components/Layout";
 import { Badge, Empty, Loaded } from "../components/Status";
@@ -24,6 +25,7 @@ const allTabs = [
   { id: "tail", title: "Live tail", View: Tail },
   { id: "delayed", title: "Delayed", View: DelayedMessages },
   { id: "consumers", title: "Consumers", View: ConsumerTable },
+  { id: "history", title: "History", View: TopicCharts },
   { id: "replicas", title: "Replicas", View: Replicas },
   { id: "archive", title: "Archive", View: Archive },
   { id: "settings", title: "Settings", View: TopicSettings },

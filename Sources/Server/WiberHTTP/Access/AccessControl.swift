@@ -61,6 +61,7 @@ struct AccessControl: RouterMiddleware {
     private func isFromNode(_ request: Request, _ route: String) async -> Bool {
         guard let ticket = request.credentials("bearer"), ticket.hasPrefix(NodeTickets.prefix),
             RemoteDocuments.paths.values.contains(where: { route == "GET \($0)" })
+                || route == "GET \(SeriesRoutes.partPath)"
         else { return false }
         return await tickets.accepts(ticket)
     }

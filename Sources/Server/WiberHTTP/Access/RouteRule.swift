@@ -64,6 +64,8 @@ struct RouteRule: Sendable {
         "GET /api/accounts", "GET /api/topics", "GET /api/topics/{name}",
         "GET /api/consumers", "GET /api/topics/{name}/consumers",
         "GET /api/topics/{name}/consumers/{consumer}",
+        "GET /api/series", "GET /api/series/part", "GET /api/topics/{name}/series",
+        "GET /api/topics/{name}/consumers/{consumer}/series",
     ]
 
     private static let open: Set = [
@@ -78,7 +80,7 @@ struct RouteRule: Sendable {
         "GET /api/nodes/{name}/connz", "GET /api/nodes/{name}/timez",
         "GET /api/nodes/{name}/leafz",
         "GET /api/usage", "GET /api/nodes/{name}/usage",
-        "GET /api/guides", "GET /api/guides/{id}",
+        "GET /api/guides", "GET /api/guides/{id}", "GET /api/series", "GET /api/series/part",
         "POST /api/sandboxes", "POST /api/sandboxes/{name}", "DELETE /api/sandboxes/{name}",
     ])
 
@@ -94,6 +96,7 @@ struct RouteRule: Sendable {
         "GET /api/consumers", "GET /api/topics/{name}/consumers",
         "GET /api/topics/{name}/consumers/{consumer}",
         "GET /api/topics/{name}/consumers/{consumer}/unacked",
+        "GET /api/topics/{name}/series", "GET /api/topics/{name}/consumers/{consumer}/series",
         "GET /api/account", "GET /api/buckets", "GET /api/objects/{name}", "GET /api/kv/{name}",
         "GET /api/kv/{name}/{key}", "GET /api/kv/{name}/{key}/history",
         "GET /api/mqtt/sessions",

@@ -10,6 +10,7 @@ import WiberCredentials
 import WiberJSON
 package import WiberNIO
 import WiberNode
+package import WiberSeries
 package import WiberShardContext
 
 /// Adds the web console to a node's routes.
@@ -32,6 +33,7 @@ package struct NodeRoutes: Sendable {
     let log: RecentLines
     let audit: @Sendable (AuditRecord) -> Void
     let requests: RequestCounts
+    let series: SeriesRecorder
     let extraMetrics: @Sendable () -> [Metric]
 
     package init(
@@ -42,6 +44,7 @@ package struct NodeRoutes: Sendable {
         log: RecentLines,
         audit: @escaping @Sendable (AuditRecord) -> Void,
         requests: RequestCounts,
+        series: SeriesRecorder,
         extraMetrics: @escaping @Sendable () -> [Metric]
     ) {
         self.host = host
@@ -51,6 +54,7 @@ package struct NodeRoutes: Sendable {
         self.log = log
         self.audit = audit
         self.requests = requests
+        self.series = series
         self.extraMetrics = extraMetrics
     }
 
@@ -95,6 +99,8 @@ package struct NodeRoutes: Sendable {
         DelayedRoutes(host: host).add(to: router)
         MQTTRoutes(host: host).add(to: router)
         DoctorRoutes(host: host, remote: remote).add(to: router)
+        SeriesRoutes(host: host, node: node.name, recorder: series, remote: remote, api: api)
+            .add(to: router)
         addStatus(to: router)
         remote.add(to: router)
         addIndex(to: router)

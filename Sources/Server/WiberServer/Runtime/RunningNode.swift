@@ -8,6 +8,7 @@ import WiberFrontend
 import WiberHTTP
 import WiberNIO
 import WiberRemote
+import WiberSeries
 import WiberShardContext
 
 /// How a node is asked to stop.
@@ -69,6 +70,7 @@ struct RunningNode: Sendable {
     let queries: AsyncStream<HostQuery>
     let http = HTTPServer()
     let requests = RequestCounts()
+    let series = SeriesRecorder()
 
     private var logger: Logger { surroundings.logger }
 
@@ -100,12 +102,19 @@ struct RunningNode: Sendable {
         defer { answering.cancel() }
         let watching = Task { await certificates.run() }
         defer { watching.cancel() }
+        let sampling = Task {
+            if case .off = listeners.http { return }
+            await series.run(on: host)
+        }
+        defer { sampling.cancel() }
         try await waitForEnd(stops)
         // Closing would wait for the hung thread.
         guard Health(of: host).storageProblem == nil else { throw StopError() }
-        // An answer needs the event loop, which closing stops.
+        // An answer and a sample need the event loop, which closing stops.
         answering.cancel()
+        sampling.cancel()
         await answering.value
+        await sampling.value
         await close()
         if let failure = host.failure { throw failure }
         logger.info("stopped")
@@ -212,6 +221,7 @@ struct RunningNode: Sendable {
             log: surroundings.recentLines,
             audit: surroundings.audit,
             requests: requests,
+            series: series,
             extraMetrics: { [certificates, surroundings] in
                 certificates.metrics + surroundings.metrics()
             }

@@ -72,6 +72,8 @@ package final class ConsumerRunner: Job {
     package var progress: ConsumerProgress { dispatcher.progress }
     /// The number of matching messages that have not been delivered yet.
     package var pendingCount: UInt64 { dispatcher.pendingCount(host) }
+    /// The number of messages that have become done under this leader.
+    package var doneCount: UInt64 { dispatcher.reading.done }
     var cursor: Sequence { dispatcher.progress.cursor }
     /// The progress of the search for matches, during which ``pendingCount`` is too low.
     package var scanPosition: Sequence? { dispatcher.scanPosition }

@@ -7,7 +7,7 @@ public struct ActivityMeter {
     /// The figures that the meter takes from a dispatcher after each run.
     public struct Reading {
         /// The number of messages that have become done under this leader.
-        var done: UInt64
+        public internal(set) var done: UInt64
         /// The open and the matching messages; `nil` without a filter, and during a scan.
         var filteredBacklog: UInt64?
         var isPaused: Bool

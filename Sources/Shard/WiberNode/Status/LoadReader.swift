@@ -1,0 +1,150 @@
+public import WiberBase
+import WiberConsumer
+import WiberDelivery
+import WiberFrontend
+import WiberRaft
+import WiberReplica
+import WiberShardContext
+import WiberStorage
+import WiberTopic
+import WiberTransport
+
+/// The counters of a node's own clients and latencies, since the node started.
+public struct NodeLoad: Sendable {
+    /// The inclusive upper bounds of the latency buckets, in microseconds.
+    ///
+    /// One more bucket counts all longer durations.
+    public static let latencyBounds = LatencyHistogram.bounds
+
+    /// The monotonic time of the reading.
+    public let now: Instant
+    /// Cluster time at ``now``.
+    public let time: Timestamp
+    /// The published and the delivered messages, and the received and the sent bytes.
+    public let traffic: [UInt64]
+    /// The buckets of the publish, the commit and the fsync latency.
+    public let latencies: [[UInt64]]
+}
+
+/// The load of one topic or consumer, as its leader sees it.
+public struct LeaderLoad: Sendable {
+    /// The topic's group, which a later topic of the same name does not share.
+    public let group: GroupID
+    /// The consumer, or `nil` for the topic itself.
+    public let consumer: (name: ByteString, created: Timestamp)?
+    /// Changes whenever ``count`` starts again from zero.
+    public let epoch: UInt64
+    /// The messages that the topic has stored, or that the consumer has finished.
+    public let count: UInt64
+    /// A topic's messages and bytes, or a consumer's pending and unacknowledged messages.
+    ///
+    /// It is `nil` while a consumer still searches for its pending messages.
+    public let levels: (UInt64, UInt64)?
+}
+
+/// Some of the topics and consumers that a node leads.
+public struct LoadSlice: Sendable {
+    /// A place in the node's topics and consumers.
+    public struct Position: Sendable {
+        /// The first place.
+        public static let start = Position(slot: 0, consumer: 0)
+
+        var slot: Int
+        var consumer: Int
+    }
+
+    /// The monotonic time of the readings.
+    public let now: Instant
+    /// The readings.
+    public internal(set) var loads: [LeaderLoad] = []
+    /// The start of the next slice, or `nil` after the last.
+    public internal(set) var next: Position?
+}
+
+/// Takes the readings for the charts, none of which starts a search or a disk read.
+public struct LoadReader {
+    /// The number of topics and consumers that one slice visits.
+    private static let sliceSteps = 512
+
+    private let core: ShardCore
+
+    /// Creates a reader, which must stay on the shard's event loop.
+    public init(_ core: ShardCore) { self.core = core }
+
+    /// Cluster time, as of the last turn.
+    public var clusterTime: Timestamp { core.shard.clock.estimate }
+
+    /// The group of a topic, or `nil` if there is no such topic.
+    public func groupID(ofTopic name: TopicName) -> GroupID? {
+        core.replicas.groups.slotOfName[name].map { core.replicas.groups[$0].id }
+    }
+
+    /// The names of the current nodes, and whether each has been silent for several seconds.
+    public func nodeStates() -> [(name: String, isDead: Bool)] {
+        core.transport.peers.present.map {
+            ($0.address.name, $0.id != core.shard.selfID && $0.health == .dead)
+        }
+    }
+
+    /// Reads the node's own counters.
+    public func nodeLoad() -> NodeLoad {
+        let traffic = core.frontend.monitor.ownTraffic
+        return NodeLoad(
+            now: core.shard.now,
+            time: clusterTime,
+            traffic: [traffic.published, traffic.delivered, traffic.received, traffic.sent],
+            latencies: [
+                core.transport.clients.publishLatency.counts,
+                core.replicas.consensus.commitLatency.histogram.counts,
+                core.storage.log.syncLatency.counts,
+            ]
+        )
+    }
+
+    /// Reads a bounded number of the topics and consumers that this node leads.
+    ///
+    /// If consumers are deleted between two slices, one of the others may be left out.
+    public func leaderLoads(from start: LoadSlice.Position) -> LoadSlice {
+        var slice = LoadSlice(now: core.shard.now)
+        var steps = 0
+        for slot in core.replicas.groups.indices.dropFirst(start.slot) {
+            let first = slot.offset == start.slot ? start.consumer : 0
+            slice.next = .init(slot: slot.offset, consumer: first)
+            guard steps < Self.sliceSteps else { return slice }
+            steps += 1
+            guard let topic = core.consumers[slot] else { continue }
+            let group = core.replicas.groups[slot]
+            let term = group.raft?.currentTerm.rawValue ?? 0
+            if first == 0 { slice.loads.append(LeaderLoad(group, topic, term: term)) }
+            // Counting a consumer's pending messages visits the topic's deleted ones.
+            let cost = 1 + core.replicas.groups.withTopic(slot) { $0.removalByteCount >> 14 }
+            for position in topic.positions.dropFirst(first) {
+                slice.next?.consumer = position
+                guard steps < Self.sliceSteps || position == first else { return slice }
+                steps += cost
+                guard let consumer = topic.consumer(at: position) else { continue }
+                slice.loads.append(LeaderLoad(group, consumer, term: term))
+            }
+        }
+        slice.next = nil
+        return slice
+    }
+}
+
+extension LeaderLoad {
+    fileprivate init(_ topic: Group, _ consumers: TopicConsumers, term: UInt64) {
+        (group, consumer, epoch, count) = (topic.id, nil, term, consumers.storedCount)
+        levels = (topic.topic.liveMessages, topic.topic.countedBytes)
+    }
+
+    fileprivate init(_ topic: Group, _ runner: ConsumerRunner, term: UInt64) {
+        let definition = runner.definition
+        group = topic.id
+        consumer = (definition.configuration.name, definition.created)
+        epoch = term << 32 &+ definition.id
+        count = runner.doneCount
+        levels =
+            runner.scanPosition == nil
+            ? (runner.pendingCount, UInt64(runner.progress.ackPendingCount)) : nil
+    }
+}

@@ -1,0 +1,83 @@
+"""Tests that the charts show what happened before the page opened."""
+
+import re
+import socket
+
+from harness import DEADLINE_SECONDS, PHONE, Browser, Cluster, assert_no_horizontal_overflow, until
+from playwright.sync_api import expect
+
+TOPIC = "/api/topics/orders"
+CONSUMER = TOPIC + "/consumers/billing"
+
+
+def values(cluster, path, name):
+    series = cluster.api("GET", path + "/series?range=1h")["series"][name]
+    return [value for value in series if value is not None]
+
+
+def acknowledge_one(cluster):
+    """Publishes a message, and acknowledges the consumer's next one."""
+    cluster.api("POST", TOPIC + "/messages", {"data": "x"})
+    with socket.create_connection(("127.0.0.1", cluster.ports["n1"]), DEADLINE_SECONDS) as client:
+        client.sendall(b'CONNECT {"verbose":false}\r\nSUB inbox 1\r\n')
+        client.sendall(b"PUB $JS.API.CONSUMER.MSG.NEXT.orders.billing inbox 1\r\n1\r\n")
+        with client.makefile("rb") as lines:
+            subject = next(line for line in lines if line.startswith(b"MSG")).split()[3]
+            client.sendall(b"PUB " + subject + b" inbox 0\r\n\r\n")
+            next(line for line in lines if line.startswith(b"MSG"))
+
+
+def record_activity(cluster):
+    """Leaves 7 pending messages, after some publishes and acknowledgements that are over."""
+    cluster.api("POST", TOPIC + "/consumers", {"name": "billing"})
+    for _ in range(7):
+        cluster.api("POST", TOPIC + "/messages", {"data": "x"})
+
+    def is_recorded():
+        acknowledge_one(cluster)
+        rates = [(CONSUMER, "ack_rate"), (TOPIC, "publish_rate"), ("/api", "publish_latency_p99_ms")]
+        return all(any(values(cluster, path, name)) for path, name in rates)
+
+    until(is_recorded, "the rates")
+
+
+def newest(page, chart, line):
+    legend = page.get_by_role("region", name=chart, exact=True).locator("dl > div")
+    return legend.filter(has_text=re.compile("^" + line)).locator("dd")
+
+
+def test_the_overview_has_earlier_publishes(page):
+    chart = page.get_by_role("region", name="Publish latency")
+    for label, step in [("5 min", "2 s"), ("24 h", "10 min"), ("1 h", "20 s")]:
+        page.get_by_role("group", name="Time range").get_by_role("button", name=label).click()
+        expect(page.get_by_text(f"Each point covers {step}.")).to_be_visible()
+        expect(chart).to_be_visible()
+        expect(chart.locator(".chart-empty")).to_have_count(0)
+
+
+def test_a_topic_and_a_consumer_have_charts(cluster, page):
+    page.goto(cluster.console + "/#/topics/orders")
+    page.get_by_role("link", name="History").click()
+    expect(page.get_by_role("button", name="1 h")).to_have_attribute("aria-pressed", "true")
+    page.get_by_role("button", name="5 min").click()
+    stored = cluster.api("GET", TOPIC)["messages"]
+    expect(newest(page, "Stored messages", "Count")).to_have_text(str(stored))
+
+    page.goto(cluster.console + "/#/consumers/orders/billing")
+    expect(newest(page, "Backlog", "Pending")).to_have_text("7")
+    expect(newest(page, "Ack rate", "Rate")).to_have_text(re.compile("/s$"))
+    page.set_viewport_size(PHONE)
+    until(lambda: page.locator(".chart canvas").first.bounding_box()["width"] < 375, "the layout")
+    assert_no_horizontal_overflow(page)
+
+
+def main():
+    with Cluster(nodes=1, config="topics:\n  - name: orders\n") as cluster, Browser() as browser:
+        record_activity(cluster)
+        page = browser.open(cluster.console)
+        test_the_overview_has_earlier_publishes(page)
+        test_a_topic_and_a_consumer_have_charts(cluster, page)
+
+
+if __name__ == "__main__":
+    main()

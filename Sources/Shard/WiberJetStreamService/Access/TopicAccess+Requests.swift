@@ -131,9 +131,17 @@ extension TopicAccess {
             Result { () throws(Forbidden) in
                 guard let parsed = JetStreamSubject(message.subject) else { return }
                 // The list of topics is monitoring, which the role alone grants.
-                if parsed.endpoint != .streamList {
-                    try checkPublish(to: ByteString(bytes: parsed.canonical))
+                var needsPermission = parsed.endpoint != .streamList
+                // The unacknowledged messages are part of a consumer's state.
+                if parsed.endpoint == .consumerUnacked,
+                    !permissions.deniesPublish(to: message.subject)
+                {
+                    let topic = ByteString(bytes: parsed.stream)
+                    let consumer = ByteString(bytes: parsed.consumer)
+                    let info: ByteString = "$JS.API.CONSUMER.INFO.\(topic).\(consumer)"
+                    needsPermission = !permissions.mayPublish(to: info)
                 }
+                if needsPermission { try checkPublish(to: ByteString(bytes: parsed.canonical)) }
                 try check(message, parsed)
             }
         }.get()

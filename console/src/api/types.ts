@@ -1,3 +1,5 @@
+import { Activity } from "./activity";
+
 // The documents of the HTTP API, as far as the console reads them. See docs/reference/http-api.md.
 
 export interface ConsoleInfo {
@@ -177,6 +179,7 @@ export interface Consumer {
   paused?: boolean;
   wiber_condition: string;
   wiber_explanation: string;
+  wiber_activity: Activity;
   wiber_dead_letters?: { waiting: number; copied: number; lost: number; problem?: string };
 }
 

@@ -7,8 +7,10 @@ import { Fact, Facts, PageHeader, Panel } from "../components/Layout";
 import { Badge, Empty, Loaded, Notice } from "../components/Status";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
+import { activityFacts, BacklogWarning } from "./Backlog";
 import { consumerCondition } from "./conditions";
 import { ConsumerActions } from "./ConsumerActions";
+import { UnackedMessages } from "./UnackedMessages";
 
 export function ConsumerPage({ topic, name }: { topic: string; name: string }) {
   const { canChange } = useSession();
@@ -44,7 +46,10 @@ function Details({ consumer }: { consumer: Consumer }) {
   const time = (value?: string) => (value ? formatTime(value) : missing);
   return (
     <div className="page">
-      <p className="card consumer-state"><Badge {...consumerCondition(consumer)} />{consumer.wiber_explanation}</p>
+      <p className="card consumer-state">
+        <BacklogWarning activity={consumer.wiber_activity} />
+        <Badge {...consumerCondition(consumer)} />{consumer.wiber_explanation}
+      </p>
       <Facts layout="figures" facts={[
         ["Pending", formatCount(consumer.num_pending)],
         ["Ack pending", formatCount(consumer.num_ack_pending)],
@@ -53,6 +58,7 @@ function Details({ consumer }: { consumer: Consumer }) {
         ["Delivered through", delivered.stream_seq ? formatCount(delivered.stream_seq) : missing],
         ["Acknowledged through", floor.stream_seq ? formatCount(floor.stream_seq) : missing],
       ]} />
+      <UnackedMessages consumer={consumer} />
       <ConsumerCharts consumer={consumer} />
       <DeadLetters consumer={consumer} />
       <Panel title="Details">
@@ -62,6 +68,7 @@ function Details({ consumer }: { consumer: Consumer }) {
             <h3>Acknowledgements</h3><Facts layout="rows" facts={ackFacts(config)} />
             <h3>Activity</h3>
             <Facts layout="rows" facts={[
+              ...activityFacts(consumer.wiber_activity, Boolean(config.deliver_subject)),
               ["Created", time(consumer.created)],
               ["Last delivery", time(delivered.last_active)],
               ["Last acknowledgement", time(floor.last_active)],

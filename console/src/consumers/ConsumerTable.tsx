@@ -8,6 +8,7 @@ import { TextInput, useDebounced } from "../components/Inputs";
 import { Panel } from "../components/Layout";
 import { Badge, Empty, Loaded, Notice } from "../components/Status";
 import { href } from "../shell/route";
+import { Backlog, backlogRank, BacklogWarning } from "./Backlog";
 import { consumerCondition } from "./conditions";
 
 const limit = 1000;
@@ -71,6 +72,7 @@ const columns: Column<Consumer>[] = [
         </a>
         <small className="clipped">{row.stream_name} · {row.config.deliver_subject ? "push" : "pull"}</small>
         <div className="phone-only"><Badge {...consumerCondition(row)} /></div>
+        <div className="phone-only"><BacklogWarning activity={row.wiber_activity} /></div>
       </>
     ),
   },
@@ -94,6 +96,12 @@ const columns: Column<Consumer>[] = [
     isNumeric: true,
     isSecondary: true,
     cell: (row) => row.config.deliver_subject ? missing : formatCount(row.num_waiting),
+  },
+  {
+    title: "Backlog",
+    sortKey: (row) => backlogRank(row.wiber_activity),
+    isSecondary: true,
+    cell: (row) => <Backlog activity={row.wiber_activity} />,
   },
   {
     title: "State",

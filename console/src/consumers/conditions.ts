@@ -4,6 +4,7 @@ import { Condition } from "../components/Status";
 /** A warning means that a client wants messages, and that the consumer cannot deliver them. */
 const conditions: Record<string, Condition | undefined> = {
   delivering: { tone: "ok", label: "Delivering" },
+  worker_busy: { tone: "accent", label: "Workers busy" },
   caught_up: { tone: "ok", label: "Caught up" },
   paused: { tone: "neutral", label: "Paused" },
   scanning: { tone: "accent", label: "Scanning" },

@@ -13,6 +13,7 @@ import { Toasts } from "../components/Toasts";
 import { ConnectionsPage } from "../connections/ConnectionsPage";
 import { ConsumerPage } from "../consumers/ConsumerPage";
 import { ConsumersPage } from "../consumers/ConsumersPage";
+import { UnackedMessagePage } from "../consumers/UnackedMessagePage";
 import { EdgePage } from "../edge/EdgePage";
 import { Guides } from "../guides";
 import { Attention } from "../overview/Attention";
@@ -121,6 +122,7 @@ function Page({ path: [section, ...rest] }: { path: string[] }) {
       return rest.length ? <TopicPage key={rest[0]} name={rest[0]} tab={rest[1]} /> : <TopicsPage />;
     case "consumers":
       if (rest.length < 2) return <ConsumersPage />;
+      if (rest.length > 2) return <UnackedMessagePage topic={rest[0]} name={rest[1]} sequence={Number(rest[2])} />;
       return <ConsumerPage key={rest.join("/")} topic={rest[0]} name={rest[1]} />;
     case "buckets":
       if (rest.length === 0) return <BucketsPage />;

@@ -1,0 +1,107 @@
+"""Tests that an operator finds the message that blocks a consumer, and removes the block."""
+
+import json
+import pathlib
+
+from harness import PHONE, Browser, Cluster, assert_no_horizontal_overflow, until, wiber
+from playwright.sync_api import expect
+
+CONFIG = """
+auth_timeout: 30s
+accounts: [{ name: shop }]
+authorization:
+  users:
+    - { user: sam, token: sam, role: operator, account: shop }
+    - { user: viewer, token: viewer, role: reader, account: shop }
+"""
+PATH = "/api/topics/orders/consumers/billing/unacked/1"
+
+
+def run(cluster, line):
+    return wiber(cluster, *line.split(), "--token", "sam").decode()
+
+
+def log_in(browser, url, token):
+    page = browser.open(url)
+    page.get_by_role("button", name="Token").click()
+    page.get_by_label("Token", exact=True).fill(token)
+    page.get_by_role("button", name="Log in").click()
+    return page
+
+
+def unacked(cluster):
+    return json.loads(run(cluster, "consumer unacked orders billing --json"))["messages"]
+
+
+def wait_for_audit(cluster, target):
+    def records():
+        for path in pathlib.Path(cluster._directory.name).glob("data/**/audit.log"):
+            yield from map(json.loads, path.read_text().split("\n")[:-1])
+
+    wanted = {"user": "sam", "target": target, "outcome": "ok"}.items()
+    until(lambda: any(wanted <= record.items() for record in records()), f"the record of {target}")
+
+
+def prepare(cluster):
+    """Makes the first of three messages fail once, and leaves it with a worker that hangs."""
+    for line in [
+        "topic add orders",
+        "topic add failed",
+        "consumer add orders billing --max-ack-pending 1 --ack-wait 1h --dead-letters failed",
+        "pub orders.eu poison",
+        "pub orders.us good --count 2",
+        "consumer next orders billing --nak --timeout 45s",
+        "consumer next orders billing --no-ack --timeout 45s",
+    ]:
+        run(cluster, line)
+
+
+def test_a_reader_sees_the_message_without_buttons(cluster, browser):
+    page = log_in(browser, cluster.console + "/#/consumers/orders/billing", "viewer")
+    panel = page.get_by_role("region", name="Unacknowledged messages")
+    expect(panel.get_by_role("row").last).to_contain_text("orders.eu")
+    expect(panel.get_by_role("button", name="Terminate")).to_have_count(0)
+    page.close()
+
+
+def test_an_operator_retries_and_terminates_the_message(cluster, browser):
+    page = log_in(browser, cluster.console + "/#/consumers", "sam")
+    expect(page.get_by_role("cell", name="Stuck", exact=True)).to_be_visible()
+    page.get_by_role("link", name="billing").click()
+    panel = page.get_by_role("region", name="Unacknowledged messages")
+    expect(panel).to_contain_text("Message 1 blocks the messages behind it.")
+    panel.get_by_role("link", name="Message 1").click()
+    expect(page.get_by_text("poison", exact=True)).to_be_visible()
+    page.go_back()
+
+    row = panel.get_by_role("row").last
+    row.get_by_role("button", name="Retry now").click()
+    expect(row).to_contain_text("Waiting for a worker")
+    wait_for_audit(cluster, PATH + "/retry")
+
+    page.set_viewport_size(PHONE)
+    row.get_by_role("button", name="Terminate").click()
+    assert_no_horizontal_overflow(page)
+    page.get_by_label("Reason").fill("invalid order")
+    page.get_by_role("dialog").get_by_role("button", name="Terminate").click()
+    expect(panel).to_contain_text("No message waits for an acknowledgement.")
+    wait_for_audit(cluster, PATH + "/terminate")
+    until(lambda: "invalid order" in run(cluster, "history failed --json"), "the dead letter")
+
+
+def test_the_command_line_does_the_same(cluster):
+    run(cluster, "consumer next orders billing --no-ack --timeout 45s")
+    assert "in flight, blocking" in run(cluster, "consumer unacked orders billing")
+    assert "Oldest unacknowledged" in run(cluster, "consumer info orders billing")
+    run(cluster, "consumer retry orders billing 2")
+    assert [message["state"] for message in unacked(cluster)] == ["due"]
+    run(cluster, "consumer terminate orders billing 2 --yes")
+    until(lambda: not unacked(cluster), "the end of message 2")
+
+
+if __name__ == "__main__":
+    with Cluster(1, CONFIG) as shared, Browser() as chromium:
+        prepare(shared)
+        test_a_reader_sees_the_message_without_buttons(shared, chromium)
+        test_an_operator_retries_and_terminates_the_message(shared, chromium)
+        test_the_command_line_does_the_same(shared)

@@ -5,6 +5,7 @@ import { Consumer, History } from "../api/types";
 import { plural } from "../components/format";
 import { PageHeader, Panel } from "../components/Layout";
 import { Empty, Loaded } from "../components/Status";
+import { StoringTopic } from "../messages/DeleteMessage";
 import { MessageDetail } from "../messages/MessageList";
 import { prepare } from "../messages/payload";
 import { href } from "../shell/route";
@@ -45,7 +46,7 @@ export function UnackedMessagePage({ topic, name, sequence }: { topic: string; n
       <Panel>
         <Loaded polled={stored} noun="the message">
           {([message]) => message
-            ? <MessageDetail message={message} />
+            ? <StoringTopic.Provider value={topic}><MessageDetail message={message} /></StoringTopic.Provider>
             : <Empty title={`The topic ${topic} has no message ${sequence}`}>It may have been deleted.</Empty>}
         </Loaded>
       </Panel>

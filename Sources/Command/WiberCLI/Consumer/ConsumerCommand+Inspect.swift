@@ -12,7 +12,7 @@ extension ConsumerCommand {
             discussion: """
                 PENDING counts the messages that have not been delivered yet. ACK PENDING counts \
                 those that were delivered and are not acknowledged. PULLS counts the pull requests \
-                that wait for messages. STATUS adds whether the backlog grows, drains or is stuck. 
+                that wait for messages. STATUS adds whether the backlog grows, drains or is stuck.
 
                 Examples:
                   wiber consumer ls

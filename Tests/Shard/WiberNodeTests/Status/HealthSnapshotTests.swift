@@ -1,5 +1,6 @@
 import Testing
 import WiberBase
+import WiberShardContext
 import WiberSim
 
 @testable import WiberNode

@@ -1,5 +1,6 @@
 import Foundation
 import Hummingbird
+import WiberAdminClient
 import WiberBase
 import WiberNIO
 import WiberNode

@@ -17,7 +17,7 @@ export interface UnackedPage {
   next?: number;
 }
 
-/** What a consumer's leader has recently seen. Rates are in messages per second. */
+/** The recent activity of a consumer. Rates are in messages per second. */
 export interface Activity {
   last_pull_ms: number | null;
   last_delivery_ms: number | null;

@@ -1,4 +1,4 @@
-/// What a consumer's leader has recently seen of its workers and its backlog.
+/// The recent activity of a consumer's workers and backlog, as its leader has seen it.
 ///
 /// The backlog consists of the pending and the unacknowledged messages.
 public struct ActivityReport: Equatable, Sendable {

@@ -1,6 +1,6 @@
 /// A message that a consumer has delivered, and that is not acknowledged.
 public struct UnackedMessage: Equatable, Sendable {
-    /// What the message waits for.
+    /// The reason why the message is not done.
     public enum State: Sendable {
         /// A worker has the message until its ack wait or backoff ends.
         case inFlight
@@ -18,7 +18,7 @@ public struct UnackedMessage: Equatable, Sendable {
     public var sequence: UInt64 = 0
     /// The message's subject; empty if it was not looked up.
     public var subject = ""
-    /// What the message waits for.
+    /// The reason why the message is not done.
     public var state = State.inFlight
     /// The number of deliveries.
     public var deliveries: UInt64 = 0

@@ -28,6 +28,7 @@ public enum ConsumerRequests {
         [Field("pause_until", \.self, .time)]
     )
     private static let reset = FieldTable(UInt64(0), [Field("seq", \.self, .unsigned)])
+    private static let anyPolicy = FieldTable(false, [Field("wiber_any_policy", \.self, .flag)])
     private static let unpin = FieldTable<ByteString>("", [Field("group", \.self, .text)])
 
     /// Checks that `CONSUMER.UNPIN` names one of a consumer's priority groups.
@@ -53,6 +54,11 @@ public enum ConsumerRequests {
             throw .invalidReset("sequence is above \(ConsumerRules.sequenceMax)")
         }
         return sequence
+    }
+
+    /// Whether `CONSUMER.RESET` also applies to the deliver policies for which nats-server refuses it.
+    public static func resetsAnyPolicy(_ payload: [UInt8]) throws(APIError) -> Bool {
+        try anyPolicy.decodeOptional(bounded(payload))
     }
 
     /// Refuses a payload that is too long to be parsed on the leader's thread.

@@ -65,6 +65,9 @@ extension StreamConfiguration {
         metadata = ServerMetadata.removed(from: metadata)
     }
 
+    /// Whether a new stream asks for as many replicas as a topic gets by default.
+    public var wantsTopicReplicas: Bool { replicas == 0 && metadata["wiber.replicas"] != nil }
+
     /// Returns the topic that a request to create this stream asks for.
     public func newTopic(defaultReplicas: Int) throws(APIError) -> TopicConfiguration {
         let stream = try withDefaults(replicas: defaultReplicas)

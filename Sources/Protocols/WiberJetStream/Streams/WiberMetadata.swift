@@ -49,6 +49,12 @@ enum WiberMetadata {
             topic.placement.spread = text == "none" ? nil : text
             return topic.placement.isValid
         },
+        // This key only affects the creation of a stream, so it is never echoed.
+        Key(name: "wiber.replicas", expected: "default") { _ in
+            nil
+        } write: { text, _ in
+            text == "default"
+        },
     ]
 
     private static let dedupKeys: [(text: String, key: TopicConfiguration.DedupKey)] = [

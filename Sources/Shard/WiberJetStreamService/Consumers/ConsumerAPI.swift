@@ -301,7 +301,13 @@ final class ConsumerAPI {
                 guard requested >= old.definition.firstStart.rawValue else {
                     throw .invalidReset("below start time")
                 }
-            case .last, .new, .lastPerSubject: throw .invalidReset("not allowed")
+            case .last, .new, .lastPerSubject:
+                guard try ConsumerRequests.resetsAnyPolicy(request.payload) else {
+                    throw .invalidReset("not allowed")
+                }
+                guard requested >= old.definition.firstStart.rawValue else {
+                    throw .invalidReset("below start seq")
+                }
             }
         }
         let start = requested > 0 ? Sequence(requested) : old.progress.ackFloor.stream.next

@@ -30,6 +30,7 @@ final class StreamEditor {
 
     private let shard: ShardContext
     private let groups: GroupTable
+    private let meta: MetaStore
     private let lookups: TopicLookups
     private let commands: CommandRouter
     private let responder: Responder
@@ -48,6 +49,7 @@ final class StreamEditor {
     ) {
         shard = lower.shard
         groups = lower.replicas.groups
+        meta = lower.cluster.meta
         lookups = lower.cluster.lookups
         commands = lower.cluster.commands
         self.responder = responder
@@ -84,6 +86,10 @@ final class StreamEditor {
             let settings = try StreamConfiguration(payload, for: request.stream)
             let defaults = shard.configuration.jetStream
             var topic = try settings.newTopic(defaultReplicas: defaults.defaultReplicas)
+            if settings.wantsTopicReplicas {
+                topic.replicas = max(topic.replicas, meta.defaultReplicas)
+                topic.replicaGoal = .clusterDefault
+            }
             topic.account = request.account
             topic.placement.spread = topic.placement.spread ?? defaults.defaultSpread
             return .create(topic)

@@ -388,7 +388,8 @@ targets += folder(
                 "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
                 "WiberClient", "WiberConfig", "WiberConsumer", "WiberCredentials", "WiberFrontend",
                 "WiberJSON", "WiberJetStream", "WiberNIO", "WiberNode", "WiberShardContext",
-                "WiberClientProtocols", "WiberLog", "WiberPeerProtocol", "WiberSeries", "WiberTime",
+                "WiberClientProtocols", "WiberLog", "WiberPeerProtocol", "WiberRemote", "WiberSeries",
+                "WiberTime",
                 "WiberSubject", "Crypto", "HTTPTypes", "Hummingbird", "HummingbirdCore", "Logging",
                 "NIOCore", "NIOPosix", "NIOSSL", "NIOTLS",
             ]

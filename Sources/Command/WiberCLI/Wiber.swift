@@ -31,7 +31,10 @@ struct Wiber: AsyncParsableCommand {
             ),
             CommandGroup(
                 name: "Topic",
-                subcommands: [TopicCommand.self, ConsumerCommand.self, Topics.self, Stats.self]
+                subcommands: [
+                    TopicCommand.self, ConsumerCommand.self, RemoteCommand.self, Topics.self,
+                    Stats.self,
+                ]
             ),
             CommandGroup(name: "Bucket", subcommands: [KeyValueCommand.self, ObjectCommand.self]),
             CommandGroup(
@@ -85,9 +88,22 @@ package func runCommandLine() async {
     }
     if isDropIn { exit(await DropInServer.main(typed)) }
     do {
-        await Wiber.main(try Invocation.arguments(from: typed, root: Wiber.self))
-    } catch {
+        try await run(try Invocation.arguments(from: typed, root: Wiber.self))
+    } catch let error where error is UnknownCommand || error is UnknownOption {
         Terminal.printError("wiber: \(error)")
         Wiber.exit(withError: ExitCode.validationFailure)
+    } catch {
+        Wiber.exit(withError: error)
     }
+}
+
+private func run(_ arguments: [String]) async throws {
+    var command: any ParsableCommand
+    do {
+        command = try await Wiber.asyncParseAsRoot(arguments)
+    } catch let error where Wiber.exitCode(for: error) != .success {
+        throw UnknownOption(in: arguments, root: Wiber.self) ?? error
+    }
+    guard var asynchronous = command as? any AsyncParsableCommand else { return try command.run() }
+    try await asynchronous.run()
 }

@@ -81,6 +81,9 @@ extension EndToEnd {
             try onEast("for n in 1 2 3; do wiber pub orders.new $n -H Nats-Msg-Id:$n; done")
             try west.succeed("wiber topic add orders --mirror orders --remote east --max-age 7d")
             try shows("Read up to +3$")
+            try eventually("the remote's state") {
+                try west.shell("wiber remote ls | grep ' reachable'").isSuccess
+            }
             try east.node.kill()
             try west.nodes[0].kill()
             try west.startAll()

@@ -171,6 +171,10 @@ extension EndToEnd {
                 ("GET /api/kv/vault/pin", "", 403), ("GET /api/kv/vault/pin/history", "", 403),
                 ("GET /api/topics/orders/history", "", 403),
                 ("GET /api/topics/orders/search?text=private", "", 403),
+                ("PATCH /api/topics/orders/consumers/billing", #"{"max_deliver":1}"#, 403),
+                ("POST /api/topics/orders/consumers/billing/reset", #"{"sequence":1}"#, 403),
+                ("POST /api/topics/orders/sources", #"{"name":"other"}"#, 403),
+                ("POST /api/kv", #"{"name":"new"}"#, 403), ("DELETE /api/kv/vault", "", 403),
                 ("GET /api/topics/orders/messages/1", "", 403),
                 ("GET /api/topics/orders/backup", "", 403), ("DELETE /api/topics/orders", "", 403),
             ] {

@@ -33,7 +33,7 @@ struct HTTPRouteCase {
         return switch parts[1] {
         case "routes", "console": "shared"
         case "topics", "consumers", "buckets", "kv", "objects", "mqtt": "account"
-        case "subscribe", "publish", "request", "users", "account", "doctor": "account"
+        case "subscribe", "publish", "request", "users", "account", "doctor", "remotes": "account"
         case "series", "usage": "cluster"
         case "cluster": parts.count == 2 ? "account" : "cluster"
         case "accounts", "connected", "nodes", "stats", "logs", "guides", "sandboxes": "cluster"
@@ -42,11 +42,11 @@ struct HTTPRouteCase {
     }
 
     var request: String {
-        ["name": name, "sequence": "1", "consumer": "billing", "key": "pin", "id": "none"]
-            .reduce(route) { $0.replacing("{\($1.key)}", with: $1.value) }.replacing(
-                "{object}",
-                with: "copy"
-            ) + query
+        [
+            "name": name, "source": "spare", "sequence": "1", "consumer": "billing", "key": "pin",
+            "id": "none", "object": "copy",
+        ]
+        .reduce(route) { $0.replacing("{\($1.key)}", with: $1.value) } + query
     }
 
     /// Every route, in an order in which each request finds what it needs.
@@ -99,7 +99,8 @@ struct HTTPRouteCase {
         Self("GET /api/series"), Self("GET /api/series/part", query: "?key=0.0.0&end=1"),
         Self("GET /api/topics/{name}/series"),
         Self("GET /api/topics/{name}/consumers/{consumer}/series"),
-        Self("GET /api/buckets"),
+        Self("GET /api/topics/{name}/consumers/{consumer}/reset", query: "?position=end"),
+        Self("GET /api/remotes"), Self("GET /api/buckets"),
         Self("GET /api/objects/{name}", name: "files", isDenied: true),
         Self("GET /api/kv/{name}", name: "vault", isDenied: true),
         Self("GET /api/kv/{name}/{key}", name: "vault", isDenied: true),
@@ -129,6 +130,12 @@ struct HTTPRouteCase {
         Self("GET /api/users"), Self("GET /api/connected"),
         Self("GET /api/nodes/{name}/connected", name: "n1"),
         Self("POST /api/topics/{name}/consumers", body: #"{"name":"all"}"#, isDenied: true),
+        Self(
+            "PATCH /api/topics/{name}/consumers/{consumer}",
+            body: #"{"filter_subject":">"}"#,
+            isDenied: true
+        ),
+        Self("POST /api/topics/{name}/consumers/{consumer}/reset", body: #"{"sequence":1}"#),
         Self("POST /api/topics/{name}/consumers/{consumer}/pause"),
         Self("POST /api/topics/{name}/consumers/{consumer}/resume"),
         Self("POST /api/topics/{name}/consumers/{consumer}/redrive", status: 400),
@@ -148,7 +155,27 @@ struct HTTPRouteCase {
         Self("POST /api/topics/{name}/purge"),
         Self("POST /api/topics", body: #"{"name":"extra"}"#),
         Self("PATCH /api/topics/{name}", name: "extra", body: #"{"description":"x"}"#),
+        Self(
+            "POST /api/topics/{name}/sources",
+            name: "extra",
+            body: #"{"name":"spare"}"#,
+            isDenied: true
+        ),
+        Self(
+            "PATCH /api/topics/{name}/sources/{source}",
+            name: "extra",
+            body: #"{"start_sequence":2}"#,
+            isDenied: true
+        ),
+        Self("DELETE /api/topics/{name}/sources/{source}", name: "extra"),
+        Self("POST /api/topics/{name}/promote", name: "extra", status: 400),
         Self("DELETE /api/topics/{name}", name: "extra"),
+        Self("POST /api/kv", body: #"{"name":"extra"}"#),
+        Self("PATCH /api/kv/{name}", name: "extra", body: #"{"history":2}"#),
+        Self("DELETE /api/kv/{name}", name: "extra"),
+        Self("POST /api/objects", body: #"{"name":"extra"}"#),
+        Self("PATCH /api/objects/{name}", name: "extra", body: #"{"ttl":"1h"}"#),
+        Self("DELETE /api/objects/{name}", name: "extra"),
     ]
 
     private static let admin: [Self] = [

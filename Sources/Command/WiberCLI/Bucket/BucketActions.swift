@@ -9,9 +9,7 @@ struct BucketActions {
 
     func add(_ name: String, _ settings: BucketSettings) async throws {
         try await with(name) { bucket in
-            var configuration = Bucket.Configuration(name: name)
-            settings.apply(to: &configuration)
-            try await bucket.create(configuration)
+            try await bucket.create(with: settings)
             let status = try await bucket.status()
             let replicas = Units.count(status.configuration.replicas ?? 1, "replica")
             client.report("Created \(bucket) with \(replicas).", status.fields)
@@ -47,7 +45,7 @@ struct BucketActions {
             let status = try await bucket.status()
             switch client.output {
             case .json: Terminal.printJSON(status.fields)
-            case .text: DetailSection.print(Self.sections(status))
+            case .text: DetailSection.print(Self.sections(status, in: bucket.topic.jetStream))
             }
         }
     }
@@ -60,7 +58,9 @@ struct BucketActions {
                 [
                     bucket.name, Units.count(bucket.messages), Units.bytes(bucket.bytes),
                     Self.duration(bucket.configuration.maxAge) ?? "-",
-                    "\(bucket.configuration.replicas ?? 1)", bucket.configuration.description ?? "",
+                    Self.isSingle(bucket, in: jetStream)
+                        ? "1 only" : "\(bucket.configuration.replicas ?? 1)",
+                    bucket.configuration.description ?? "",
                 ]
             }
             Listing(
@@ -69,6 +69,13 @@ struct BucketActions {
                 whenEmpty: "There are no \(kind)s. Create one with"
                     + " `wiber \(kind.rawValue) add NAME`."
             ).print(rows, json: buckets.map(\.fields), namesOnly: namesOnly, as: client.output)
+            let single = buckets.count { Self.isSingle($0, in: jetStream) }
+            guard client.output == .text, !namesOnly else { return }
+            SingleReplica.printNote(
+                single,
+                "bucket",
+                remedy: "\(kind.rawValue) edit NAME --replicas 3"
+            )
         }
     }
 
@@ -80,7 +87,11 @@ struct BucketActions {
         }
     }
 
-    private static func sections(_ bucket: Bucket.Status) -> [[String]] {
+    private static func isSingle(_ bucket: Bucket.Status, in jetStream: JetStream) -> Bool {
+        bucket.configuration.replicas ?? 1 == 1 && jetStream.client.server.cluster.count > 1
+    }
+
+    private static func sections(_ bucket: Bucket.Status, in jetStream: JetStream) -> [[String]] {
         let (hasKeys, settings) = (bucket.kind == .keyValue, bucket.configuration)
         let history = bucket.topic.configuration.maxMessagesPerSubject
         let configuration: [DetailSection.Row] = [
@@ -91,7 +102,11 @@ struct BucketActions {
             ("Marker TTL", duration(settings.markerTimeToLive)),
             ("Maximum size", settings.maxBytes.map(Units.bytes) ?? "none"),
             ("Maximum value size", settings.maxValueSize.map(Units.bytes)),
-            ("Replicas", "\(settings.replicas ?? 1)"),
+            (
+                "Replicas",
+                isSingle(bucket, in: jetStream)
+                    ? "1 only. \(SingleReplica.risk)" : "\(settings.replicas ?? 1)"
+            ),
             ("Compressed", settings.isCompressed ? "yes" : "no"),
             ("Sealed", bucket.isSealed ? "yes" : nil),
         ]

@@ -1,4 +1,5 @@
 import ArgumentParser
+import WiberAdminClient
 import WiberClient
 import WiberConfig
 
@@ -17,7 +18,7 @@ struct BucketOptions: ParsableArguments {
     var maxBucketSize: UInt64?
     @Option(
         help: ArgumentHelp(
-            "The number of nodes that store the bucket. (default: jetstream.default_replicas)",
+            "The number of nodes that store the bucket. (default: 3, or 1 with fewer nodes)",
             valueName: "n"
         ),
         transform: Self.positive

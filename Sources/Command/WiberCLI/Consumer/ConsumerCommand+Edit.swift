@@ -2,77 +2,145 @@ import ArgumentParser
 import WiberAdminClient
 import WiberBase
 import WiberConsumer
-import WiberJetStream
 
 extension ConsumerCommand {
     struct Edit: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Change a consumer's settings.",
             discussion: """
-                Settings that you omit stay as they are, and so does the consumer's position.
+                Settings that you omit stay as they are, and so does the consumer's position. The \
+                value `none` removes a limit, a backoff, a queue group or a dead-letter topic. \
+                --filter replaces all filters, and --filter '>' selects all messages. The start, \
+                the ack policy, the order and the choice of push or pull cannot be changed.
 
                 Examples:
                   wiber consumer edit orders billing --max-deliver 5 --dead-letters failed
+                  wiber consumer edit orders billing --ack-wait 2m --filter 'orders.eu.>'
                   wiber consumer edit orders billing --dead-letters none
                 """,
             aliases: ["update"]
         )
+
         @OptionGroup var names: ConsumerNames
-        @Option(help: "A description of the consumer.") var description: String?
-        @Option(
-            help: ArgumentHelp("Deliver a message at most n times.", valueName: "n"),
-            transform: ConsumerOptions.limit
-        )
-        var maxDeliver: UInt64?
-        @Option(
-            name: [.long, .customLong("max-pending")],
-            help: ArgumentHelp(
-                "Stop delivering while n messages are unacknowledged.",
-                valueName: "n"
-            ),
-            transform: ConsumerOptions.limit
-        )
-        var maxAckPending: UInt64?
-        @Option(
-            help: ArgumentHelp(
-                "Copy terminated and exhausted messages to this topic, or to `none`.",
-                valueName: "topic"
-            ),
-            transform: ConsumerNames.name
-        )
-        var deadLetters: String?
+        @OptionGroup var changes: ConsumerChanges
+        @OptionGroup(visibility: .hidden) private var fixed: FixedOptions
         @OptionGroup var client: ClientOptions
 
         func validate() throws {
-            guard description == nil, maxDeliver == nil, maxAckPending == nil, deadLetters == nil
-            else { return }
+            guard changes.fields.names.isEmpty else { return }
             throw ValidationError("Pass at least one setting to change, such as --max-deliver 5.")
         }
 
         func run() async throws {
             try await client.withConsumers { server in
-                var settings = try await server.info(topic: names.topic, consumer: names.consumer)
-                    .info.configuration
-                if let description { settings.description = ByteString(description) }
-                if let maxDeliver { settings.deliveriesMax = maxDeliver }
-                if let maxAckPending { settings.ackPendingMax = maxAckPending }
-                if let deadLetters {
-                    settings.deadLetterTopic = deadLetters == "none" ? nil : ByteString(deadLetters)
-                }
-                try await server.send(
-                    ConsumerRequest(
-                        .consumerCreate,
-                        topic: names.topic,
-                        consumer: names.consumer,
-                        payload: settings.json(stream: names.topic, action: .update)
-                    )
+                try await server.edit(
+                    topic: names.topic,
+                    consumer: names.consumer,
+                    ConsumerEdit(changes.fields)
                 )
-                switch client.output {
-                case .text: Terminal.say("Changed \(names).")
-                case .json: Terminal.printJSON(["status": "done"])
-                }
+                client.report("Changed \(names).")
             }
-            if deadLetters != nil { await client.warnOfDeadLetterProblem(of: names) }
+            if changes.deadLetters != nil { await client.warnOfDeadLetterProblem(of: names) }
+        }
+    }
+
+    struct Reset: AsyncParsableCommand {
+        enum Start: String, ExpressibleByArgument, CaseIterable { case all, new }
+
+        static let configuration = CommandConfiguration(
+            abstract: "Move a consumer forward or back.",
+            discussion: """
+                The consumer forgets its deliveries, and continues at the new position. The command \
+                first says which messages are skipped or delivered again. A consumer cannot go \
+                back before the start with which it was created.
+
+                Examples:
+                  wiber consumer reset orders billing --from 1500
+                  wiber consumer reset orders billing --since 1h --dry-run
+                  wiber consumer reset orders billing --deliver new --yes
+                """
+        )
+
+        @OptionGroup var names: ConsumerNames
+        @Option(help: ArgumentHelp("Continue at this sequence.", valueName: "sequence"))
+        var from: UInt64?
+        @Option(
+            help: ArgumentHelp(
+                "Continue at this age (30s, 1h, 7d) or time (2026-11-23T08:00:00Z).",
+                valueName: "age-or-time"
+            ),
+            transform: ReadOptions.time
+        )
+        var since: Timestamp?
+        @Option(help: ArgumentHelp("Deliver all messages, or only new ones.", valueName: "start"))
+        var deliver: Start?
+        @Flag(help: "Only say what would happen.") var dryRun = false
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var client: ClientOptions
+
+        private var targets: [ConsumerReset.Target] {
+            let given: [ConsumerReset.Target?] = [
+                from.map { .sequence($0) }, since.map { .time($0) },
+                deliver.map { $0 == .all ? .first : .end },
+            ]
+            return given.compactMap { $0 }
+        }
+
+        func validate() throws {
+            guard targets.count == 1 else {
+                throw ValidationError("Pass one of --from, --since and --deliver.")
+            }
+        }
+
+        func run() async throws {
+            try await client.withConsumers { server in
+                let (topic, consumer) = (names.topic, names.consumer)
+                let plan = try await server.planReset(
+                    topic: topic,
+                    consumer: consumer,
+                    to: targets[0]
+                )
+                if dryRun { return client.report(plan.summary, plan.fields) }
+                if client.output == .text { Terminal.say(plan.summary) }
+                try confirmation.require(to: "reset \(names)", output: client.output)
+                try await server.reset(topic: topic, consumer: consumer, plan)
+                client.report("Reset \(names).", plan.fields)
+            }
+        }
+    }
+}
+
+/// The options of `consumer add` that `consumer edit` knows only to refuse them with a remedy.
+private struct FixedOptions: ParsableArguments {
+    @Option var deliver: String?
+    @Option var from: String?
+    @Option var since: String?
+    @Option var ack: String?
+    @Option var order: String?
+    @Option var window: String?
+    @Option var key: String?
+    @Option var replay: String?
+    @Option var maxWaiting: String?
+    @Option var heartbeat: String?
+    @Flag var flowControl = false
+
+    func validate() throws {
+        let starts = [("deliver", deliver), ("from", from), ("since", since)]
+        let others = [
+            ("ack", ack), ("order", order), ("window", window), ("key", key), ("replay", replay),
+            ("max-waiting", maxWaiting), ("heartbeat", heartbeat),
+            ("flow-control", flowControl ? "" : nil),
+        ]
+        for (name, value) in starts where value != nil {
+            throw ValidationError(
+                "--\(name) cannot be changed. Move the consumer with `wiber consumer reset`."
+            )
+        }
+        for (name, value) in others where value != nil {
+            throw ValidationError(
+                "--\(name) cannot be changed. Create another consumer with `wiber consumer add`,"
+                    + " and use --from to continue where this one is."
+            )
         }
     }
 }

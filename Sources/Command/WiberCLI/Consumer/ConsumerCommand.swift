@@ -8,7 +8,7 @@ import WiberJetStream
 struct ConsumerCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "consumer",
-        abstract: "List, create, read from, pause and delete consumers.",
+        abstract: "List, create, change, read from, reset and delete consumers.",
         discussion: """
             A consumer delivers a topic's messages to workers, and remembers which ones they have \
             acknowledged. It delivers an unacknowledged message again. These are JetStream \
@@ -22,7 +22,7 @@ struct ConsumerCommand: ParsableCommand {
             """,
         subcommands: [
             List.self, Info.self, Explain.self, Create.self, Edit.self, Next.self, Pause.self,
-            Resume.self,
+            Resume.self, Reset.self,
             Unacked.self, Retry.self, Terminate.self,
             Unpin.self, SendBack.self, Delete.self,
         ]
@@ -34,8 +34,9 @@ struct ConsumerCommand: ParsableCommand {
             abstract: "Create a consumer.",
             discussion: """
                 By default, the consumer is durable, starts at the oldest message, delivers when a \
-                worker pulls, and needs an acknowledgement for each message. Repeating the command \
-                with the same settings changes nothing.
+                worker pulls, and needs an acknowledgement for each message. It delivers a message \
+                again after 30s, without a limit, and stops while 1,000 are unacknowledged. \
+                Repeating the command with the same settings changes nothing.
 
                 Examples:
                   wiber consumer add orders billing
@@ -53,19 +54,14 @@ struct ConsumerCommand: ParsableCommand {
         @OptionGroup var client: ClientOptions
 
         func run() async throws {
-            let settings = options.settings(named: names.consumer)
-            let payload = settings.json(stream: names.topic, action: .create)
-            let request = ConsumerRequest(
-                .consumerCreate,
-                topic: names.topic,
-                consumer: names.consumer,
-                payload: payload
-            )
+            let request = try options.request(for: names)
             try await client.send(request) { reply in
                 let pending = Units.count(reply.number("num_pending") ?? 0, "pending message")
                 return "Created \(names). It has \(pending)."
             }
-            if options.deadLetters != nil { await client.warnOfDeadLetterProblem(of: names) }
+            if options.changeable.deadLetters != nil {
+                await client.warnOfDeadLetterProblem(of: names)
+            }
         }
     }
 

@@ -389,13 +389,12 @@ final class ClusterLauncher: Sendable {
             say("Console: \(scheme)://\(ServerAddress(host: first.host, port: first.httpPort))")
         }
         let topic = ConnectionHint(cluster: configuration).topic ?? "notifications"
-        let replicas = configuration.nodes.count >= 3 ? " --replicas 3" : ""
         var examples: [(command: String, purpose: String)] = [
             ("\(program) pub \(topic) \"hello\"", "store a message"),
             ("\(program) history \(topic)", "read it back"),
             ("\(program) consumer add \(topic) worker", "create a consumer"),
             ("\(program) consumer next \(topic) worker", "fetch and acknowledge a message"),
-            ("\(program) kv add config\(replicas)", "create a key-value bucket"),
+            ("\(program) kv add config", "create a key-value bucket"),
             ("\(program) kv put config theme dark", "store a key"),
             ("\(program) cluster status", "show nodes and topics"),
         ]

@@ -66,9 +66,11 @@ struct TopicDetails {
 
     private let topic: TopicReport
     private let fields: Fields
+    private let isClustered: Bool
 
     /// Reads the object of `/api/topics/<name>`.
-    init(json: String) throws {
+    init(json: String, isClustered: Bool = false) throws {
+        self.isClustered = isClustered
         (topic, fields) = try (TopicReport(json: json), Fields(json: json))
     }
 
@@ -77,8 +79,16 @@ struct TopicDetails {
         [
             DetailSection.lines("Configuration", configuration),
             DetailSection.lines("Limits", limits), DetailSection.lines("State", state),
-            ["Replicas"] + replicas.lines,
+            ["Replicas"] + replicas.lines + singleReplicaNote,
         ] + tiering + (fields.origins ?? []).map(\.section)
+    }
+
+    private var singleReplicaNote: [String] {
+        guard isClustered, topic.replicas.count == 1 else { return [] }
+        return [
+            "  Only one replica. \(SingleReplica.risk)",
+            "  To add more, use `wiber topic replicas`.",
+        ]
     }
 
     /// The section on the archive, if the topic uses it.

@@ -4,7 +4,11 @@ import WiberBase
 /// The list of topics that `topic ls`, `stats` and `cluster status` print.
 enum TopicTable {
     /// With `namesAccounts`, a topic outside the global account appears as `account/name`.
-    static func print(_ topics: [TopicReport], namesAccounts: Bool = false) {
+    static func print(
+        _ topics: [TopicReport],
+        namesAccounts: Bool = false,
+        isClustered: Bool = false
+    ) {
         guard !topics.isEmpty else {
             return Terminal.say("There are no topics. Create one with `wiber topic add NAME`.")
         }
@@ -13,7 +17,7 @@ enum TopicTable {
         ]
         Table(
             columns: [.text, .number, .number, .number, .number, .text, .text, .label],
-            rows: [heading] + topics.map { row($0, namesAccounts) }
+            rows: [heading] + topics.map { row($0, namesAccounts, isClustered) }
         ).print()
         func explain(_ problem: String, of topic: TopicReport?) {
             guard let topic else { return }
@@ -25,6 +29,10 @@ enum TopicTable {
             "Uploads to the archive are behind, so the disks can fill up.",
             of: topics.first(where: \.isArchiveBehind)
         )
+        let single = topics.count {
+            isClustered && $0.replicas.count == 1 && $0.wantedReplicas == nil
+        }
+        SingleReplica.printNote(single, "topic", remedy: "topic replicas NAME 3")
         let short = topics.count { $0.wantedReplicas != nil }
         guard short > 0 else { return }
         Terminal.say(
@@ -33,12 +41,17 @@ enum TopicTable {
         )
     }
 
-    private static func row(_ topic: TopicReport, _ namesAccount: Bool) -> [String] {
+    private static func row(
+        _ topic: TopicReport,
+        _ namesAccount: Bool,
+        _ isClustered: Bool
+    ) -> [String] {
         [
             namesAccount ? topic.qualifiedName.description : topic.name,
             Units.count(topic.messages), Units.bytes(topic.bytes),
             Units.count(topic.lastSequence), Units.rate(topic.publishRate), topic.leader ?? "-",
-            topic.replicas.map(\.node).joined(separator: ","), topic.status,
+            topic.replicas.map(\.node).joined(separator: ",")
+                + (isClustered && topic.replicas.count == 1 ? " only" : ""), topic.status,
         ]
     }
 }

@@ -1,4 +1,5 @@
 import ArgumentParser
+import WiberBase
 import WiberClient
 
 /// The options that make a new topic a mirror, or give it sources.
@@ -19,6 +20,7 @@ struct OriginOptions: ParsableArguments {
     var domain: [String] = []
     @Option(help: ArgumentHelp("Copy only the messages that match.", valueName: "subject"))
     var filter: String?
+    @OptionGroup var start: OriginStart
 
     func validate() throws {
         guard mirror == nil || source.isEmpty else {
@@ -32,6 +34,7 @@ struct OriginOptions: ParsableArguments {
         }
         for (option, value) in [
             ("--filter", filter), ("--remote", remote), ("--domain", domain.first),
+            ("--from", start.from?.description), ("--since", start.since?.rfc3339),
         ]
         where value != nil && note == nil {
             throw ValidationError("\(option) needs --mirror or --source.")
@@ -40,8 +43,9 @@ struct OriginOptions: ParsableArguments {
 
     /// The fields for `POST /api/topics`.
     var body: [String: Any] {
-        func origins(_ name: String) -> [[String: String]] {
-            let origin = ["name": name, "remote": remote, "filter": filter].compactMapValues { $0 }
+        func origins(_ name: String) -> [[String: Any]] {
+            var origin = start.body
+            (origin["name"], origin["remote"], origin["filter"]) = (name, remote, filter)
             return domain.isEmpty ? [origin] : domain.map { origin.merging(["domain": $0]) { $1 } }
         }
         if let mirror { return ["mirror": origins(mirror)[0]] }
@@ -63,5 +67,33 @@ struct OriginOptions: ParsableArguments {
         let end = place.map { " \($0). Check it with `wiber topic info`." } ?? "."
         if let mirror { return " It mirrors \(mirror)\(end)" }
         return source.isEmpty ? nil : " It copies from \(source.joined(separator: ", "))\(end)"
+    }
+}
+
+/// The first message that a mirror or a source copies.
+struct OriginStart: ParsableArguments {
+    @Option(
+        help: ArgumentHelp("Copy from this sequence of the origin on.", valueName: "sequence"),
+        transform: BucketOptions.positive
+    )
+    var from: UInt64?
+    @Option(
+        help: ArgumentHelp("Copy from this age (1h, 7d) or time on.", valueName: "age-or-time"),
+        transform: ReadOptions.time
+    )
+    var since: Timestamp?
+
+    func validate() throws {
+        guard from == nil || since == nil else {
+            throw ValidationError("Use either --from or --since.")
+        }
+    }
+
+    /// The fields of an origin in the HTTP API.
+    var body: [String: Any] {
+        var body: [String: Any] = [:]
+        body["start_sequence"] = from
+        body["start_time"] = since?.rfc3339
+        return body
     }
 }

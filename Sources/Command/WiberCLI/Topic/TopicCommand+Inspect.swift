@@ -58,7 +58,7 @@ extension ClientOptions {
                 line.servers.account == nil
                 ? try line.request("TOPICS") : try await line.read("/api/topics")
             guard output == .text else { return Terminal.say(reply) }
-            TopicTable.print(try [TopicReport](json: reply))
+            TopicTable.print(try [TopicReport](json: reply), isClustered: line.info.isClustered)
             // The list is still useful if only the client port is reachable.
             guard let cluster = try? await line.read("/api/cluster"),
                 try ClusterReport(json: cluster).metaLeader == nil
@@ -83,7 +83,10 @@ extension ClientOptions {
             }
             switch output {
             case .json: Terminal.say(reply)
-            case .text: DetailSection.print(try TopicDetails(json: reply).sections)
+            case .text:
+                DetailSection.print(
+                    try TopicDetails(json: reply, isClustered: line.info.isClustered).sections
+                )
             }
         }
     }

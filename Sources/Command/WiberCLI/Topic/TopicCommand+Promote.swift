@@ -29,34 +29,15 @@ extension TopicCommand {
 
         func run() async throws {
             try await client.guarded {
-                try await client.connected(as: "topic") { try await promote(on: $0) }
+                try await client.connected(as: "topic") { server in
+                    try await server.jetStream.topic(topic.text).promote(
+                        subjects: subjects?.split(separator: ",").map(String.init)
+                    )
+                }
                 switch client.output {
                 case .text: Terminal.say("Promoted \(topic). It now accepts publishes.")
                 case .json: Terminal.printJSON(["status": "done"])
                 }
-            }
-        }
-
-        private func promote(on server: WiberClient) async throws {
-            let bucket = Bucket.Kind(topic: topic.text).flatMap { kind in
-                let name = String(topic.text.dropFirst(kind.topicPrefix.count))
-                return try? Bucket(kind, name, in: server.jetStream)
-            }
-            do {
-                try await server.jetStream.topic(topic.text).update { settings in
-                    guard settings.mirror != nil else {
-                        throw ClientError.refused("Topic \(topic) is not a mirror.")
-                    }
-                    settings.mirror = nil
-                    settings.subjects = [topic.text, "\(topic.text).>"]
-                    bucket?.makeWritable(&settings)
-                    if let subjects {
-                        settings.subjects = subjects.split(separator: ",").map(String.init)
-                    }
-                }
-            } catch let error as WiberError where !error.mayBeStored {
-                guard let reason = error.serverDescription else { throw error }
-                throw ClientError.refused("Cannot promote \(topic): \(reason).")
             }
         }
     }

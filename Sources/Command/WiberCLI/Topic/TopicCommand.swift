@@ -20,7 +20,8 @@ struct TopicCommand: ParsableCommand {
         subcommands: [
             List.self, Info.self, Create.self, Update.self, Delete.self, View.self, Get.self,
             Search.self,
-            Purge.self, Remove.self, Removed.self, Move.self, Replicas.self, Promote.self,
+            Purge.self, Remove.self, Removed.self, Move.self, Replicas.self, Source.self,
+            Promote.self,
         ],
         aliases: ["stream"]
     )

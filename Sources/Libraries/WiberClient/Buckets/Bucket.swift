@@ -108,8 +108,12 @@ public struct Bucket: Sendable, CustomStringConvertible {
     }
 
     /// Creates the bucket, or does nothing if it exists with the same configuration.
-    package func create(_ configuration: Configuration) async throws {
+    package func create(
+        _ configuration: Configuration,
+        metadata: [String: String] = [:]
+    ) async throws {
         var settings = Topic.Configuration(name: topic.name, subjects: [])
+        if !metadata.isEmpty { settings.metadata = metadata }
         settings.maxMessagesPerSubject = kind == .keyValue ? 1 : nil
         makeWritable(&settings)
         try configuration.apply(to: &settings, of: kind, replacing: Configuration(name: name))

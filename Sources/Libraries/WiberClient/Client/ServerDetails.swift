@@ -12,7 +12,7 @@ public struct ServerDetails: Sendable, Equatable {
     public let payloadMax: Int
 
     /// The `host:port` of the cluster's servers.
-    let cluster: [String]
+    package let cluster: [String]
     let isLameDuck: Bool
     let hasHeaders: Bool
     let hasJetStream: Bool

@@ -14,7 +14,7 @@ package struct ConsumerClient: Sendable {
     package init(_ client: WiberClient) { jetStream = client.patientJetStream }
 
     /// nats-server refuses a request for explanations.
-    private var explains: Bool { jetStream.client.server.isWiber }
+    var explains: Bool { jetStream.client.server.isWiber }
 
     /// Sends a request, and returns its successful response.
     @discardableResult
@@ -94,7 +94,9 @@ package struct ConsumerClient: Sendable {
         return switch error.code {
         case APIError.streamNotFound.code: .refused("ERR NO_TOPIC \(text)")
         case APIError.consumerNotFound.code: .refused("ERR NO_CONSUMER \(text)")
+        case APIError.messageNotFound.code: .refused("ERR NO_MESSAGE \(text)")
         case APIError.unavailable.code: .unavailable(text)
+        case _ where error.status == 403: .refused("ERR FORBIDDEN \(text)")
         default: .refused(text)
         }
     }

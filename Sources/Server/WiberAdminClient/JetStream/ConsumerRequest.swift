@@ -119,12 +119,20 @@ package struct ConsumerRequest: Sendable {
             "Topic \(topic) already has a consumer '\(consumer ?? "")' with other settings."
                 + " Choose another name, or delete that consumer first."
         case InterventionRequest.refusalCode where sequence != nil: error.text
+        case _
+        where error.text.contains("can not be updated") || error.text.hasPrefix("can not update"):
+            "This setting of a consumer cannot be changed: \(error.text). \(ConsumerEdit.remedy)"
+        case APIError.consumerNameInUse.code:
+            "The push subject cannot be changed while it has a subscriber. Stop that client first."
+        case _ where error.text.hasPrefix("invalid reset: below"):
+            "A consumer cannot go back before the start with which it was created. Choose a"
+                + " later position, or create another consumer."
         default: "The server refused the request: \(error.text) (error \(error.code))."
         }
     }
 
     /// Whether the request changes a consumer.
     package var isChange: Bool {
-        ![.consumerInfo, .consumerList, .consumerUnacked].contains(endpoint)
+        ![.consumerInfo, .consumerList, .consumerUnacked, .streamInfo, .messageGet].contains(endpoint)
     }
 }

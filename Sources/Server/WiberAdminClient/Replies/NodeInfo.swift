@@ -10,4 +10,7 @@ package struct NodeInfo: JSONReply {
     let wiberVersion, httpAdvertise: String?
     let httpPort, listenPort: Int?
     let https, autoCreateTopics: Bool?
+
+    /// Whether the node announces other nodes.
+    package var isClustered: Bool { (connectUrls?.count ?? 0) > 1 }
 }

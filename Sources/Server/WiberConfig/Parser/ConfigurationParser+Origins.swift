@@ -30,7 +30,7 @@ extension ConfigurationParser {
     }
 
     private mutating func parseOrigin(_ node: Node) -> TopicConfiguration.Origin? {
-        let known = ["name", "remote", "domain", "api", "filter", "start_sequence"]
+        let known = ["name", "remote", "domain", "api", "filter", "start_sequence", "start_time"]
         guard let fields = reader.fields(node, "an origin", known: known) else { return nil }
         guard let name = reader.text(fields["name"], "name"),
             TopicConfiguration.isValidName(name.utf8)
@@ -59,6 +59,14 @@ extension ConfigurationParser {
         }
         let start = reader.integer(fields["start_sequence"], "start_sequence", in: 1...Int.max / 4)
         origin.startSequence = UInt64(start ?? 0)
+        if let text = reader.text(fields["start_time"], "start_time") {
+            origin.startTime = Timestamp(rfc3339: text) ?? .zero
+            if origin.startTime == .zero || start != nil {
+                let text =
+                    "Invalid start_time: use a time such as 2026-11-23T08:00:00Z, and no start_sequence."
+                reader.error(fields["start_time"], text)
+            }
+        }
         return origin
     }
 }

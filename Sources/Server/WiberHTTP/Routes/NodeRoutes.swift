@@ -10,6 +10,7 @@ import WiberCredentials
 import WiberJSON
 package import WiberNIO
 import WiberNode
+package import WiberRemote
 package import WiberSeries
 package import WiberShardContext
 
@@ -34,6 +35,7 @@ package struct NodeRoutes: Sendable {
     let audit: @Sendable (AuditRecord) -> Void
     let requests: RequestCounts
     let series: SeriesRecorder
+    let remotes: RemotePool
     let extraMetrics: @Sendable () -> [Metric]
 
     package init(
@@ -45,6 +47,7 @@ package struct NodeRoutes: Sendable {
         audit: @escaping @Sendable (AuditRecord) -> Void,
         requests: RequestCounts,
         series: SeriesRecorder,
+        remotes: RemotePool,
         extraMetrics: @escaping @Sendable () -> [Metric]
     ) {
         self.host = host
@@ -55,6 +58,7 @@ package struct NodeRoutes: Sendable {
         self.audit = audit
         self.requests = requests
         self.series = series
+        self.remotes = remotes
         self.extraMetrics = extraMetrics
     }
 
@@ -87,6 +91,10 @@ package struct NodeRoutes: Sendable {
         ConsumerRoutes(host: host, api: api).add(to: router)
         UnackedRoutes(api: api).add(to: router)
         AdminRoutes(host: host).add(to: router)
+        let clients = ClientCalls(host: host)
+        ConsumerEditRoutes(calls: clients).add(to: router)
+        BucketEditRoutes(calls: clients).add(to: router)
+        OriginRoutes(calls: clients, remotes: remotes).add(to: router)
         BackupRoutes(host: host).add(to: router)
         MessageRoutes(host: host).add(to: router)
         TopicDataRoutes(host: host).add(to: router)

@@ -37,7 +37,7 @@ final class FailureLog: Sendable {
         }
     }
 
-    private static func problem(for error: any Error) -> OriginStatus.Problem {
+    static func problem(for error: any Error) -> OriginStatus.Problem {
         switch (error as? WiberError)?.code {
         case .topicNotFound?: .missing
         case .authenticationFailed?, .tlsFailed?, .permissionDenied?, .invalidArgument?: .denied

@@ -17,6 +17,10 @@ actor RemoteLink {
     /// The time for which the client tries discovered servers, before the link starts again.
     private static let reconnectTimeout = Duration.seconds(30)
 
+    /// The shortest time between two probes.
+    private static let probePause = Duration.seconds(5)
+
+    private var probe: (task: Task<RemoteStatus, Never>, start: ContinuousClock.Instant)?
     private var attempt: (task: Task<JetStream, any Error>, number: Int)?
     /// The time at which the attempt was found to have failed.
     private var failedAt: ContinuousClock.Instant?
@@ -37,6 +41,16 @@ actor RemoteLink {
             answer.reply = log.reply(to: read, after: error)
         }
         return answer
+    }
+
+    /// Tries a new connection, unless that was done a moment ago.
+    func status() async -> RemoteStatus {
+        if let probe, .now < probe.start + Self.probePause { return await probe.task.value }
+        let task = Task { [settings, clientName] in
+            await RemoteStatus.probe(settings, as: clientName)
+        }
+        probe = (task, .now)
+        return await task.value
     }
 
     private func connection() async throws -> JetStream {

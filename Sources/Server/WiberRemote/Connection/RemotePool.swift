@@ -1,6 +1,6 @@
 package import Logging
 import Synchronization
-import WiberBase
+package import WiberBase
 package import WiberConfig
 import WiberPeerProtocol
 package import WiberShardContext
@@ -48,6 +48,17 @@ package final class RemotePool: Sendable {
             if let domains { reply = await domains.perform(read) }
             let answer = reply ?? RemoteReply(to: read, problem: .unknownRemote)
             links.withLock { if $0 != nil { completion(answer) } }
+        }
+    }
+
+    /// Tries to connect to each remote of an account, and returns the results in the order of names.
+    package func statuses(in account: AccountName) async -> [RemoteStatus] {
+        let own = links.withLock { ($0 ?? [:]).values.filter { $0.settings.account == account } }
+        return await withTaskGroup(of: RemoteStatus.self) { group in
+            for link in own { group.addTask { await link.status() } }
+            var all: [RemoteStatus] = []
+            for await status in group { all.append(status) }
+            return all.sorted { $0.settings.name < $1.settings.name }
         }
     }
 

@@ -222,6 +222,7 @@ struct RunningNode: Sendable {
             audit: surroundings.audit,
             requests: requests,
             series: series,
+            remotes: remotes,
             extraMetrics: { [certificates, surroundings] in
                 certificates.metrics + surroundings.metrics()
             }

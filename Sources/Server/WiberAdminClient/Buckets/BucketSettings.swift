@@ -1,19 +1,23 @@
-import WiberClient
+package import WiberClient
 
-/// The settings that a command line gives for a new bucket, or its changes to an existing one.
+/// The settings that a command or a request gives for a new bucket, or its changes to an existing one.
 ///
 /// `nil` keeps the default or the current value. A limit of zero means that there is none.
-struct BucketSettings: Equatable {
-    var description: String?
-    var history: Int?
-    var timeToLive: Duration?
-    var markerTimeToLive: Duration?
-    var valueSizeMax: UInt64?
-    var sizeMax: UInt64?
-    var replicas: UInt64?
-    var isCompressed: Bool?
+package struct BucketSettings: Equatable, Sendable {
+    package var description: String?
+    package var history: Int?
+    package var timeToLive: Duration?
+    package var markerTimeToLive: Duration?
+    package var valueSizeMax: UInt64?
+    package var sizeMax: UInt64?
+    package var replicas: UInt64?
+    package var isCompressed: Bool?
 
-    func apply(to bucket: inout Bucket.Configuration) {
+    /// Creates settings that change nothing.
+    package init() {}
+
+    /// Writes the settings into a configuration.
+    package func apply(to bucket: inout Bucket.Configuration) {
         if let description { bucket.description = description.isEmpty ? nil : description }
         if let history { bucket.history = history }
         if let timeToLive { bucket.maxAge = timeToLive == .zero ? nil : timeToLive }
@@ -25,7 +29,7 @@ struct BucketSettings: Equatable {
     }
 
     /// Whether applying the settings deletes data that the bucket would otherwise keep.
-    func deletesData(of old: Bucket.Configuration) -> Bool {
+    package func deletesData(of old: Bucket.Configuration) -> Bool {
         var new = old
         apply(to: &new)
         return new.history < old.history || Self.isLower(new.maxAge, than: old.maxAge)
@@ -35,5 +39,18 @@ struct BucketSettings: Equatable {
     private static func isLower<Limit: Comparable>(_ new: Limit?, than old: Limit?) -> Bool {
         guard let new else { return false }
         return old.map { new < $0 } ?? true
+    }
+}
+
+extension Bucket {
+    /// Creates the bucket, by default with as many replicas as a new topic gets.
+    package func create(with settings: BucketSettings) async throws {
+        var configuration = Configuration(name: name)
+        settings.apply(to: &configuration)
+        let asksForDefault = settings.replicas == nil && topic.jetStream.client.server.isWiber
+        try await create(
+            configuration,
+            metadata: asksForDefault ? ["wiber.replicas": "default"] : [:]
+        )
     }
 }

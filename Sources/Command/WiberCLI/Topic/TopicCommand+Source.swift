@@ -1,0 +1,134 @@
+import ArgumentParser
+import WiberAdminClient
+
+extension TopicCommand {
+    struct Source: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Add, change and remove the sources of a topic.",
+            discussion: """
+                A topic appends the messages of its sources. `wiber topic info` lists them.
+
+                Examples:
+                  wiber topic source add all-orders orders-eu
+                  wiber topic source rm all-orders orders-eu
+                """,
+            subcommands: [AddSource.self, EditSource.self, RemoveSource.self]
+        )
+    }
+
+    struct AddSource: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "add",
+            abstract: "Copy another topic's messages into a topic.",
+            discussion: """
+                A source that you have removed continues where it stopped.
+
+                Examples:
+                  wiber topic source add all-orders orders-eu
+                  wiber topic source add all-orders orders --remote east --filter 'orders.us.>'
+                """
+        )
+
+        @OptionGroup var source: SourceNames
+        @OptionGroup var start: OriginStart
+        @OptionGroup var client: ClientOptions
+
+        func run() async throws {
+            var body = start.body
+            body["name"] = source.origin.text
+            body["remote"] = source.remote
+            body["filter"] = source.filter
+            try await client.post("/api/topics/\(source.topic.inPath)/sources", body) { _ in
+                "Added the source \(source.origin) to topic \(source.topic)."
+            }
+        }
+    }
+
+    struct EditSource: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "edit",
+            abstract: "Change a source's filter, remote or start.",
+            discussion: """
+                --remote and --filter choose among several sources of the same name. With a new \
+                filter or remote, the source starts anew, so it also needs --from or --since.
+
+                Examples:
+                  wiber topic source edit all-orders orders-eu --new-filter 'orders.*.paid' --from 1501
+                """
+        )
+
+        @OptionGroup var source: SourceNames
+        @Option(
+            help: ArgumentHelp(
+                "Copy the messages that match this, or none for all.",
+                valueName: "subject"
+            )
+        )
+        var newFilter: String?
+        @Option(help: ArgumentHelp("Copy from this remote or domain, or none.", valueName: "name"))
+        var newRemote: String?
+        @OptionGroup var start: OriginStart
+        @OptionGroup var client: ClientOptions
+
+        private var body: [String: Any] {
+            var body = start.body
+            body["filter"] = newFilter.map { $0 == "none" ? "" : $0 }
+            body["remote"] = newRemote.map { $0 == "none" ? "" : $0 }
+            return body
+        }
+
+        func validate() throws {
+            guard body.isEmpty else { return }
+            throw ValidationError("Pass --new-filter, --new-remote, --from or --since.")
+        }
+
+        func run() async throws {
+            try await client.post(source.path, body, method: "PATCH") { _ in
+                "Changed the source \(source.origin) of topic \(source.topic)."
+            }
+        }
+    }
+
+    struct RemoveSource: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "rm",
+            abstract: "Stop copying from a source.",
+            discussion: """
+                The topic keeps the messages that it has copied. --remote and --filter choose among \
+                several sources of the same name.
+
+                Examples:
+                  wiber topic source rm all-orders orders-eu
+                """,
+            aliases: ["delete", "del"]
+        )
+
+        @OptionGroup var source: SourceNames
+        @OptionGroup var client: ClientOptions
+
+        func run() async throws {
+            try await client.post(source.path, [:], method: "DELETE") { _ in
+                "Removed the source \(source.origin) from topic \(source.topic)."
+            }
+        }
+    }
+}
+
+/// The arguments that identify a source of a topic.
+struct SourceNames: ParsableArguments {
+    @Argument(help: "The topic that copies.") var topic: ProtocolToken
+    @Argument(help: "The topic to copy from.") var origin: ProtocolToken
+    @Option(
+        name: [.long, .customLong("domain")],
+        help: ArgumentHelp("The origin's remote cluster or JetStream domain.", valueName: "name")
+    )
+    var remote: String?
+    @Option(help: ArgumentHelp("The pattern of the copied subjects.", valueName: "subject"))
+    var filter: String?
+
+    /// The source's address in the HTTP API.
+    var path: String {
+        "/api/topics/\(topic.inPath)/sources/\(origin.inPath)"
+            + "?remote=\((remote ?? "").inURL)&filter=\((filter ?? "").inURL)"
+    }
+}

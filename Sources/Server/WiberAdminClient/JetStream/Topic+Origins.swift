@@ -1,0 +1,122 @@
+package import WiberClient
+
+/// Selects one of a topic's sources.
+package struct SourceSelector: Sendable {
+    private let name, remote, filter: String
+
+    /// Creates a selector, whose `remote` and `filter` may be empty if the other values suffice.
+    ///
+    /// `remote` also stands for a domain or an imported API.
+    package init(name: String, remote: String, filter: String) {
+        (self.name, self.remote, self.filter) = (name, remote, filter)
+    }
+
+    /// Returns the position of the source.
+    ///
+    /// - Throws: ``ClientError/refused(_:)`` unless exactly one source matches.
+    func index(in sources: [EncodedObject]) throws -> Int {
+        func api(_ index: Int) -> String { sources[index].object("external")?.text("api") ?? "" }
+        func pattern(_ index: Int) -> String {
+            let rule = sources[index].elements("subject_transforms").first.flatMap(
+                EncodedObject.init
+            )
+            return sources[index].text("filter_subject") ?? rule?.text("src") ?? ""
+        }
+        var found = sources.indices.filter {
+            sources[$0].text("name") == name && (filter.isEmpty || pattern($0) == filter)
+                && (remote.isEmpty || [remote, "$JS.\(remote).API"].contains(api($0)))
+        }
+        let exact = found.filter { pattern($0) == filter && api($0).isEmpty == remote.isEmpty }
+        if exact.count == 1 { found = exact }
+        guard found.count == 1 else {
+            throw ClientError.refused(
+                found.isEmpty
+                    ? "The topic has no such source. `wiber topic info` lists its sources."
+                    : "Several sources are called \(name). Also give the remote or the filter."
+            )
+        }
+        return found[0]
+    }
+}
+
+extension Topic {
+    /// Turns a mirror into an ordinary topic; a bucket's mirror gets the settings of a bucket.
+    package func promote(subjects: [String]?) async throws {
+        let bucket = Bucket.Kind(topic: name).flatMap { kind in
+            try? Bucket(kind, String(name.dropFirst(kind.topicPrefix.count)), in: jetStream)
+        }
+        try await change("promote \(name)") { settings in
+            guard settings.mirror != nil else {
+                throw ClientError.refused("Topic \(name) is not a mirror.")
+            }
+            settings.mirror = nil
+            settings.subjects = [name, "\(name).>"]
+            bucket?.makeWritable(&settings)
+            if let subjects { settings.subjects = subjects }
+        }
+    }
+
+    /// Adds a source, which has the fields of the JetStream API.
+    package func addSource(_ fields: JSONFields) async throws {
+        var source = JSONFields()
+        source.merge(fields)
+        try await changeSources { $0.map(\.bytes) + [source.bytes] }
+    }
+
+    /// Changes some fields of a source, and removes those that are `null`.
+    package func editSource(_ selector: SourceSelector, _ changes: JSONFields) async throws {
+        try await changeSources { sources in
+            let index = try selector.index(in: sources)
+            var source = JSONFields(sources[index])
+            source.merge(changes)
+            let isNew = ["filter_subject", "external"].contains { source[$0] != sources[index][$0] }
+            guard !isNew || changes["opt_start_seq"] != nil || changes["opt_start_time"] != nil
+            else {
+                throw ClientError.refused(
+                    "A source with another filter or remote starts anew, and could copy messages"
+                        + " twice. Also give its start. `wiber topic info` shows how far it has read."
+                )
+            }
+            var all = sources.map(\.bytes)
+            all[index] = source.bytes
+            return all
+        }
+    }
+
+    /// Stops copying from a source, and keeps the messages that came from it.
+    package func removeSource(_ selector: SourceSelector) async throws {
+        try await changeSources { sources in
+            var all = sources.map(\.bytes)
+            all.remove(at: try selector.index(in: sources))
+            return all
+        }
+    }
+
+    private func changeSources(_ edit: ([EncodedObject]) throws -> [[UInt8]]) async throws {
+        try await change("change the sources of \(name)") { settings in
+            guard settings.mirror == nil else {
+                throw ClientError.refused(
+                    "Topic \(name) is a mirror. Promote it before it gets sources."
+                )
+            }
+            let old = EncodedObject(try settings.json().bytes)
+            let sources = try edit(old?.elements("sources").compactMap(EncodedObject.init) ?? [])
+            var fields = JSONFields(old)
+            fields["sources"] =
+                Array("[".utf8) + Array(sources.joined(separator: ",".utf8)) + Array("]".utf8)
+            settings = try Configuration(json: Payload(fields.bytes))
+        }
+    }
+
+    private func change(_ action: String, _ edit: (inout Configuration) throws -> Void) async throws
+    {
+        do {
+            try await update(edit)
+        } catch let error as WiberError where !error.mayBeStored && !error.isTemporary {
+            guard let reason = error.serverDescription, error.code != .permissionDenied else {
+                throw error
+            }
+            throw ClientError.refused("Cannot \(action): \(reason).")
+        }
+    }
+}

@@ -89,7 +89,7 @@ extension EndToEnd {
     struct BrowserTests {
         @Test(arguments: [
             "accounts.py", "console.py", "data.py", "doctor.py", "edge.py", "guides.py", "login.py",
-            "history.py", "search.py", "unacked.py",
+            "history.py", "search.py", "settings.py", "unacked.py",
         ])
         func `a user's path works in Chromium`(script: String) throws {
             let root = Settings.projectRoot

@@ -18,7 +18,7 @@ export const apiEvents = new EventTarget();
 /** The first segments of the routes that act in an account. */
 const inAccount: unknown[] = [
   "topics", "consumers", "buckets", "kv", "objects", "mqtt",
-  "subscribe", "publish", "request", "users", "account",
+  "subscribe", "publish", "request", "users", "account", "remotes",
 ];
 
 export type Query = Record<string, string | number | undefined>;

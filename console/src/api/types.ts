@@ -2,6 +2,8 @@ import { Activity } from "./activity";
 
 // The documents of the HTTP API, as far as the console reads them. See docs/reference/http-api.md.
 
+import { Origin } from "./settings";
+
 export interface ConsoleInfo {
   version: string;
   mode: "node" | "launcher" | "guides";
@@ -129,6 +131,7 @@ export interface Topic {
   rollup: boolean;
   message_ttl: boolean;
   moving_to?: string[];
+  origins?: Origin[];
   tiering?: Tiering;
 }
 
@@ -162,6 +165,16 @@ export interface ConsumerConfig {
   max_deliver?: number;
   max_ack_pending?: number;
   inactive_threshold?: number;
+  headers_only?: boolean;
+  sample_freq?: string;
+  rate_limit_bps?: number;
+  max_batch?: number;
+  max_bytes?: number;
+  max_expires?: number;
+  num_replicas?: number;
+  priority_policy?: string;
+  priority_groups?: string[];
+  priority_timeout?: number;
   metadata?: Record<string, string | undefined>;
 }
 
@@ -311,7 +324,10 @@ export interface Bucket {
   last_revision: number;
   history?: number;
   ttl_ms?: number;
+  marker_ttl_ms?: number;
   max_bytes?: number;
+  max_value_size?: number;
+  compressed: boolean;
 }
 
 /** One revision of a key. `data` may be only the start of the value, whose full length is `size`. */

@@ -8,6 +8,8 @@ import { TextInput, useDebounced } from "../components/Inputs";
 import { Fact, Facts, lastPageOffset, PageHeader, Pager, Panel } from "../components/Layout";
 import { Empty, Loaded } from "../components/Status";
 import { href } from "../shell/route";
+import { SingleReplicaNotice } from "../topics/ReplicaCount";
+import { BucketActions } from "./BucketDialogs";
 
 const limit = 25;
 
@@ -58,9 +60,10 @@ export function BucketBrowser<Row>({ name, noun, columns, rowKey, filterHint, ex
   return (
     <div className="page">
       <PageHeader title={<><BucketsCrumb />{name}</>} description={bucket?.description}>
-        <RefreshButton />{actions}
+        <RefreshButton />{bucket && <BucketActions bucket={bucket} />}{actions}
       </PageHeader>
       {bucket && <Facts layout="figures" facts={figures(bucket)} />}
+      {bucket && <SingleReplicaNotice topic={bucket.topic} count={bucket.replicas} />}
       <Panel title={capitalize(noun)} actions={filterBox}>
         <Loaded polled={page} noun={`the ${noun}`}>
           {(listing) => listing.total > 0 ? (

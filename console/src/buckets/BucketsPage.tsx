@@ -6,13 +6,17 @@ import { formatBytes, formatCount, formatMs, missing } from "../components/forma
 import { PageHeader, Panel } from "../components/Layout";
 import { Badge, Empty, Loaded } from "../components/Status";
 import { href } from "../shell/route";
+import { SingleReplicaBadge } from "../topics/ReplicaCount";
+import { CreateBucketButton } from "./BucketDialogs";
 
 export function BucketsPage() {
   const url = endpoint(["buckets"]);
   const polled = usePoll(url, (signal) => get<{ buckets: Bucket[] }>(url, signal), { intervalMs: 2000 });
   return (
     <div className="page">
-      <PageHeader title="Buckets" description="Key-value buckets hold small values. Object buckets hold files." />
+      <PageHeader title="Buckets" description="Key-value buckets hold small values. Object buckets hold files.">
+        <CreateBucketButton />
+      </PageHeader>
       <Loaded polled={polled} noun="the buckets">
         {({ buckets }) => (
           <div className="page">
@@ -38,7 +42,7 @@ function BucketTable({ title, kind, example, all }: TableProps) {
     <Panel title={title}>
       {buckets.length === 0 ? (
         <Empty title={`No ${title.toLowerCase()} yet`}>
-          <span>To create one, run <code>wiber {kind} add {example}</code>.</span>
+          <span>Create one here, or with <code>wiber {kind} add {example}</code>.</span>
         </Empty>
       ) : (
         <div className="bucket-table">
@@ -53,13 +57,14 @@ const columns: Column<Bucket>[] = [
   {
     title: "Bucket",
     sortKey: ({ name }) => name,
-    cell: ({ name, kind, description, sealed }) => (
+    cell: ({ name, kind, description, sealed, replicas }) => (
       <>
         <a className="clipped strong" href={href("buckets", name, kind === "kv" ? "keys" : "objects")} title={name}>
           {name}
         </a>
         {description && <small className="clipped">{description}</small>}
         {sealed && <Badge tone="neutral" label="Sealed" />}
+        <SingleReplicaBadge count={replicas} />
       </>
     ),
   },

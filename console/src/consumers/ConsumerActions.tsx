@@ -6,6 +6,8 @@ import { formatCount } from "../components/format";
 import { Field, TextInput } from "../components/Inputs";
 import { showToast } from "../components/Toasts";
 import { navigate } from "../shell/route";
+import { ConsumerDialog } from "./ConsumerDialog";
+import { ResetDialog } from "./ResetDialog";
 
 interface DialogProps {
   consumer: Consumer;
@@ -32,6 +34,8 @@ export function ConsumerActions({ consumer }: { consumer: Consumer }) {
       {consumer.wiber_dead_letters && (
         <DialogButton label="Redrive">{(close) => <RedriveDialog consumer={consumer} onClose={close} />}</DialogButton>
       )}
+      <DialogButton label="Edit">{(close) => <ConsumerDialog consumer={consumer} onClose={close} />}</DialogButton>
+      <DialogButton label="Reset">{(close) => <ResetDialog consumer={consumer} onClose={close} />}</DialogButton>
       <DialogButton label="Delete" className="danger">
         {(close) => <DeleteDialog consumer={consumer} onClose={close} />}
       </DialogButton>

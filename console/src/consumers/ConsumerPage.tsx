@@ -114,12 +114,13 @@ function deliveryFacts(config: ConsumerConfig): Fact[] {
   const start = time ? formatTime(time) : `Sequence ${formatCount(config.opt_start_seq)}`;
   const window = metadata["wiber.order.window"];
   const eventTime = window ? `Event time, within ${window}` : "Event time";
+  const byKey = metadata["wiber.key"] ? `One at a time by ${metadata["wiber.key"]}` : "Sequence";
   return [
     ["Mode", subject ? `Push to ${subject}${group ? `, queue group ${group}` : ""}` : "Pull"],
     ["Durable", config.durable_name ? "Yes" : "No"],
     ["Filters", config.filter_subject ?? config.filter_subjects?.join(", ") ?? "All subjects"],
     ["Start", starts[config.deliver_policy] ?? start],
-    ["Order", metadata["wiber.order"] === "event-time" ? eventTime : "Sequence"],
+    ["Order", metadata["wiber.order"] === "event-time" ? eventTime : byKey],
     ["Delete when inactive for", config.inactive_threshold ? formatNs(config.inactive_threshold) : "Never"],
   ];
 }

@@ -10,6 +10,7 @@ import { Badge, Empty, Loaded, Notice } from "../components/Status";
 import { href } from "../shell/route";
 import { Backlog, backlogRank, BacklogWarning } from "./Backlog";
 import { consumerCondition } from "./conditions";
+import { CreateConsumerButton } from "./ConsumerDialog";
 
 const limit = 1000;
 const rowKey = (row: Consumer) => `${row.stream_name} ${row.name}`;
@@ -31,7 +32,10 @@ export function ConsumerTable({ topic }: { topic?: Topic }) {
     <TextInput type="search" aria-label="Search topics" placeholder="Search by topic" value={text} onChange={setText} />
   );
   return (
-    <Panel title={topic ? "Consumers" : "All consumers"} actions={searchBox}>
+    <Panel
+      title={topic ? "Consumers" : "All consumers"}
+      actions={topic ? <CreateConsumerButton topic={topic.name} className="small" /> : searchBox}
+    >
       <Loaded polled={polled} noun="the consumers">
         {(list) => list.total === 0 ? <NoConsumers topic={topic} search={search} /> : (
           <>
@@ -56,7 +60,7 @@ function NoConsumers({ topic, search }: { topic?: Topic; search: string }) {
   if (search) return <Empty title="No matching consumers">Try another topic name.</Empty>;
   return (
     <Empty title="No consumers yet">
-      <span>To create one, run <code>wiber consumer add {topic?.name ?? "orders"} worker</code>.</span>
+      <span>Create one here, or with <code>wiber consumer add {topic?.name ?? "orders"} worker</code>.</span>
     </Empty>
   );
 }

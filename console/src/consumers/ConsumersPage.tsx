@@ -1,4 +1,5 @@
 import { PageHeader } from "../components/Layout";
+import { CreateConsumerButton } from "./ConsumerDialog";
 import { ConsumerTable } from "./ConsumerTable";
 
 export function ConsumersPage() {
@@ -7,7 +8,9 @@ export function ConsumersPage() {
       <PageHeader
         title="Consumers"
         description="Pending messages have not been delivered yet. Ack-pending messages wait for an acknowledgement."
-      />
+      >
+        <CreateConsumerButton className="primary" />
+      </PageHeader>
       <ConsumerTable />
     </div>
   );

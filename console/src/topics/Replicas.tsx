@@ -4,6 +4,7 @@ import { capitalize, formatCount, joinWithAnd, missing } from "../components/for
 import { Facts, Panel } from "../components/Layout";
 import { Badge, Condition, Notice } from "../components/Status";
 import { NodeView, useSession } from "../shell/session";
+import { ReplicaCountButton } from "./ReplicaCount";
 import { TransferButton } from "./TransferButton";
 
 export function replicaCondition(replica: Replica, topic: Topic, nodes: NodeView[]): Condition {
@@ -50,8 +51,14 @@ export function Replicas({ topic }: { topic: Topic }) {
     },
   ];
 
+  const actions = canChange && (
+    <>
+      <ReplicaCountButton topic={topic.name} count={(topic.moving_to ?? topic.replicas).length} label="Change count" />
+      <TransferButton topic={topic} label="Transfer leadership" />
+    </>
+  );
   return (
-    <Panel title="Replicas" actions={canChange && <TransferButton topic={topic} label="Transfer leadership" />}>
+    <Panel title="Replicas" actions={actions}>
       {topic.moving_to && <Notice tone="accent">The topic is moving to {joinWithAnd(topic.moving_to)}.</Notice>}
       <div className="flush-section">
         <Facts layout="grid" facts={[

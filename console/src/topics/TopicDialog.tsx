@@ -6,11 +6,17 @@ import { Field, Select, TextInput } from "../components/Inputs";
 import { navigate } from "../shell/route";
 import { initialValues, requestBody, Setting, settings } from "./settings";
 
+interface Props {
+  topic?: Topic;
+  initialName?: string;
+  onClose: () => void;
+}
+
 /** Edits `topic`, or creates a topic if there is none. */
-export function TopicDialog({ topic, onClose }: { topic?: Topic; onClose: () => void }) {
+export function TopicDialog({ topic, initialName = "", onClose }: Props) {
   const [initial] = useState(() => initialValues(topic));
   const [values, setValues] = useState(initial);
-  const [name, setName] = useState("");
+  const [name, setName] = useState(initialName);
 
   async function submit() {
     const body = requestBody(initial, values);
@@ -36,8 +42,10 @@ export function TopicDialog({ topic, onClose }: { topic?: Topic; onClose: () => 
     );
   }
 
+  const isMirror = topic?.origins?.[0]?.kind === "mirror";
+  const isEditable = ({ key, isFixed }: Setting) => !(topic && isFixed) && !(isMirror && key === "subjects");
   const fields = (group: Setting["group"]) =>
-    settings.filter((setting) => setting.group === group && !(topic && setting.isFixed)).map(field);
+    settings.filter((setting) => setting.group === group && isEditable(setting)).map(field);
 
   return (
     <FormDialog

@@ -11,11 +11,14 @@ import { StoringTopic } from "../messages/DeleteMessage";
 import { MessageBrowser } from "../messages/MessageBrowser";
 import { PublishButton } from "../messages/PublishButton";
 import { Tail } from "../messages/Tail";
+import { mirrorOf } from "../origins/Mirror";
+import { OriginSummary, Sources } from "../origins/Sources";
 import { SearchTab } from "../search/SearchTab";
 import { MonitoringOnly } from "../shell/MonitoringOnly";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
 import { Archive, ArchiveNotice } from "./Archive";
+import { SingleReplicaNotice } from "./ReplicaCount";
 import { Replicas } from "./Replicas";
 import { TopicSettings } from "./TopicSettings";
 
@@ -26,6 +29,7 @@ const allTabs = [
   { id: "delayed", title: "Delayed", View: DelayedMessages },
   { id: "consumers", title: "Consumers", View: ConsumerTable },
   { id: "history", title: "History", View: TopicCharts },
+  { id: "sources", title: "Sources", View: Sources },
   { id: "replicas", title: "Replicas", View: Replicas },
   { id: "archive", title: "Archive", View: Archive },
   { id: "settings", title: "Settings", View: TopicSettings },
@@ -36,7 +40,10 @@ export function TopicPage({ name, tab }: { name: string; tab?: string }) {
   const isRefused = ({ id }: { id: string }) =>
     info.monitoring_only && ["messages", "search", "tail", "delayed"].includes(id);
   const polled = usePoll(name, (signal) => get<Topic>(endpoint(["topics", name]), signal), { intervalMs: 500 });
-  const tabs = allTabs.filter(({ id }) => id !== "archive" || polled.data?.tiering);
+  const isMirror = !!mirrorOf(polled.data);
+  const onlyCopies = !!polled.data?.origins && polled.data.subjects.length === 0;
+  const tabs = allTabs.filter(({ id }) => id !== "archive" || polled.data?.tiering)
+    .filter(({ id }) => !isMirror || (id !== "delayed" && id !== "sources"));
   const current = tabs.find(({ id }) => id === tab) ?? tabs.filter((entry) => !isRefused(entry))[0];
   if (hasStatus(polled.error, 404)) {
     return <Empty title={`The topic ${name} does not exist`}><a href={href("topics")}>Show all topics</a></Empty>;
@@ -46,12 +53,14 @@ export function TopicPage({ name, tab }: { name: string; tab?: string }) {
   return (
     <div className="page">
       <PageHeader title={title} description={polled.data?.description}>
-        {canChange && polled.data && <PublishButton topic={polled.data} />}
+        {canChange && polled.data && !onlyCopies && <PublishButton topic={polled.data} />}
       </PageHeader>
       <Loaded polled={polled} noun="the topic">
         {(topic) => (
           <div className="page">
             <Figures topic={topic} />
+            <OriginSummary topic={topic} />
+            <SingleReplicaNotice topic={topic.name} count={topic.replicas.length} />
             <ArchiveNotice topic={topic} />
             <nav className="nav-tabs underlined" aria-label="Topic">
               {tabs.map(({ id, title }) => (

@@ -9,6 +9,7 @@ import { Panel } from "../components/Layout";
 import { Badge, Empty, Loaded } from "../components/Status";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
+import { SingleReplicaBadge } from "./ReplicaCount";
 import { replicaCondition } from "./Replicas";
 
 interface Props {
@@ -96,6 +97,7 @@ function ReplicaDots({ topic }: { topic: Topic }) {
           </span>
         );
       })}
+      <SingleReplicaBadge count={topic.replicas.length} />
     </span>
   );
 }

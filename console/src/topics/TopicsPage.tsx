@@ -3,7 +3,10 @@ import { Column } from "../components/DataTable";
 import { formatBytes, formatCount, formatRate, missing } from "../components/format";
 import { DialogButton } from "../components/FormDialog";
 import { PageHeader } from "../components/Layout";
-import { Empty } from "../components/Status";
+import { Badge, Empty } from "../components/Status";
+import { MirrorDialog } from "../origins/Mirror";
+import { OriginName } from "../origins/OriginStatus";
+import { Remotes } from "../origins/Remotes";
 import { useSession } from "../shell/session";
 import { TopicDialog } from "./TopicDialog";
 import { leaderColumn, nameColumn, replicasColumn, TopicTable } from "./TopicTable";
@@ -14,7 +17,14 @@ const columns: Column<Topic>[] = [
     title: "Subjects",
     sortKey: (topic) => topic.subjects[0],
     isSecondary: true,
-    cell: (topic) => <span className="clipped mono muted">{topic.subjects.join(", ") || missing}</span>,
+    cell: ({ subjects, origins = [] }) => (
+      <>
+        {origins[0]?.kind === "mirror"
+          ? <span className="clipped muted">Mirror of <OriginName origin={origins[0]} /></span>
+          : <span className="clipped mono muted">{subjects.join(", ") || missing}</span>}
+        {origins.some(({ error }) => error) && <Badge tone="bad" label="Copy stopped" />}
+      </>
+    ),
   },
   leaderColumn,
   replicasColumn,
@@ -45,6 +55,7 @@ export function TopicsPage() {
   return (
     <div className="page">
       <PageHeader title="Topics" description="A topic stores messages in order, with a replica on several nodes.">
+        {canChange && <DialogButton label="Create mirror">{(close) => <MirrorDialog onClose={close} />}</DialogButton>}
         {canChange && (
           <DialogButton label="Create topic" className="primary">
             {(close) => <TopicDialog onClose={close} />}
@@ -58,6 +69,7 @@ export function TopicsPage() {
           </span>
         </Empty>
       </TopicTable>
+      <Remotes />
     </div>
   );
 }

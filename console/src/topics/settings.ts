@@ -1,5 +1,6 @@
 import { Topic } from "../api/types";
 import { Choice } from "../components/Inputs";
+import { millisecondsText as duration, sizeText as size } from "../components/quantities";
 
 /** One setting of a topic. The form, the request and the Settings tab are all derived from this description. */
 export interface Setting {
@@ -144,20 +145,4 @@ function encode({ key, kind, label, placeholder }: Setting, text: string): unkno
       if (key === "dedup.window") return text || placeholder;
       return text || null;
   }
-}
-
-/** Writes a value in the largest unit that loses no precision, in the syntax of the configuration file. */
-function exact(value: number | null | undefined, units: [string, number][]): string {
-  if (value == null) return "";
-  const [unit, factor] = units.find(([, factor]) => value >= factor && value % factor === 0) ?? units[units.length - 1];
-  return `${value / factor}${unit}`;
-}
-
-function duration(ms: number | null | undefined): string {
-  return exact(ms, [["d", 86_400_000], ["h", 3_600_000], ["m", 60_000], ["s", 1000], ["ms", 1]]);
-}
-
-function size(bytes: number | null | undefined): string {
-  const binary: [string, number][] = [["TiB", 2 ** 40], ["GiB", 2 ** 30], ["MiB", 2 ** 20]];
-  return exact(bytes, [...binary, ["GB", 1e9], ["MB", 1e6], ["KiB", 2 ** 10], ["", 1]]);
 }

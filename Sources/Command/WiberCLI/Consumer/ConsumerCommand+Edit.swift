@@ -50,9 +50,9 @@ extension ConsumerCommand {
         static let configuration = CommandConfiguration(
             abstract: "Move a consumer forward or back.",
             discussion: """
-                The consumer forgets its deliveries, and continues at the new position. The command \
-                first says which messages are skipped or delivered again. A consumer cannot go \
-                back before the start with which it was created.
+                The consumer forgets its deliveries, and continues at the new position. The \
+                command first says which messages are skipped or delivered again. A consumer \
+                cannot go back before the start with which it was created.
 
                 Examples:
                   wiber consumer reset orders billing --from 1500

@@ -53,7 +53,7 @@ extension TopicCommand {
                 filter or remote, the source starts anew, so it also needs --from or --since.
 
                 Examples:
-                  wiber topic source edit all-orders orders-eu --new-filter 'orders.*.paid' --from 1501
+                  wiber topic source edit all-orders orders-eu --new-filter '*.paid' --from 1501
                 """
         )
 
@@ -94,8 +94,8 @@ extension TopicCommand {
             commandName: "rm",
             abstract: "Stop copying from a source.",
             discussion: """
-                The topic keeps the messages that it has copied. --remote and --filter choose among \
-                several sources of the same name.
+                The topic keeps the messages that it has copied. --remote and --filter choose \
+                among several sources of the same name.
 
                 Examples:
                   wiber topic source rm all-orders orders-eu

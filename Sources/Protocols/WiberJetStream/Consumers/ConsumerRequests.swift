@@ -56,7 +56,7 @@ public enum ConsumerRequests {
         return sequence
     }
 
-    /// Whether `CONSUMER.RESET` also applies to the deliver policies for which nats-server refuses it.
+    /// Whether `CONSUMER.RESET` also applies to the deliver policies that nats-server excludes.
     public static func resetsAnyPolicy(_ payload: [UInt8]) throws(APIError) -> Bool {
         try anyPolicy.decodeOptional(bounded(payload))
     }

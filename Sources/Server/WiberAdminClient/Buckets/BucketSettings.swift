@@ -1,6 +1,6 @@
 package import WiberClient
 
-/// The settings that a command or a request gives for a new bucket, or its changes to an existing one.
+/// The settings for a new bucket, or the changes to an existing one.
 ///
 /// `nil` keeps the default or the current value. A limit of zero means that there is none.
 package struct BucketSettings: Equatable, Sendable {

@@ -94,7 +94,8 @@ package struct ConsumerClient: Sendable {
         return switch error.code {
         case APIError.streamNotFound.code: .refused("ERR NO_TOPIC \(text)")
         case APIError.consumerNotFound.code: .refused("ERR NO_CONSUMER \(text)")
-        case APIError.messageNotFound.code: .refused("ERR NO_MESSAGE \(text)")
+        case APIError.messageNotFound.code where !request.isChange:
+            .refused("ERR NO_MESSAGE \(text)")
         case APIError.unavailable.code: .unavailable(text)
         case _ where error.status == 403: .refused("ERR FORBIDDEN \(text)")
         default: .refused(text)

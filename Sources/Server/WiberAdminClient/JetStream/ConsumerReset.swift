@@ -51,7 +51,8 @@ package struct ConsumerReset: Equatable, Sendable {
         }
         if let repeated {
             sentences.append(
-                "It delivers its messages \(Self.text(repeated)) again, even if they were acknowledged."
+                "It delivers its messages \(Self.text(repeated)) again,"
++ " even if they were acknowledged."
             )
         }
         if skipped == nil, repeated == nil {

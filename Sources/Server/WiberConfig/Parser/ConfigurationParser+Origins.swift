@@ -63,7 +63,8 @@ extension ConfigurationParser {
             origin.startTime = Timestamp(rfc3339: text) ?? .zero
             if origin.startTime == .zero || start != nil {
                 let text =
-                    "Invalid start_time: use a time such as 2026-11-23T08:00:00Z, and no start_sequence."
+                    "Invalid start_time: use a time such as 2026-11-23T08:00:00Z,"
++ " and no start_sequence."
                 reader.error(fields["start_time"], text)
             }
         }

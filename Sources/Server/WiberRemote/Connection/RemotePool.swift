@@ -51,7 +51,7 @@ package final class RemotePool: Sendable {
         }
     }
 
-    /// Tries to connect to each remote of an account, and returns the results in the order of names.
+    /// Tries to connect to each remote of an account, and returns the results by name.
     package func statuses(in account: AccountName) async -> [RemoteStatus] {
         let own = links.withLock { ($0 ?? [:]).values.filter { $0.settings.account == account } }
         return await withTaskGroup(of: RemoteStatus.self) { group in

@@ -35,7 +35,11 @@ struct ClusterOverview {
         Terminal.say("")
         NodeTable.print(report.nodes)
         Terminal.say("")
-        TopicTable.print(topics, namesAccounts: report.account == nil, isClustered: report.nodes.count > 1)
+        TopicTable.print(
+            topics,
+            namesAccounts: report.account == nil,
+            isClustered: report.nodes.count > 1
+        )
         if topics.contains(where: { $0.lost == true }) {
             Terminal.say("\nRestore or delete the lost topics. See \(RecoveryAdvice.page).")
         }

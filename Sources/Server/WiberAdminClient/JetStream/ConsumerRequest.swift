@@ -133,6 +133,8 @@ package struct ConsumerRequest: Sendable {
 
     /// Whether the request changes a consumer.
     package var isChange: Bool {
-        ![.consumerInfo, .consumerList, .consumerUnacked, .streamInfo, .messageGet].contains(endpoint)
+        ![.consumerInfo, .consumerList, .consumerUnacked, .streamInfo, .messageGet].contains(
+            endpoint
+        )
     }
 }

@@ -52,7 +52,7 @@ package struct ConsumerReset: Equatable, Sendable {
         if let repeated {
             sentences.append(
                 "It delivers its messages \(Self.text(repeated)) again,"
-+ " even if they were acknowledged."
+                    + " even if they were acknowledged."
             )
         }
         if skipped == nil, repeated == nil {

@@ -74,8 +74,8 @@ extension Topic {
             else {
                 throw ClientError.refused(
                     "A source with another filter or remote starts anew, and could copy"
-+ " messages twice. Also give its start. `wiber topic info` shows how"
-+ " far it has read."
+                        + " messages twice. Also give its start. `wiber topic info` shows how"
+                        + " far it has read."
                 )
             }
             var all = sources.map(\.bytes)

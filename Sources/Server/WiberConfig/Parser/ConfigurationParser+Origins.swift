@@ -64,7 +64,7 @@ extension ConfigurationParser {
             if origin.startTime == .zero || start != nil {
                 let text =
                     "Invalid start_time: use a time such as 2026-11-23T08:00:00Z,"
-+ " and no start_sequence."
+                    + " and no start_sequence."
                 reader.error(fields["start_time"], text)
             }
         }

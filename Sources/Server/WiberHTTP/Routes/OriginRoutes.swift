@@ -48,7 +48,7 @@ struct OriginRoutes: Sendable {
                 (
                     startTime.map { Timestamp(rfc3339: $0) == nil || startSequence != nil } == true,
                     "Invalid start_time: use a time such as 2026-11-23T08:00:00Z,"
-+ " and no start_sequence."
+                        + " and no start_sequence."
                 ),
             ]
             for (isBroken, text) in rules where isBroken {

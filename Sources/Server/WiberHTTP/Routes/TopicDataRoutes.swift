@@ -214,7 +214,8 @@ struct TopicDataRoutes: Sendable {
     private static func status(of error: ClientError, isChange: Bool) -> HTTPResponse.Status {
         guard case .refused = error else { return .gatewayTimeout }
         return switch error.code {
-        case "NO_TOPIC", "NO_CONSUMER", "NO_BUCKET", "NO_KEY", "NO_OBJECT": isChange ? .badRequest : .notFound
+        case "NO_TOPIC", "NO_CONSUMER", "NO_BUCKET", "NO_KEY", "NO_OBJECT":
+            isChange ? .badRequest : .notFound
         case "FORBIDDEN": .forbidden
         case "CONFLICT": .conflict
         case "OVERLOADED", "LIMIT": .tooManyRequests

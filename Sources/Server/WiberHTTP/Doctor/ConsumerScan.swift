@@ -2,7 +2,7 @@ import WiberAdminClient
 import WiberBase
 import WiberShardContext
 
-/// What the leaders of all topics report about their consumers, without the healthy ones.
+/// The consumers that need attention, as the leaders of all topics report them.
 struct ConsumerScan: Sendable {
     /// A consumer that has copied dead letters.
     struct DeadLetterSource: Sendable {

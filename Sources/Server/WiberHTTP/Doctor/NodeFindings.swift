@@ -79,7 +79,7 @@ struct NodeFindings {
         found.append(Finding(severity: severity, kind: kind, node: node.id) { text })
     }
 
-    // MARK: What heartbeats tell
+    // MARK: From heartbeats
 
     private mutating func addFailure() {
         add(
@@ -150,7 +150,7 @@ struct NodeFindings {
         }
     }
 
-    // MARK: What only the node knows
+    // MARK: From the node itself
 
     private mutating func check(_ usage: Diagnosis.Usage) {
         let cause: String

@@ -88,8 +88,8 @@ extension EndToEnd {
     @Suite("The console and the guides in a browser")
     struct BrowserTests {
         @Test(arguments: [
-            "accounts.py", "console.py", "data.py", "doctor.py", "edge.py", "guides.py", "login.py",
-            "history.py", "search.py", "settings.py", "unacked.py",
+            "accounts.py", "console.py", "data.py", "doctor.py", "edge.py", "faults.py",
+            "guides.py", "history.py", "login.py", "search.py", "settings.py", "unacked.py",
         ])
         func `a user's path works in Chromium`(script: String) throws {
             let root = Settings.projectRoot

@@ -9,7 +9,9 @@ import socket
 import tempfile
 import time
 
-from harness import PHONE, Browser, Cluster, assert_no_horizontal_overflow, until, wiber
+from harness import (
+    PHONE, Browser, Cluster, assert_no_horizontal_overflow, button, figure, until, wiber,
+)
 from playwright.sync_api import expect
 
 HOSTILE = "<img/src=x/onerror=alert(1)><script>alert(2)</script>"
@@ -32,14 +34,6 @@ PAGES = {
     "connections": "Pending",
     "time": "Hybrid logical clock",
 }
-
-
-def button(scope, name):
-    return scope.get_by_role("button", name=name, exact=True)
-
-
-def figure(scope, label):
-    return scope.locator(f"dt:text-is('{label}') + dd").first
 
 
 def message_rows(page):

@@ -1,13 +1,12 @@
 """Tests the console's actions on objects, messages and subjects, and its pages about access."""
 
 import http.client
-import json
 import os
 import pathlib
 import socket
 
 from harness import (
-    DEADLINE_SECONDS, PHONE, Browser, Cluster, assert_no_horizontal_overflow, until, wiber,
+    DEADLINE_SECONDS, PHONE, Browser, Cluster, assert_no_horizontal_overflow, button, until, wiber,
 )
 from playwright.sync_api import expect
 
@@ -20,26 +19,10 @@ accounts:
 BINARY = bytes(range(256)) * 300
 
 
-def button(scope, name):
-    return scope.get_by_role("button", name=name, exact=True)
-
-
 def download(page, scope):
     with page.expect_download() as started:
         scope.get_by_role("link", name="Download").click()
     return started.value.suggested_filename, pathlib.Path(started.value.path()).read_bytes()
-
-
-def expect_audit(cluster, method, target):
-    def records():
-        for path in pathlib.Path(cluster._directory.name).glob("data/*/logs/audit.log"):
-            yield from map(json.loads, path.read_text().split("\n")[:-1])
-
-    def matches(record):
-        return (record["action"].split()[0], record["target"], record["outcome"]) == wanted
-
-    wanted = (method, target, "ok")
-    until(lambda: any(map(matches, records())), f"the audit record of {method} {target}")
 
 
 def test_objects(cluster, page):
@@ -66,7 +49,7 @@ def test_objects(cluster, page):
     button(dialog, "Delete").click()
     expect(row.get_by_text("Deleted", exact=True)).to_be_visible()
     for method in ("PUT", "GET", "DELETE"):
-        expect_audit(cluster, method, path)
+        cluster.expect_audit(method, path)
 
 
 def test_payloads(cluster, page):
@@ -74,7 +57,7 @@ def test_payloads(cluster, page):
     wiber(cluster, "kv", "put", "config", "logo", data=BINARY)
     page.goto(cluster.console + "/#/buckets/config/keys/logo")
     assert download(page, page.get_by_role("region", name="Revision 1")) == ("logo.bin", BINARY)
-    expect_audit(cluster, "GET", "/api/kv/config/logo/value")
+    cluster.expect_audit("GET", "/api/kv/config/logo/value")
 
     cluster.api("POST", "/api/topics", {"name": "scans"})
     for _ in range(2):
@@ -86,13 +69,13 @@ def test_payloads(cluster, page):
     expect(rows).to_have_count(2)
     rows.first.click()
     assert download(page, page) == ("scans-2.bin", payload)
-    expect_audit(cluster, "GET", "/api/topics/scans/messages/2/payload")
+    cluster.expect_audit("GET", "/api/topics/scans/messages/2/payload")
     button(page, "Delete message").click()
     page.get_by_label("Also erase").check()
     with page.expect_request(lambda sent: sent.url.endswith("/messages/2?erase=true")):
         button(page, "Delete and erase").click()
     expect(rows).to_have_count(1)
-    expect_audit(cluster, "DELETE", "/api/topics/scans/messages/2")
+    cluster.expect_audit("DELETE", "/api/topics/scans/messages/2")
     assert cluster.api("GET", "/api/topics/scans")["messages"] == 1
 
     button(page, "Publish message").click()
@@ -141,9 +124,9 @@ def test_subjects(cluster, page):
 
     button(feed, "Stop").click()
     until(lambda: "news.>" not in str(cluster.api("GET", "/subsz?subs=1")), "the unsubscription")
-    expect_audit(cluster, "GET", "/api/subscribe/news.>")
-    expect_audit(cluster, "POST", "/api/publish/news.eu")
-    expect_audit(cluster, "POST", "/api/request/greet")
+    cluster.expect_audit("GET", "/api/subscribe/news.>")
+    cluster.expect_audit("POST", "/api/publish/news.eu")
+    cluster.expect_audit("POST", "/api/request/greet")
 
 
 def test_access(page):

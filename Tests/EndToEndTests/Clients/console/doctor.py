@@ -37,10 +37,7 @@ def doctor(cluster, token, node="n1"):
 
 
 def log_in(browser, cluster, token):
-    page = browser.open(cluster.console)
-    page.get_by_role("button", name="Token").click()
-    page.get_by_label("Token", exact=True).fill(token)
-    page.get_by_role("button", name="Log in").click()
+    page = browser.log_in(cluster.console, token)
     return page, page.get_by_role("region", name="Needs attention")
 
 

@@ -114,6 +114,20 @@ class Cluster:
     def output(self):
         return self._log.read_text(errors="replace")
 
+    def audit_records(self):
+        """Returns the complete records in the audit logs of all nodes."""
+        paths = pathlib.Path(self._directory.name).glob("data/*/logs/audit.log")
+        return [json.loads(line) for path in paths for line in path.read_text().split("\n")[:-1]]
+
+    def expect_audit(self, method, target, **fields):
+        """Waits for the audit record of a successful request."""
+        wanted = ({"target": target, "outcome": "ok"} | fields).items()
+
+        def matches(record):
+            return record["action"].split()[0] == method and wanted <= record.items()
+
+        until(lambda: any(map(matches, self.audit_records())), f"the record of {method} {target}")
+
     def is_healthy(self):
         try:
             return all(request("GET", url + "/healthz") for url in self.http.values())
@@ -184,6 +198,14 @@ class Browser:
         page.goto(url)
         return page
 
+    def log_in(self, url, token):
+        """Opens `url` in a new window, and logs in with a token."""
+        page = self.open(url)
+        button(page, "Token").click()
+        page.get_by_label("Token", exact=True).fill(token)
+        button(page, "Log in").click()
+        return page
+
     @staticmethod
     def _serve(path):
         return lambda route: route.fulfill(path=path)
@@ -201,6 +223,14 @@ class Browser:
         target, own = urllib.parse.urlsplit(url), urllib.parse.urlsplit(page_url)
         if target.scheme not in ("data", "blob") and target[:2] != own[:2]:
             self.problems.append(f"Request to another origin: {url}")
+
+
+def button(scope, name):
+    return scope.get_by_role("button", name=name, exact=True)
+
+
+def figure(scope, label):
+    return scope.locator(f"dt:text-is('{label}') + dd").first
 
 
 def assert_no_horizontal_overflow(page):

@@ -15,6 +15,7 @@ import sys
 import threading
 import time
 
+import faults
 from harness import Browser, Cluster, wiber
 from playwright.sync_api import expect
 
@@ -27,7 +28,7 @@ TOPICS = """topics:
 MESSAGES_PER_SECOND = {"orders": 420, "payments": 260, "notifications": 150, "sensors": 900}
 SUBSCRIPTIONS = {"billing": "orders.>", "shipping": "orders.>", "dashboard": ">"}
 TICK_SECONDS = 0.02
-CHART_SECONDS = 66  # The charts are a minute wide at first.
+CHART_SECONDS = 120
 GUIDE_STEP = 4  # The first message is committed.
 
 
@@ -102,6 +103,18 @@ def show_consumers(cluster, browser, path):
         expect(page.get_by_text("Waiting for acks").last).to_be_visible()
         expect(page.get_by_text("Paused", exact=True).last).to_be_visible()
         page.screenshot(path=path)
+    # Without workers, these consumers would count as stuck in the other pictures.
+    for consumer in cluster.api("GET", "/api/consumers")["consumers"]:
+        cluster.api("DELETE", "/api/topics/{stream_name}/consumers/{name}".format(**consumer))
+
+
+def show_faults(cluster, browser, path):
+    """Causes three faults, and takes a picture of their findings."""
+    with faults.three_faults(cluster):
+        page = browser.open(cluster.console, viewport={"width": 1280, "height": 620})
+        for title in [faults.MIRROR, faults.STUCK, faults.SLOW]:
+            expect(page.get_by_role("link", name=title)).to_be_visible()
+        page.screenshot(path=path)
 
 
 def show_keys(cluster, browser, path):
@@ -143,6 +156,7 @@ def main(directory):
         page.screenshot(path=directory / "guide.png")
         show_consumers(cluster, browser, directory / "consumers.png")
         show_keys(cluster, browser, directory / "keys.png")
+        show_faults(cluster, browser, directory / "findings.png")
 
 
 if __name__ == "__main__":

@@ -1,12 +1,12 @@
 """Tests the search of messages, and the sorting of long tables."""
 
-import json
-import pathlib
 import re
 import socket
 import urllib.parse
 
-from harness import DESKTOP, PHONE, Browser, Cluster, assert_no_horizontal_overflow, until, wiber
+from harness import (
+    DESKTOP, PHONE, Browser, Cluster, assert_no_horizontal_overflow, button, until, wiber,
+)
 from playwright.sync_api import expect
 
 CONFIG = """
@@ -39,26 +39,13 @@ def fill(cluster):
         run(cluster, "kv", "put", "config", key, value)
 
 
-def log_in(browser, url, token):
-    page = browser.open(url)
-    page.get_by_role("button", name="Token").click()
-    page.get_by_label("Token", exact=True).fill(token)
-    page.get_by_role("button", name="Log in").click()
-    return page
-
-
-def button(page, name):
-    return page.get_by_role("button", name=name, exact=True)
-
-
 def search(page, text):
     page.get_by_label("Text", exact=True).fill(text)
     button(page, "Search").click()
 
 
 def audited_searches(cluster):
-    log = next(pathlib.Path(cluster._directory.name).glob("data/**/audit.log"))
-    records = [json.loads(line) for line in log.read_text().split("\n")[:-1]]
+    records = cluster.audit_records()
     return [(r["user"], r["target"], r["outcome"]) for r in records if "search" in r["action"]]
 
 
@@ -105,7 +92,7 @@ def test_matches_are_marked_and_link_to_their_messages(page):
 
 
 def test_each_search_is_audited_once(cluster, browser):
-    page = log_in(browser, cluster.console + "/#/topics/orders/search", "eve")
+    page = browser.log_in(cluster.console + "/#/topics/orders/search", "eve")
     search(page, "paid")
     expect(page.get_by_role("alert")).to_contain_text("orders")
     expect(page.locator("tbody tr")).to_have_count(0)
@@ -154,7 +141,7 @@ def test_a_table_sorts_all_of_ten_thousand_rows(cluster, page):
 if __name__ == "__main__":
     with Cluster(1, CONFIG) as shared, Browser() as chromium:
         fill(shared)
-        window = log_in(chromium, shared.console + "/#/topics/orders/search", "ops")
+        window = chromium.log_in(shared.console + "/#/topics/orders/search", "ops")
         test_a_search_is_stopped_and_continued(window)
         test_matches_are_marked_and_link_to_their_messages(window)
         test_each_search_is_audited_once(shared, chromium)

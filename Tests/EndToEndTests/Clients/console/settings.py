@@ -4,23 +4,14 @@ The steps share one cluster and build on each other, so they run in the order of
 """
 
 import json
-import pathlib
 import urllib.error
 
 from harness import (
-    PHONE, Browser, Cluster, assert_no_horizontal_overflow, free_ports, until, wiber,
+    PHONE, Browser, Cluster, assert_no_horizontal_overflow, button, figure, free_ports, until, wiber,
 )
 from playwright.sync_api import expect
 
 SECOND = 10**9
-
-
-def button(scope, name):
-    return scope.get_by_role("button", name=name, exact=True)
-
-
-def figure(scope, label):
-    return scope.locator(f"dt:text-is('{label}') + dd").first
 
 
 def fill(dialog, fields):
@@ -58,17 +49,7 @@ class Steps:
         until(lambda: self.get("topics/" + name).get(field) == value, f"{field} of {name}")
 
     def expect_audit(self, method, target):
-        def is_recorded():
-            root = pathlib.Path(self.cluster._directory.name)
-            texts = [path.read_text() for path in root.glob("data/*/logs/audit.log")]
-            records = [json.loads(line) for text in texts for line in text.split("\n")[:-1]]
-            return any(
-                (record["action"].split()[0], record["target"], record["outcome"])
-                == (method, "/api/" + target, "ok")
-                for record in records
-            )
-
-        until(is_recorded, f"the audit record of {method} {target}")
+        self.cluster.expect_audit(method, "/api/" + target)
 
     def test_a_consumer_is_created_and_edited(self):
         self.go("consumers")

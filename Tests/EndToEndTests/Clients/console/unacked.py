@@ -1,7 +1,6 @@
 """Tests that an operator finds the message that blocks a consumer, and removes the block."""
 
 import json
-import pathlib
 
 from harness import PHONE, Browser, Cluster, assert_no_horizontal_overflow, until, wiber
 from playwright.sync_api import expect
@@ -21,25 +20,8 @@ def run(cluster, line):
     return wiber(cluster, *line.split(), "--token", "sam").decode()
 
 
-def log_in(browser, url, token):
-    page = browser.open(url)
-    page.get_by_role("button", name="Token").click()
-    page.get_by_label("Token", exact=True).fill(token)
-    page.get_by_role("button", name="Log in").click()
-    return page
-
-
 def unacked(cluster):
     return json.loads(run(cluster, "consumer unacked orders billing --json"))["messages"]
-
-
-def wait_for_audit(cluster, target):
-    def records():
-        for path in pathlib.Path(cluster._directory.name).glob("data/**/audit.log"):
-            yield from map(json.loads, path.read_text().split("\n")[:-1])
-
-    wanted = {"user": "sam", "target": target, "outcome": "ok"}.items()
-    until(lambda: any(wanted <= record.items() for record in records()), f"the record of {target}")
 
 
 def prepare(cluster):
@@ -57,7 +39,7 @@ def prepare(cluster):
 
 
 def test_a_reader_sees_the_message_without_buttons(cluster, browser):
-    page = log_in(browser, cluster.console + "/#/consumers/orders/billing", "viewer")
+    page = browser.log_in(cluster.console + "/#/consumers/orders/billing", "viewer")
     panel = page.get_by_role("region", name="Unacknowledged messages")
     expect(panel.get_by_role("row").last).to_contain_text("orders.eu")
     expect(panel.get_by_role("button", name="Terminate")).to_have_count(0)
@@ -65,7 +47,7 @@ def test_a_reader_sees_the_message_without_buttons(cluster, browser):
 
 
 def test_an_operator_retries_and_terminates_the_message(cluster, browser):
-    page = log_in(browser, cluster.console + "/#/consumers", "sam")
+    page = browser.log_in(cluster.console + "/#/consumers", "sam")
     expect(page.get_by_role("cell", name="Stuck", exact=True)).to_be_visible()
     page.get_by_role("link", name="billing").click()
     panel = page.get_by_role("region", name="Unacknowledged messages")
@@ -77,7 +59,7 @@ def test_an_operator_retries_and_terminates_the_message(cluster, browser):
     row = panel.get_by_role("row").last
     row.get_by_role("button", name="Retry now").click()
     expect(row).to_contain_text("Waiting for a worker")
-    wait_for_audit(cluster, PATH + "/retry")
+    cluster.expect_audit("POST", PATH + "/retry", user="sam")
 
     page.set_viewport_size(PHONE)
     row.get_by_role("button", name="Terminate").click()
@@ -85,7 +67,7 @@ def test_an_operator_retries_and_terminates_the_message(cluster, browser):
     page.get_by_label("Reason").fill("invalid order")
     page.get_by_role("dialog").get_by_role("button", name="Terminate").click()
     expect(panel).to_contain_text("No message waits for an acknowledgement.")
-    wait_for_audit(cluster, PATH + "/terminate")
+    cluster.expect_audit("POST", PATH + "/terminate", user="sam")
     until(lambda: "invalid order" in run(cluster, "history failed --json"), "the dead letter")
 
 

@@ -108,6 +108,11 @@ extension EndToEnd {
                 """
             )
             #expect(try settings("w", cluster) == before)
+        }
+
+        @Test func `a consumer's fixed settings are refused with a remedy`() throws {
+            let cluster = try start()
+            try cluster.succeed("wiber consumer add orders w --from 2 --key subject:2")
             try cluster.expectFailure(
                 "wiber consumer edit orders w --target out",
                 saying: "cannot be changed"

@@ -5,7 +5,7 @@ import WiberJetStream
 /// A missing setting keeps its value, and `null` restores the default. The same holds for each key
 /// of `metadata`.
 package struct ConsumerEdit: Sendable {
-    /// What to do about a setting that cannot be changed.
+    /// The advice for a setting that cannot be changed.
     package static let remedy =
         "Create another consumer, or delete this one and create it again. To move its position,"
         + " reset it."

@@ -7,6 +7,7 @@ import WiberJetStream
 /// The routes that change a consumer's settings or its position, as `wiber consumer` does.
 struct ConsumerEditRoutes: Sendable {
     private static let path = "/api/topics/:name/consumers/:consumer"
+    private static let resetPath = "/api/topics/:name/consumers/:consumer/reset"
 
     let calls: ClientCalls
 
@@ -43,7 +44,7 @@ struct ConsumerEditRoutes: Sendable {
                 return ClientCalls.done
             }
         }
-        router.checked(.get, Self.path + "/reset") { request, context in
+        router.checked(.get, Self.resetPath) { request, context in
             let (topic, consumer) = try ConsumerRoutes.names(context)
             let query = request.uri.queryParameters
             let target = try Position(
@@ -59,7 +60,7 @@ struct ConsumerEditRoutes: Sendable {
                 ).fields
             }
         }
-        router.checked(.post, Self.path + "/reset") { request, context in
+        router.checked(.post, Self.resetPath) { request, context in
             let (topic, consumer) = try ConsumerRoutes.names(context)
             let body = try await AdminRoutes.body(of: request)
             let target = try AdminRoutes.decode(Position.self, body, Position.example).target()

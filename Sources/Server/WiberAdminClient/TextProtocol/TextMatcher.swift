@@ -1,16 +1,16 @@
 import Foundation
-import WiberAdminClient
 
 /// Finds a text in the payload or the headers of a message, in time linear in the message's size.
-struct TextMatcher: Sendable {
+package struct TextMatcher: Sendable {
     /// The parts of a message to search.
-    enum Scope: String { case all, payload, headers }
+    package enum Scope: String, Sendable { case all, payload, headers }
 
     /// The first occurrence of the text in a message, with a little of what surrounds it.
-    struct Excerpt: Equatable, Sendable {
-        let isInHeader: Bool
+    package struct Excerpt: Equatable, Sendable {
+        /// Whether the text is in a header, and not in the payload.
+        package let isInHeader: Bool
         /// `before` starts with an ellipsis, and `match` and `after` end with one, if they are cut.
-        let before, match, after: String
+        package let before, match, after: String
     }
 
     /// The most bytes of each part of an excerpt.
@@ -35,7 +35,7 @@ struct TextMatcher: Sendable {
     private let borders: [Int]
 
     /// An empty text matches every message.
-    init(_ wanted: String, in scope: Scope, ignoresCase: Bool) {
+    package init(_ wanted: String, in scope: Scope, ignoresCase: Bool) {
         let text = ignoresCase ? Self.lowered(Array(wanted.utf8)) : Array(wanted.utf8)
         var (borders, length) = ([Int](repeating: 0, count: text.count), 0)
         for index in text.indices.dropFirst() {
@@ -49,7 +49,7 @@ struct TextMatcher: Sendable {
     }
 
     /// Searches the payload first, and then each header as the line `Name: value`.
-    func excerpt(of message: StoredMessage, payload: [UInt8]) -> Excerpt? {
+    package func excerpt(of message: StoredMessage, payload: [UInt8]) -> Excerpt? {
         if scope != .headers || text.isEmpty, let found = excerpt(in: payload, isHeader: false) {
             return found
         }

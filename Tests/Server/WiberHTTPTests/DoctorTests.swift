@@ -133,6 +133,13 @@ struct DoctorTests {
         #expect(diagnosis.status == (kind == nil ? "healthy" : "degraded"))
     }
 
+    @Test func `the rates in a finding have the same unit`() {
+        let activity = #""trend":"growing","ack_rate":3.000,"arrival_rate":13.000"#
+        let diagnosis = Diagnosis(snapshot([topic("orders")]), scan(consumer(activity)), .hidden)
+        let cause = diagnosis.findings.first?.text().cause ?? ""
+        #expect(cause.hasSuffix("180 messages per minute. Publishers add 780 messages per minute."))
+    }
+
     @Test func `paused, idle and abandoned consumers and MQTT sessions raise no alarm`() {
         let stuck = #""is_stuck":true"#
         let quiet = scan(

@@ -47,6 +47,8 @@ extension ClientError {
         case .cannotConnect:
             "Start a cluster with `wiber cluster up`, or choose another server with --server."
         case .disconnected, .timeout, .unavailable: "Check the nodes with `wiber cluster status`."
+        case .permissionDenied where error.message.contains("Subscription to \"_INBOX."):
+            "Use --inbox-prefix with a subject to which the user's `permissions` let it subscribe."
         case .permissionDenied:
             "Check the user's `permissions` and `role` in the server's configuration."
         case .topicNotFound: "List the topics with `wiber topic ls`."

@@ -57,7 +57,11 @@ package enum ClientError: Error, CustomStringConvertible {
         case .timeout(let address, let seconds):
             "No reply from \(address) within \(seconds) s. Check the nodes with "
                 + "`wiber cluster status`."
-        case .refused(let line): errorLine.map { "\($0.text) (\($0.code))" } ?? line
+        case .refused(let line):
+            // The text of an HTTP error already ends with its code.
+            errorLine.map {
+                $0.text.hasSuffix("(\($0.code))") ? $0.text : "\($0.text) (\($0.code))"
+            } ?? line
         case .unavailable(let text): text
         case .unexpected(let line): "Unexpected reply from the server: '\(line.prefix(200))'."
         case .file(let path, let reason): "\(path): \(reason)"

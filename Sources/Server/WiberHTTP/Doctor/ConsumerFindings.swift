@@ -118,11 +118,11 @@ enum ConsumerFindings {
         guard isBehind else { return nil }
         let outlook =
             drain.map { " It needs about \(Wording.duration(milliseconds: $0)) to catch up." }
-            ?? (arrivals > 0 ? " Publishers add \(Wording.rate(arrivals))." : "")
+            ?? (arrivals > 0 ? " Publishers add \(Wording.rate(arrivals, beside: acks))." : "")
         let text = Finding.Text(
             title: "\(subject) " + (isGrowing ? "is falling behind" : "is slow"),
             cause:
-                "Its backlog is \(Wording.count(backlog, "message")), and its workers acknowledge \(Wording.rate(acks)).\(outlook)",
+                "Its backlog is \(Wording.count(backlog, "message")), and its workers acknowledge \(Wording.rate(acks, beside: acks)).\(outlook)",
             remedy: "Add workers, or make them faster."
         )
         return (isGrowing ? .backlogGrowing : .backlogSlow, text)

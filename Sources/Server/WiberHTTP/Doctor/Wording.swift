@@ -20,9 +20,9 @@ enum Wording {
         return count(milliseconds / length, name)
     }
 
-    /// A rate in the unit that keeps it readable: `250 messages per second`, `6 messages per minute`.
-    static func rate(_ perSecond: Double) -> String {
-        let (amount, unit) = perSecond < 10 ? (perSecond * 60, "minute") : (perSecond, "second")
+    /// A rate such as `6 messages per minute`, in the unit that suits the rate `other`.
+    static func rate(_ perSecond: Double, beside other: Double) -> String {
+        let (amount, unit) = other < 10 ? (perSecond * 60, "minute") : (perSecond, "second")
         return count(UInt64(exactly: amount.rounded()) ?? 0, "message") + " per " + unit
     }
 

@@ -74,7 +74,7 @@ def follow(page, title):
 
 
 def test_one_click_shows_each_cause(page):
-    expect(follow(page, MIRROR)).to_contain_text("created again")
+    expect(follow(page, MIRROR)).to_contain_text("The origin was recreated")
     expect(follow(page, STUCK)).to_contain_text("Message 1 blocks the messages behind it")
     slow = follow(page, SLOW)
     expect(slow).to_contain_text("busy")

@@ -15,4 +15,10 @@ struct ClientErrorTests {
         #expect(error.code == nil)
         #expect(error.description == "Conflict. The operation may still have taken effect.")
     }
+
+    @Test func `a code appears once, and a denied inbox names the option`() {
+        #expect("\(ClientError.refused("ERR FORBIDDEN No. (FORBIDDEN)"))" == "No. (FORBIDDEN)")
+        let denial = #"Permissions Violation for Subscription to "_INBOX.a.*"."#
+        #expect("\(ClientError(WiberError(.permissionDenied, denial)))".contains("--inbox-prefix"))
+    }
 }

@@ -3,7 +3,7 @@ import { SubjectRules, User, UserListing } from "../api/access";
 import { endpoint, get } from "../api/client";
 import { usePoll } from "../api/poll";
 import { Column, DataTable } from "../components/DataTable";
-import { formatCount, missing } from "../components/format";
+import { formatCount, missing, plural } from "../components/format";
 import { TextInput } from "../components/Inputs";
 import { Panel } from "../components/Layout";
 import { Empty, Loaded, Notice } from "../components/Status";
@@ -43,6 +43,7 @@ const columns: Column<User>[] = [
       <>
         <span className="clipped strong" title={title(user)}>{title(user)}</span>
         {user.label && <small className="clipped" title={user.name}>{user.name}</small>}
+        <div className="phone-only"><small>{plural(user.connections, "connection")}</small></div>
       </>
     ),
   },
@@ -68,6 +69,7 @@ const columns: Column<User>[] = [
   },
   {
     title: "Connections",
+    isSecondary: true,
     isNumeric: true,
     sortKey: (user) => user.connections,
     cell: (user) => formatCount(user.connections),

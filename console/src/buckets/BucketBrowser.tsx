@@ -1,12 +1,12 @@
 import { ReactNode, useEffect, useState } from "react";
 import { endpoint, get, hasStatus } from "../api/client";
 import { refreshAll, usePoll } from "../api/poll";
-import { Bucket } from "../api/types";
+import { Bucket, Topic } from "../api/types";
 import { Column, Sort, TablePage, useOffset } from "../components/DataTable";
 import { capitalize, formatBytes, formatCount, formatMs } from "../components/format";
 import { TextInput, useDebounced } from "../components/Inputs";
 import { Fact, Facts, lastPageOffset, PageHeader, Pager, Panel } from "../components/Layout";
-import { Empty, Loaded } from "../components/Status";
+import { Empty, Loaded, Notice } from "../components/Status";
 import { href } from "../shell/route";
 import { SingleReplicaNotice } from "../topics/ReplicaCount";
 import { BucketActions } from "./BucketDialogs";
@@ -23,7 +23,8 @@ interface Props<Row> {
   filterHint: string;
   /** The command that adds the first row. */
   example: string;
-  actions?: ReactNode;
+  /** The buttons that write to the bucket. They are disabled while it has no leader. */
+  actions: (isDisabled: boolean) => ReactNode;
 }
 
 type Listing<Row> = { bucket: Bucket; total: number } & Record<Props<Row>["noun"], Row[]>;
@@ -51,31 +52,44 @@ export function BucketBrowser<Row>({ name, noun, columns, rowKey, filterHint, ex
   const [bucket, setBucket] = useState<Bucket>();
   useEffect(() => page.data && setBucket(page.data.bucket), [page.data]);
 
+  const topic = (noun === "keys" ? "KV_" : "OBJ_") + name;
+  const status = usePoll(topic, (signal) => get<Topic>(endpoint(["topics", topic]), signal), { intervalMs: 1000 });
+  const isLeaderless = status.data?.leader === null;
+
   if (hasStatus(page.error, 404)) {
     return <Empty title={`The bucket ${name} does not exist`}><a href={href("buckets")}>Show all buckets</a></Empty>;
   }
   const filterBox = (
     <TextInput type="search" aria-label={`Filter ${noun}`} placeholder={filterHint} value={text} onChange={setText} />
   );
+  const leaderlessNotice = (
+    <Notice tone="bad">
+      The bucket has no leader. It is unavailable until a majority
+      of <a href={href("topics", topic, "replicas")}>its replicas</a> is up.
+    </Notice>
+  );
   return (
     <div className="page">
       <PageHeader title={<><BucketsCrumb />{name}</>} description={bucket?.description}>
-        <RefreshButton />{bucket && <BucketActions bucket={bucket} />}{actions}
+        <RefreshButton />{bucket && <BucketActions bucket={bucket} />}{actions(isLeaderless)}
       </PageHeader>
+      {isLeaderless && leaderlessNotice}
       {bucket && <Facts layout="figures" facts={figures(bucket)} />}
       {bucket && <SingleReplicaNotice topic={bucket.topic} count={bucket.replicas} />}
-      <Panel title={capitalize(noun)} actions={filterBox}>
-        <Loaded polled={page} noun={`the ${noun}`}>
-          {(listing) => listing.total > 0 ? (
-            <>
-              <TablePage columns={columns} rows={listing[noun]} rowKey={rowKey} sort={sort} onSort={setSort} />
-              <Pager offset={offset} limit={limit} total={listing.total} onChange={setOffset} />
-            </>
-          ) : filter ? <Empty title={`No matching ${noun}`}>Try another filter.</Empty> : (
-            <Empty title={`No ${noun} yet`}><span>To add one, run <code>{example}</code>.</span></Empty>
-          )}
-        </Loaded>
-      </Panel>
+      {(!isLeaderless || (page.data && !page.error)) && (
+        <Panel title={capitalize(noun)} actions={filterBox}>
+          <Loaded polled={page} noun={`the ${noun}`}>
+            {(listing) => listing.total > 0 ? (
+              <>
+                <TablePage columns={columns} rows={listing[noun]} rowKey={rowKey} sort={sort} onSort={setSort} />
+                <Pager offset={offset} limit={limit} total={listing.total} onChange={setOffset} />
+              </>
+            ) : filter ? <Empty title={`No matching ${noun}`}>Try another filter.</Empty> : (
+              <Empty title={`No ${noun} yet`}><span>To add one, run <code>{example}</code>.</span></Empty>
+            )}
+          </Loaded>
+        </Panel>
+      )}
     </div>
   );
 }
@@ -94,7 +108,7 @@ function figures(bucket: Bucket): Fact[] {
     ["Maximum size", bucket.max_bytes ? formatBytes(bucket.max_bytes) : "No limit"],
     bucket.kind === "kv" ? ["History", formatCount(bucket.history)] : ["Sealed", bucket.sealed ? "Yes" : "No"],
     ["TTL", bucket.ttl_ms ? formatMs(bucket.ttl_ms) : "None"],
-    ["Messages", formatCount(bucket.messages)],
+    [bucket.kind === "kv" ? "Stored revisions" : "Chunks and metadata", formatCount(bucket.messages)],
     ["Replicas", <a href={href("topics", bucket.topic, "replicas")}>{bucket.replicas}</a>],
   ];
 }

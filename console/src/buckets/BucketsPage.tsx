@@ -7,6 +7,7 @@ import { PageHeader, Panel } from "../components/Layout";
 import { Badge, Empty, Loaded } from "../components/Status";
 import { href } from "../shell/route";
 import { SingleReplicaBadge } from "../topics/ReplicaCount";
+import { useTopics } from "../topics/TopicTable";
 import { CreateBucketButton } from "./BucketDialogs";
 
 export function BucketsPage() {
@@ -38,6 +39,8 @@ interface TableProps {
 
 function BucketTable({ title, kind, example, all }: TableProps) {
   const buckets = all.filter((bucket) => bucket.kind === kind);
+  const topics = useTopics(kind === "kv" ? "KV_" : "OBJ_").data?.rows ?? [];
+  const columns = bucketColumns(kind, new Set(topics.filter(({ leader }) => !leader).map(({ name }) => name)));
   return (
     <Panel title={title}>
       {buckets.length === 0 ? (
@@ -53,28 +56,31 @@ function BucketTable({ title, kind, example, all }: TableProps) {
   );
 }
 
-const columns: Column<Bucket>[] = [
+const revisionsColumn: Column<Bucket> = {
+  title: "Stored revisions",
+  sortKey: (row) => row.messages,
+  isNumeric: true,
+  isSecondary: true,
+  cell: (row) => formatCount(row.messages),
+};
+
+const bucketColumns = (kind: Bucket["kind"], leaderlessTopics: Set<string>): Column<Bucket>[] => [
   {
     title: "Bucket",
     sortKey: ({ name }) => name,
-    cell: ({ name, kind, description, sealed, replicas }) => (
+    cell: ({ name, topic, description, sealed, replicas }) => (
       <>
         <a className="clipped strong" href={href("buckets", name, kind === "kv" ? "keys" : "objects")} title={name}>
           {name}
         </a>
         {description && <small className="clipped">{description}</small>}
+        {leaderlessTopics.has(topic) && <Badge tone="bad" label="No leader" />}
         {sealed && <Badge tone="neutral" label="Sealed" />}
         <SingleReplicaBadge count={replicas} />
       </>
     ),
   },
-  {
-    title: "Messages",
-    sortKey: (row) => row.messages,
-    isNumeric: true,
-    isSecondary: true,
-    cell: (row) => formatCount(row.messages),
-  },
+  ...(kind === "kv" ? [revisionsColumn] : []),
   { title: "Size", sortKey: (row) => row.bytes, isNumeric: true, cell: (row) => formatBytes(row.bytes) },
   {
     title: "TTL",

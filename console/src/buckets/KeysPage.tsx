@@ -29,8 +29,8 @@ export function KeysPage({ bucket }: { bucket: string }) {
     },
     ...detailColumns,
   ];
-  const actions = canChange && (
-    <DialogButton label="Add key" className="primary">
+  const actions = (isDisabled: boolean) => canChange && (
+    <DialogButton label="Add key" className="primary" disabled={isDisabled}>
       {(close) => <PutDialog bucket={bucket} onClose={close} />}
     </DialogButton>
   );

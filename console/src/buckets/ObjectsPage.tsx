@@ -14,8 +14,8 @@ export function ObjectsPage({ bucket }: { bucket: string }) {
     isUntitled: true,
     cell: (row) => <ObjectActions bucket={bucket} object={row} />,
   };
-  const uploadButton = canChange && (
-    <DialogButton label="Upload object" className="primary">
+  const uploadButton = (isDisabled: boolean) => canChange && (
+    <DialogButton label="Upload object" className="primary" disabled={isDisabled}>
       {(close) => <UploadDialog bucket={bucket} onClose={close} />}
     </DialogButton>
   );

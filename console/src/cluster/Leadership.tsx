@@ -4,6 +4,7 @@ import { formatCount } from "../components/format";
 import { Empty } from "../components/Status";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
+import { reportedCommitIndex } from "../topics/Replicas";
 import { leaderColumn, nameColumn, replicasColumn, TopicTable } from "../topics/TopicTable";
 import { TransferButton } from "../topics/TransferButton";
 
@@ -20,10 +21,10 @@ const columns: Column<Topic>[] = [
   },
   {
     title: "Commit index",
-    sortKey: (topic) => topic.commit_index,
+    sortKey: reportedCommitIndex,
     isNumeric: true,
     isSecondary: true,
-    cell: (topic) => formatCount(topic.commit_index),
+    cell: (topic) => formatCount(reportedCommitIndex(topic)),
   },
 ];
 

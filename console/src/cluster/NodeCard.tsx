@@ -14,7 +14,7 @@ export function NodeCard({ node }: { node: NodeView }) {
   const { cluster, stats, nodeStats, canAdminister } = useSession();
   const { id, member, process, isUp } = node;
   const live = isUp ? member : undefined;
-  const lag = stats?.lag_entries[id];
+  const lag = isUp ? stats?.lag_entries[id] : undefined;
   const uptime = isUp ? nodeStats.get(id)?.uptime_seconds : undefined;
   const address = member && (member.advertise ?? `${member.host}:${member.port}`);
   const details = [address, process?.pid && `PID ${process.pid}`, ...member?.tags ?? []];

@@ -1,7 +1,7 @@
 import Dygraph from "dygraphs/dygraph.min.js";
 import { useEffect, useRef, useState } from "react";
 import { useTheme } from "../shell/theme";
-import { formatClock } from "./format";
+import { formatBytes, formatClock } from "./format";
 
 /** A time in milliseconds since 1970, then one value for each series. `null` leaves a gap. */
 export type ChartRow = [number, ...(number | null)[]];
@@ -93,7 +93,8 @@ function chartOptions(series: string[], format: Props["format"], onPoint: (time?
     unhighlightCallback: () => onPoint(undefined),
     axes: {
       x: { drawGrid: false, ticker: timeTicks, axisLabelWidth: 60 },
-      y: { axisLabelFormatter: format, axisLabelWidth: 58, pixelsPerLabel: 28 },
+      // `labelsKMG2` spaces the ticks by powers of two, which are round numbers in KiB and MiB.
+      y: { axisLabelFormatter: format, axisLabelWidth: 58, pixelsPerLabel: 28, labelsKMG2: format === formatBytes },
     },
   };
 }

@@ -1,4 +1,4 @@
-import { ReactNode } from "react";
+import { Children, ReactNode } from "react";
 import { Polled } from "../api/poll";
 
 export type Tone = "ok" | "warn" | "bad" | "accent" | "neutral";
@@ -12,8 +12,15 @@ export function Badge({ tone, label }: Condition) {
   return <span className={`status-badge tone-${tone}`}>{label}</span>;
 }
 
+/** Renders the text between backticks as code. The server marks commands and settings that way. */
+export function withCode(content: ReactNode): ReactNode {
+  return Children.map(content, (child) => typeof child === "string"
+    ? child.split(/`([^`]+)`/).map((part, index) => index % 2 ? <code key={index}>{part}</code> : part)
+    : child);
+}
+
 export function Notice({ tone, children }: { tone: Tone; children: ReactNode }) {
-  return <div className={`notice tone-${tone}`} role={tone === "bad" ? "alert" : "status"}>{children}</div>;
+  return <div className={`notice tone-${tone}`} role={tone === "bad" ? "alert" : "status"}>{withCode(children)}</div>;
 }
 
 export function Empty({ title, children }: { title: string; children?: ReactNode }) {
@@ -35,7 +42,7 @@ interface LoadedProps<T> {
 export function Loaded<T>({ polled: { data, error, isOutdated }, noun, children }: LoadedProps<T>) {
   if (data === undefined) {
     if (!error) return <Loading />;
-    return <div role="alert"><Empty title={`Cannot load ${noun}`}>{error.message}</Empty></div>;
+    return <div role="alert"><Empty title={`Cannot load ${noun}`}><span>{withCode(error.message)}</span></Empty></div>;
   }
   return (
     <>

@@ -1,5 +1,5 @@
 import { useEffect, useState } from "react";
-import { Tone } from "./Status";
+import { Tone, withCode } from "./Status";
 
 interface Toast {
   text: string;
@@ -23,7 +23,11 @@ export function Toasts() {
   }, [toast]);
   return (
     <div className="toasts" role="status">
-      {toast && <div className={`toast tone-${toast.tone}`}><span className="status-dot" />{toast.text}</div>}
+      {toast && (
+        <div className={`toast tone-${toast.tone}`}>
+          <span className="status-dot" /><span>{withCode(toast.text)}</span>
+        </div>
+      )}
     </div>
   );
 }

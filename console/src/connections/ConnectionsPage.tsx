@@ -41,7 +41,8 @@ export function ConnectionsPage() {
   return (
     <div className="page">
       <PageHeader
-        title="Connections" description="The clients of each node. A slow consumer cannot keep up with its messages."
+        title="Connections"
+        description="The clients of each node. A slow connection does not read its messages fast enough."
       />
       <Panel>
         <div className="flush-header">
@@ -80,7 +81,7 @@ const columns: Column<Connection>[] = [
   },
   {
     title: "State",
-    sortKey: ({ slow, reason }) => reason ?? (slow ? "Slow consumer" : "Open"),
+    sortKey: ({ slow, reason }) => reason ?? (slow ? "Slow connection" : "Open"),
     cell: (connection) => <ConnectionState connection={connection} />,
   },
   {
@@ -140,5 +141,5 @@ function durationSeconds(duration = ""): number {
 
 function ConnectionState({ connection: { slow, reason } }: { connection: Connection }) {
   if (reason) return <Badge tone={slow || /slow consumer/i.test(reason) ? "bad" : "neutral"} label={reason} />;
-  return slow ? <Badge tone="warn" label="Slow consumer" /> : <Badge tone="ok" label="Open" />;
+  return slow ? <Badge tone="warn" label="Slow connection" /> : <Badge tone="ok" label="Open" />;
 }

@@ -44,9 +44,9 @@ export function UnackedMessages({ consumer }: { consumer: Consumer }) {
     columns.push({ title: "Actions", isUntitled: true, cell });
   }
   return (
-    <Panel title="Unacknowledged messages">
+    <Panel title="Ack-pending messages">
       <Culprit consumer={consumer} />
-      <Loaded polled={polled} noun="the unacknowledged messages">
+      <Loaded polled={polled} noun="the ack-pending messages">
         {(list) => list.rows.length === 0
           ? <div className="flush-section muted">No message waits for an acknowledgement.</div>
           : <ListTable columns={columns} list={list} rowKey={rowKey} pageSize={10} />}

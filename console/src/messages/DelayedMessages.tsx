@@ -52,7 +52,10 @@ export function DelayedMessages({ topic }: { topic: Topic }) {
       <Loaded polled={polled} noun="the delayed messages">
         {(list) => list.rows.length === 0 ? (
           <Empty title="No delayed messages">
-            <span>To add one, run <code>wiber pub SUBJECT PAYLOAD --delay 1h</code>.</span>
+            <span>
+              To add one, {canChange && "fill in the Delay field of Publish message, or "}
+              run <code>wiber pub SUBJECT PAYLOAD --delay 1h</code>.
+            </span>
           </Empty>
         ) : <ListTable columns={columns} list={list} rowKey={rowKey} initialSort={{ title: "Due" }} />}
       </Loaded>

@@ -32,7 +32,7 @@ export function Mirror({ topic, origin }: { topic: Topic; origin: Origin }) {
         <Facts layout="grid" facts={[
           ["Origin", <OriginName origin={origin} />],
           ["State", <OriginBadge origin={origin} />],
-          ["Lag", origin.last_contact ? plural(origin.lag, "message") : missing],
+          ["Lag", origin.error ? "Unknown" : origin.last_contact ? plural(origin.lag, "message") : missing],
           ["Read up to", origin.sequence ? formatCount(origin.sequence) : missing],
           ["Last contact", origin.last_contact ? formatTime(origin.last_contact) : "Never"],
           ["Subjects", describeRules(origin)],
@@ -56,7 +56,9 @@ function PromoteDialog({ name, origin, onClose }: { name: string; origin: Origin
     <ConfirmDialog verb="Promote" name={name} onSubmit={promote} onClose={onClose}>
       <p className="wide">
         The topic keeps its messages, stops copying from {origin.name} and accepts publishes. You cannot undo it.
-        {origin.lag > 0 && ` It lacks up to ${plural(origin.lag, "message")} of the origin.`}
+        {origin.error
+          ? " Copying has stopped, so it may lack messages of the origin."
+          : origin.lag > 0 && ` It lacks up to ${plural(origin.lag, "message")} of the origin.`}
       </p>
       <Field label="Subjects" hint="Separate them with spaces." isWide>
         <TextInput

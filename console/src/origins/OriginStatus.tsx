@@ -1,7 +1,7 @@
 import { ReactNode } from "react";
 import { Origin } from "../api/settings";
 import { DialogButton } from "../components/FormDialog";
-import { Badge, Notice } from "../components/Status";
+import { Badge, Notice, withCode } from "../components/Status";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
 import { TopicDialog } from "../topics/TopicDialog";
@@ -43,7 +43,7 @@ export function OriginProblem({ origin, hasMirrored, children }: ProblemProps) {
       <div className="action-row origin-problem">
         <span>
           <strong>Copying from <OriginName origin={origin} /> has stopped.</strong>{" "}
-          {isMissing && hasMirrored ? deletedOrigin : origin.error}
+          {isMissing && hasMirrored ? deletedOrigin : withCode(origin.error)}
           {origin.remote && <RemoteReason name={origin.remote} />}
         </span>
         <div className="actions">
@@ -61,5 +61,5 @@ export function OriginProblem({ origin, hasMirrored, children }: ProblemProps) {
 
 function RemoteReason({ name }: { name: string }) {
   const error = useRemotes()?.find((remote) => remote.name === name)?.error;
-  return error ? <small className="origin-reason">A test connection to {name} failed: {error}</small> : null;
+  return error ? <small className="origin-reason">A test connection to {name} failed: {withCode(error)}</small> : null;
 }

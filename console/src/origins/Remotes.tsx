@@ -3,7 +3,7 @@ import { usePoll } from "../api/poll";
 import { Remote } from "../api/settings";
 import { Column, DataTable } from "../components/DataTable";
 import { Panel } from "../components/Layout";
-import { Badge, Condition } from "../components/Status";
+import { Badge, Condition, withCode } from "../components/Status";
 import { useSession } from "../shell/session";
 
 /** The account's remotes. The answering node connects to each of them, so they are not polled often. */
@@ -40,7 +40,9 @@ const columns: Column<Remote>[] = [
   {
     title: "State",
     sortKey: ({ state }) => state,
-    cell: ({ state, error }) => <><Badge {...conditions[state]} /><small className="explanation">{error}</small></>,
+    cell: ({ state, error }) => (
+      <><Badge {...conditions[state]} /><small className="explanation">{withCode(error)}</small></>
+    ),
   },
 ];
 

@@ -6,7 +6,7 @@ import { formatCount, formatTime } from "../components/format";
 import { DialogButton, FormDialog } from "../components/FormDialog";
 import { Panel } from "../components/Layout";
 import { useSettingsForm } from "../components/SettingsForm";
-import { Empty } from "../components/Status";
+import { Empty, withCode } from "../components/Status";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
 import { filterOf, originBody, startFields, useOriginSettings } from "./form";
@@ -51,9 +51,17 @@ const columns: Column<Origin>[] = [
     title: "State",
     sortKey: ({ error }) => error ?? "",
     isSecondary: true,
-    cell: (source) => <><OriginBadge origin={source} /><small className="explanation">{source.error}</small></>,
+    cell: (source) => (
+      <><OriginBadge origin={source} /><small className="explanation">{withCode(source.error)}</small></>
+    ),
   },
-  { title: "Lag", sortKey: ({ lag }) => lag, isNumeric: true, isSecondary: true, cell: ({ lag }) => formatCount(lag) },
+  {
+    title: "Lag",
+    sortKey: ({ lag, error }) => (error ? null : lag),
+    isNumeric: true,
+    isSecondary: true,
+    cell: ({ lag, error }) => (error ? "Unknown" : formatCount(lag)),
+  },
   {
     title: "Read up to",
     sortKey: ({ sequence }) => sequence,

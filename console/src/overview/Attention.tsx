@@ -3,7 +3,7 @@ import { addressIn, chosenAccount } from "../api/account";
 import { Finding } from "../api/doctor";
 import { formatMs, plural } from "../components/format";
 import { Panel } from "../components/Layout";
-import { Badge, Condition, Notice } from "../components/Status";
+import { Badge, Condition, Notice, withCode } from "../components/Status";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
 import "./attention.css";
@@ -81,9 +81,4 @@ function pageOf({ kind, topic, consumer }: Finding): string[] {
   if (kind === "archive_behind") return ["topics", topic, "archive"];
   if (kind === "consumers_unchecked") return ["topics", topic, "consumers"];
   return kind.startsWith("topic_") ? ["topics", topic, "replicas"] : ["topics", topic];
-}
-
-/** The server puts commands between backticks. */
-function withCode(text: string) {
-  return text.split("`").map((part, index) => index % 2 ? <code key={index}>{part}</code> : part);
 }

@@ -6,7 +6,7 @@ import { Column, DataTable } from "../components/DataTable";
 import { formatExactTime, formatMs, formatOffset, formatTime } from "../components/format";
 import { Facts, PageHeader, Panel } from "../components/Layout";
 import { NodePicker } from "../components/NodePicker";
-import { Badge, Loaded, Notice } from "../components/Status";
+import { Badge, Condition, Loaded, Notice } from "../components/Status";
 import { useSession } from "../shell/session";
 import { clockConditions, qualities } from "./conditions";
 
@@ -38,13 +38,16 @@ function Clocks({ time }: { time: ClusterTime }) {
   const quality = qualities[time.quality];
   const own: PeerClock = { ...time, offset_ms: 0, bound_ms: null, rtt_ms: null };
   const clocks = [own, ...time.peers].sort((a, b) => a.node.localeCompare(b.node, "en", { numeric: true }));
+  const { nodes } = useSession();
+  const condition = ({ node, state }: PeerClock): Condition =>
+    nodes.some(({ id, isUp }) => id === node && !isUp) ? { tone: "bad", label: "Down" } : clockConditions[state];
   const scaleMs = plotScale(clocks);
   const columns: Column<PeerClock>[] = [
     { title: "Node", sortKey: ({ node }) => node, cell: ({ node }) => <span className="strong">{node}</span> },
     {
       title: "State",
-      sortKey: ({ state }) => clockConditions[state].label,
-      cell: ({ state }) => <Badge {...clockConditions[state]} />,
+      sortKey: (clock) => condition(clock).label,
+      cell: (clock) => <Badge {...condition(clock)} />,
     },
     {
       title: `Behind or ahead (±${formatMs(scaleMs)})`,

@@ -7,18 +7,31 @@ import { NodeView, useSession } from "../shell/session";
 import { ReplicaCountButton } from "./ReplicaCount";
 import { TransferButton } from "./TransferButton";
 
+const countOrUnknown = (count: number | null) => (count === null ? "Unknown" : formatCount(count));
+
 export function replicaCondition(replica: Replica, topic: Topic, nodes: NodeView[]): Condition {
   if (nodes.some(({ id, isUp }) => id === replica.node && !isUp)) return { tone: "bad", label: "Down" };
   // Only a leader knows the progress of the replicas.
-  if (!topic.leader || replica.match_index === null) return { tone: "neutral", label: "Unknown" };
+  if (!topic.leader || !replica.match_index) return { tone: "neutral", label: "Unknown" };
   return replica.current ? { tone: "ok", label: "In sync" } : { tone: "warn", label: "Behind" };
+}
+
+/** The last entry that a majority has in the leader's report. `topic.commit_index` can be newer than that report. */
+export function reportedCommitIndex({ leader, replicas }: Topic): number | null {
+  const matches = replicas.filter(({ role }) => role !== "learner").map(({ match_index }) => match_index ?? 0);
+  return (leader && matches.sort((a, b) => b - a)[Math.floor(matches.length / 2)]) || null;
 }
 
 export function Replicas({ topic }: { topic: Topic }) {
   const { nodes, canChange } = useSession();
-  const commit = topic.commit_index;
-  // The commit index can be newer than the leader's report, so progress is measured within the report.
+  // A leader reports 0 for a replica that it has not heard from since its election.
+  const matchOf = ({ node, match_index }: Replica) =>
+    topic.leader && match_index && !nodes.some(({ id, isUp }) => id === node && !isUp) ? match_index : null;
   const end = Math.max(0, ...topic.replicas.map(({ match_index }) => match_index ?? 0));
+  const lagOf = (replica: Replica) => {
+    const match = matchOf(replica);
+    return match === null ? null : end - match;
+  };
   const inSync = topic.replicas.filter((replica) => replicaCondition(replica, topic, nodes).tone === "ok");
   const columns: Column<Replica>[] = [
     { title: "Node", sortKey: ({ node }) => node, cell: ({ node }) => <span className="strong">{node}</span> },
@@ -30,24 +43,24 @@ export function Replicas({ topic }: { topic: Topic }) {
     },
     {
       title: "Progress",
-      sortKey: (replica) => replica.match_index,
+      sortKey: matchOf,
       isSecondary: true,
-      cell: ({ node, match_index }) => (
-        <progress className="replica-progress" aria-label={node} max={end || 1} value={match_index ?? 0} />
+      cell: (replica) => matchOf(replica) === null ? missing : (
+        <progress className="replica-progress" aria-label={replica.node} max={end} value={replica.match_index ?? 0} />
       ),
     },
     {
       title: "Match index",
-      sortKey: (replica) => replica.match_index,
+      sortKey: matchOf,
       isNumeric: true,
       isSecondary: true,
-      cell: (replica) => formatCount(replica.match_index),
+      cell: (replica) => countOrUnknown(matchOf(replica)),
     },
     {
       title: "Lag",
-      sortKey: ({ match_index }) => match_index === null ? null : -match_index,
+      sortKey: lagOf,
       isNumeric: true,
-      cell: ({ match_index }) => match_index === null || !topic.leader ? missing : formatCount(end - match_index),
+      cell: (replica) => countOrUnknown(lagOf(replica)),
     },
   ];
 
@@ -63,14 +76,14 @@ export function Replicas({ topic }: { topic: Topic }) {
       <div className="flush-section">
         <Facts layout="grid" facts={[
           ["Term", formatCount(topic.term)],
-          ["Commit index", formatCount(commit)],
+          ["Commit index", countOrUnknown(reportedCommitIndex(topic))],
           ["In sync", `${inSync.length} of ${topic.replicas.length}`],
         ]} />
       </div>
       <DataTable columns={columns} rows={topic.replicas} rowKey={(replica) => replica.node} />
       <div className="flush-footer">
         The match index is the last log entry that a replica is known to have.
-        An entry is committed once a majority has it.
+        An entry is committed once a majority has it. These figures are from the leader's last report.
       </div>
     </Panel>
   );

@@ -23,18 +23,23 @@ interface Props {
 const limit = 1000;
 const rowKey = (topic: Topic) => topic.name;
 
-/** A searchable table of all topics. */
-export function TopicTable({ title, columns, pageSize, children }: Props) {
-  const { cluster } = useSession();
-  const [text, setText] = useState("");
-  const search = useDebounced(text.trim());
-  const polled = useList(search, {
+/** Polls the topics whose names contain `search`. */
+export function useTopics(search: string) {
+  return useList(search, {
     rowKey,
     load: async (offset = 0, signal) => {
       const { topics, total } = await getTopics({ limit, offset, search }, signal);
       return { rows: topics, total, next: nextOffset(offset, limit, total) };
     },
   });
+}
+
+/** A searchable table of all topics. */
+export function TopicTable({ title, columns, pageSize, children }: Props) {
+  const { cluster } = useSession();
+  const [text, setText] = useState("");
+  const search = useDebounced(text.trim());
+  const polled = useTopics(search);
 
   const searchBox = (
     <TextInput type="search" aria-label="Search topics" placeholder="Search by name" value={text} onChange={setText} />

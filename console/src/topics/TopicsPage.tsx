@@ -8,11 +8,21 @@ import { MirrorDialog } from "../origins/Mirror";
 import { OriginName } from "../origins/OriginStatus";
 import { Remotes } from "../origins/Remotes";
 import { useSession } from "../shell/session";
+import { SingleReplicaBadge } from "./ReplicaCount";
 import { TopicDialog } from "./TopicDialog";
 import { leaderColumn, nameColumn, replicasColumn, TopicTable } from "./TopicTable";
 
 const columns: Column<Topic>[] = [
-  nameColumn,
+  {
+    ...nameColumn,
+    cell: (topic) => (
+      <>
+        {nameColumn.cell(topic)}
+        <div className="phone-only"><StoppedCopyBadge origins={topic.origins} /></div>
+        <div className="phone-only"><SingleReplicaBadge count={topic.replicas.length} /></div>
+      </>
+    ),
+  },
   {
     title: "Subjects",
     sortKey: (topic) => topic.subjects[0],
@@ -22,7 +32,7 @@ const columns: Column<Topic>[] = [
         {origins[0]?.kind === "mirror"
           ? <span className="clipped muted">Mirror of <OriginName origin={origins[0]} /></span>
           : <span className="clipped mono muted">{subjects.join(", ") || missing}</span>}
-        {origins.some(({ error }) => error) && <Badge tone="bad" label="Copy stopped" />}
+        <StoppedCopyBadge origins={origins} />
       </>
     ),
   },
@@ -49,6 +59,10 @@ const columns: Column<Topic>[] = [
     cell: (topic) => formatRate(topic.publish_rate),
   },
 ];
+
+function StoppedCopyBadge({ origins }: Pick<Topic, "origins">) {
+  return origins?.some(({ error }) => error) ? <Badge tone="bad" label="Copy stopped" /> : null;
+}
 
 export function TopicsPage() {
   const { canChange } = useSession();

@@ -73,6 +73,12 @@ def cancel(dialog):
     assert not button(dialog, "Cancel").evaluate(script), "the closed dialog is still in the page"
 
 
+def expect_within_phone(element):
+    """Checks that `element` can be seen without scrolling sideways."""
+    right = element.evaluate("element => element.getBoundingClientRect().right")
+    assert 0 < right <= PHONE["width"], f"{element} ends at {right} px"
+
+
 class Steps:
     def __init__(self, cluster, browser):
         self.cluster, self.browser = cluster, browser
@@ -343,6 +349,10 @@ class Steps:
                 self.visit(path, phone)
                 expect(phone.locator("main")).to_contain_text(text)
                 assert_no_horizontal_overflow(phone)
+        self.visit("topics/orders/settings", phone)
+        expect_within_phone(phone.get_by_role("link", name="Settings", exact=True))
+        self.visit("buckets/files/objects", phone)
+        expect_within_phone(button(phone.get_by_role("row").filter(has_text="report.txt"), "Delete"))
         button(phone, "Use the light theme").click()
         phone.reload()
         expect(phone.locator("html")).to_have_attribute("data-theme", "light")
@@ -374,8 +384,33 @@ class Steps:
         row = self.page.get_by_role("row").filter(has_text="orders")
         expect(row.get_by_role("cell").nth(1)).to_have_text(others)
         expect(self.page.get_by_text(f"Node {old} is down")).to_be_visible()
+        self.visit("topics/orders/replicas")
+        replica = self.page.get_by_role("region", name="Replicas").get_by_role("row").filter(has_text=old)
+        expect(replica.locator("td.numeric")).to_have_text(["Unknown", "Unknown"])
+        self.visit("time")
+        clocks = self.page.get_by_role("region", name="Clocks")
+        expect(clocks.get_by_role("row").filter(has_text=old)).to_contain_text("Down")
+        self.visit("cluster")
         button(self.node(old), "Start").click()
         expect(self.page.get_by_role("link", name="Healthy")).to_be_visible()
+
+    def test_a_bucket_without_a_leader_is_marked(self):
+        page, cluster = self.page, self.cluster
+        wiber(cluster, "kv", "add", "single", "--replicas", "1")
+        node = until(lambda: cluster.api("GET", "/api/topics/KV_single")["leader"], "a leader")
+        button(self.node(node), "Kill").click()
+        expect(self.node(node)).to_contain_text("Stopped")
+        self.visit("buckets")
+        expect(page.get_by_role("row").filter(has_text="single")).to_contain_text("No leader")
+        page.get_by_role("link", name="single").click()
+        expect(page.get_by_text("The bucket has no leader")).to_be_visible()
+        expect(button(page, "Add key")).to_be_disabled()
+        cluster.api("POST", f"/api/processes/{node}/start", {})
+        expect(page.get_by_text("No keys yet")).to_be_visible()
+        expect(button(page, "Add key")).to_be_enabled()
+        cluster.api("DELETE", "/api/topics/KV_single")
+        self.visit("cluster")
+        expect(page.get_by_role("link", name="Healthy")).to_be_visible()
 
     def test_a_node_is_paused_resumed_and_restarted(self):
         node = self.node("n3")

@@ -7,7 +7,8 @@ import json
 import urllib.error
 
 from harness import (
-    PHONE, Browser, Cluster, assert_no_horizontal_overflow, button, figure, free_ports, until, wiber,
+    DESKTOP, PHONE, Browser, Cluster, assert_no_horizontal_overflow, button, figure, free_ports,
+    until, wiber,
 )
 from playwright.sync_api import expect
 
@@ -116,6 +117,9 @@ class Steps:
         for path in ("buckets", "topics"):
             self.go(path)
             expect(self.page.get_by_role("row").filter(has_text="One replica")).to_have_count(1)
+        self.page.set_viewport_size(PHONE)
+        expect(self.page.locator("td:first-child").get_by_text("One replica")).to_be_visible()
+        self.page.set_viewport_size(DESKTOP)
         self.go("topics/OBJ_files")
         self.perform("Add replicas", {}, "Change")
         expect(self.page.get_by_text("There is only one replica")).to_have_count(0)

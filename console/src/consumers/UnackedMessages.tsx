@@ -44,7 +44,7 @@ export function UnackedMessages({ consumer }: { consumer: Consumer }) {
     columns.push({ title: "Actions", isUntitled: true, cell });
   }
   return (
-    <Panel title="Ack-pending messages">
+    <Panel title="Unacknowledged messages">
       <Culprit consumer={consumer} />
       <Loaded polled={polled} noun="the ack-pending messages">
         {(list) => list.rows.length === 0

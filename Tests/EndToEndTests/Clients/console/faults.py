@@ -82,7 +82,7 @@ def test_one_click_shows_each_cause(page):
 
 
 def test_the_stuck_consumer_is_fixed(cluster, page):
-    panel = follow(page, STUCK).get_by_role("region", name="Ack-pending messages")
+    panel = follow(page, STUCK).get_by_role("region", name="Unacknowledged messages")
     button(panel, "Terminate").first.click()
     button(page.get_by_role("dialog"), "Terminate").click()
     path = "/api/topics/bills/consumers/invoices"

@@ -40,7 +40,7 @@ def prepare(cluster):
 
 def test_a_reader_sees_the_message_without_buttons(cluster, browser):
     page = browser.log_in(cluster.console + "/#/consumers/orders/billing", "viewer")
-    panel = page.get_by_role("region", name="Ack-pending messages")
+    panel = page.get_by_role("region", name="Unacknowledged messages")
     expect(panel.get_by_role("row").last).to_contain_text("orders.eu")
     expect(panel.get_by_role("button", name="Terminate")).to_have_count(0)
     page.close()
@@ -50,7 +50,7 @@ def test_an_operator_retries_and_terminates_the_message(cluster, browser):
     page = browser.log_in(cluster.console + "/#/consumers", "sam")
     expect(page.get_by_role("cell", name="Stuck", exact=True)).to_be_visible()
     page.get_by_role("link", name="billing").click()
-    panel = page.get_by_role("region", name="Ack-pending messages")
+    panel = page.get_by_role("region", name="Unacknowledged messages")
     expect(panel).to_contain_text("Message 1 blocks the messages behind it.")
     panel.get_by_role("link", name="Message 1").click()
     expect(page.get_by_text("poison", exact=True)).to_be_visible()

@@ -27,7 +27,7 @@ package final class TopicReports: TopicComponent {
         var received: TopicReport?
         /// The last report that this node sent as the leader, and its time.
         var sent: (report: TopicReport, at: Instant)?
-        /// The number of consumers, while this node leads the topic.
+        /// The last known number of consumers, which a new leader reports until it has taken them over.
         var consumerCount: UInt32 = 0
         /// The time of a message that is or was the oldest one.
         var first: (sequence: Sequence, time: Timestamp)?
@@ -130,6 +130,7 @@ package final class TopicReports: TopicComponent {
             report.term >= states[slot].received?.term ?? .zero
         else { return }
         states[slot].received = report
+        states[slot].consumerCount = report.consumers
         guard groups[slot].raft == nil, groups[slot].leaderHint != node else { return }
         groups.setLeaderHint(node, slot)
         groups.markDirty(slot)  // Requests may be waiting for the leader.
@@ -168,11 +169,8 @@ package final class TopicReports: TopicComponent {
         return (status?.health ?? .ok) != .ok
     }
 
-    /// The number of consumers in ``current(_:)``, without the cost of a whole report.
-    package func consumerCount(_ slot: GroupSlot) -> Int {
-        let state = states[slot]
-        return Int(groups[slot].isLeader ? state.consumerCount : state.received?.consumers ?? 0)
-    }
+    /// The last known number of consumers, without the cost of a whole report.
+    package func consumerCount(_ slot: GroupSlot) -> Int { Int(states[slot].consumerCount) }
 
     // MARK: Helpers
 

@@ -97,8 +97,8 @@ extension EndToEnd {
             try owner.kill()
             try eventually("only the topic with one replica is missing", within: .seconds(30)) {
                 try get("/api/consumers", other)["unavailable"] as? [String] == ["c"]
+                    && names("/api/consumers", other) == ["a/x", "a/y"]
             }
-            #expect(try names("/api/consumers", other) == ["a/x", "a/y"])
         }
 
         @Test func `invalid requests are refused with a reason`() throws {

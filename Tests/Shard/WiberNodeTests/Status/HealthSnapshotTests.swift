@@ -44,6 +44,19 @@ struct HealthSnapshotTests {
         }
     }
 
+    @Test func `a topic keeps its number of consumers during a failover`() throws {
+        let harness = NodeHarness.stream(nodes: 3, replicas: 3)
+        harness.addConsumer()
+        harness.run(for: .seconds(2))
+        let leader = try #require(harness.leader("S"))
+        harness.kill(leader)
+        let cores = harness.machines.compactMap(\.core)
+        let wasMissing = harness.run(within: .seconds(5)) {
+            cores.contains { $0.consumerCounts(in: .global).isEmpty }
+        }
+        #expect(!wasMissing && cores.count == 2 && harness.leader("S") != nil)
+    }
+
     @Test func `the last node of three reports that it has no quorum`() throws {
         let harness = harness(nodes: 3, replicas: 3)
         let core = try #require(harness.machines[0].core)

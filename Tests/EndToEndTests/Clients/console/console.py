@@ -469,7 +469,7 @@ class Steps:
         with Cluster(nodes=1, config=config) as cluster:
             page = self.browser.open(cluster.console)
             expect(page.get_by_text("Read-only")).to_be_visible()
-            changes = re.compile("Add|Create|Publish|Edit|Purge|Delete|Transfer|Balance|Stop|Kill")
+            changes = re.compile("Add|Create|Publish(?! rate)|Edit|Purge|Delete|Transfer|Balance|Stop|Kill")
             cluster.api("POST", "/api/topics/orders/consumers", {"name": "billing"})
             paths = ["cluster", "topics", "topics/orders/replicas", "topics/orders/settings"]
             wiber(cluster, "kv", "add", "config")

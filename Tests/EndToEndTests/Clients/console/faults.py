@@ -21,10 +21,11 @@ def worker(cluster, topic, consumer, seconds):
     """Runs a worker that needs `seconds` for a message, and fails on the payload `poison`."""
     stopped = threading.Event()
     client = socket.create_connection(("127.0.0.1", cluster.ports["n2"]))
-    pull = f'PUB $JS.API.CONSUMER.MSG.NEXT.{topic}.{consumer} inbox 22\r\n{{"expires":1000000000}}\r\n'
+    inbox = f"_INBOX.{consumer}"
+    pull = f'PUB $JS.API.CONSUMER.MSG.NEXT.{topic}.{consumer} {inbox} 22\r\n{{"expires":1000000000}}\r\n'
 
     def work():
-        client.sendall(f'CONNECT {{"verbose":false,"headers":true}}\r\nSUB inbox 1\r\n{pull}'.encode())
+        client.sendall(f'CONNECT {{"verbose":false,"headers":true}}\r\nSUB {inbox} 1\r\n{pull}'.encode())
         with client.makefile("rb") as stream:
             while words := stream.readline().decode().split():
                 if words[0] == "PING":

@@ -1,4 +1,4 @@
-import { useEffect } from "react";
+import { useLayoutEffect } from "react";
 import { Player } from "./player";
 import { GuideEvent, lastAt } from "./timeline";
 
@@ -57,7 +57,8 @@ function Icon({ path }: { path: string }) {
 }
 
 function useKeys(player: Player) {
-  useEffect(() => {
+  // A layout effect handles a key that is pressed as soon as a step appears.
+  useLayoutEffect(() => {
     const onKey = (event: KeyboardEvent) => {
       const target = event.target as Element;
       if (event.altKey || event.ctrlKey || event.metaKey) return;

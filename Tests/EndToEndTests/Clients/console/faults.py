@@ -57,10 +57,10 @@ def three_faults(cluster):
         for line in lines:
             wiber(cluster, *line.split())
 
-    run("topic add photos", "pub photos x --count 5000", "consumer add photos resize")
+    run("topic add photos", "pub photos x --count 1500", "consumer add photos resize")
     run("topic add bills", "pub bills poison", "pub bills good --count 3")
     run("consumer add bills invoices --max-ack-pending 1")
-    with worker(cluster, "photos", "resize", 0.2), worker(cluster, "bills", "invoices", 0.2):
+    with worker(cluster, "photos", "resize", 0.5), worker(cluster, "bills", "invoices", 0.2):
         run("topic add news", "pub news x --count 5", "topic add archive --mirror news")
         until(lambda: cluster.api("GET", "/api/topics/archive")["messages"] == 5, "the copy")
         run("topic rm news --yes", "topic add news", "pub news y --count 20")

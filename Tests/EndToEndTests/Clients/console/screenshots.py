@@ -150,8 +150,9 @@ def main(directory):
         page.goto(cluster.console + "/#/guides/replication")
         expect(page.get_by_text("Step 1 of")).to_be_visible()
         for step in range(2, GUIDE_STEP + 1):
-            page.keyboard.press("ArrowRight")
+            page.get_by_role("button", name="Next", exact=True).click()
             expect(page.get_by_text(f"Step {step} of")).to_be_visible()
+        page.mouse.click(640, 85)  # Takes the focus off the button.
         page.wait_for_timeout(1000)  # Lets the transitions finish.
         page.screenshot(path=directory / "guide.png")
         show_consumers(cluster, browser, directory / "consumers.png")

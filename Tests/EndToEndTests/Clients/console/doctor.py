@@ -49,11 +49,11 @@ def cause_faults(cluster):
     shop(cluster, "topic add orders")
     shop(cluster, "pub orders x --count 3")
     shop(cluster, "consumer add orders mail --max-ack-pending 1 --ack-wait 1h")
-    shop(cluster, "consumer next orders mail --nak --count 2")
-    shop(cluster, "consumer next orders mail --no-ack")
+    shop(cluster, "consumer next orders mail --nak --count 2 --timeout 45s")
+    shop(cluster, "consumer next orders mail --no-ack --timeout 45s")
     shop(cluster, "topic add failed")
     shop(cluster, "consumer add orders ship --dead-letters failed --from 3")
-    shop(cluster, "consumer next orders ship --term")
+    shop(cluster, "consumer next orders ship --term --timeout 45s")
     shop(cluster, "topic add copy --mirror news")
 
 

@@ -125,7 +125,7 @@ function Actions({ topic, source }: { topic: string; source: Origin }) {
 
 /** Edits `source`, or adds a source if there is none. */
 function SourceDialog({ topic, source, onClose }: { topic: string; source?: Origin; onClose: () => void }) {
-  // A changed source starts anew, so its default start is the next message.
+  // A change resets the source's position, so the default start is the next message.
   const current = source && {
     remote: source.remote ?? "", filter: filterOf(source), start: "sequence", sequence: String(source.sequence + 1),
   };

@@ -49,8 +49,8 @@ extension TopicCommand {
             commandName: "edit",
             abstract: "Change a source's filter, remote or start.",
             discussion: """
-                --remote and --filter choose among several sources of the same name. With a new \
-                filter or remote, the source starts anew, so it also needs --from or --since.
+                --remote and --filter choose among several sources of the same name. A new \
+                filter or remote resets the source's position, so also give --from or --since.
 
                 Examples:
                   wiber topic source edit all-orders orders-eu --new-filter '*.paid' --from 1501

@@ -73,7 +73,7 @@ extension Topic {
             guard !isNew || changes["opt_start_seq"] != nil || changes["opt_start_time"] != nil
             else {
                 throw ClientError.refused(
-                    "A source with another filter or remote starts anew, and could copy"
+                    "Another filter or remote resets the source's position, so it could copy"
                         + " messages twice. Also give its start. `wiber topic info` shows how"
                         + " far it has read."
                 )

@@ -28,7 +28,7 @@ extension EndToEnd {
                 )
                 try #require(build.isSuccess, "\(build.errors)")
                 let files = build.output.split(separator: "\n").map { String($0) }
-                try #require(files.count == 2)
+                try #require(files.count == 3)
                 let root = folder.appending(path: "unpacked")
                 try Tool.run(["dpkg-deb", "--extract", files[1], root.path])
                 let packaged = try Tool.run(["dpkg-deb", "--contents", files[1]])

@@ -132,6 +132,38 @@ struct ArchiveFormatTests {
         #expect(throws: ArchiveError.self) { try store.newestManifest(in: "f") }
     }
 
+    @Test func `the formats of a later release are refused, and not called corrupt`() throws {
+        var topic = TopicConfiguration(name: "t", replicas: 1)
+        topic.stream.isSealed = true
+        let intact = ArchiveManifest(topic).encoded
+        // The digit of the magic, the version of the settings, and the tag of the last setting.
+        for offset in [3, 36, intact.count - 17] {
+            var bytes = intact
+            bytes[offset] = 57
+            bytes.setInteger(CRC32C.checksum(bytes, in: 8..<bytes.count), at: 4)
+            store.put(
+                "f/" + ArchiveName(.manifest, term: Term(1), attempt: 1, key: .plain).file,
+                bytes
+            )
+            let error = #expect(throws: ArchiveError.self) { try store.newestManifest(in: "f") }
+            #expect(error?.description.contains("A newer release has written it") == true)
+        }
+
+        var payload = TopicBlock(
+            backup: SampleBackup.id,
+            takenAt: .zero,
+            firstSequence: Sequence(1),
+            nextSequence: Sequence(1),
+            totals: BackupTotals(),
+            configuration: topic
+        ).payload
+        payload[payload.count - 5] = 57
+        var writer = BlockWriter()
+        let block = try Block.decode(writer.block(.topic, payload)[...])
+        let error = #expect(throws: BackupError.self) { try TopicBlock(block) }
+        #expect(error?.description.contains("this release does not know") == true)
+    }
+
     private func expectDetected(in path: String, _ read: () throws -> Void) throws {
         let intact = try #require(store.objects[path])
         for position in intact.indices {

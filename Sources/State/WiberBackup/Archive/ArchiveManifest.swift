@@ -14,6 +14,8 @@ import WiberMeta
 ///     4+n   ranges         their number, and each as an ``ArchivedRange``
 ///     4     consumerCount
 ///     4+n   consumers      the number of pieces, and each with its length u32
+///
+/// A later format must have another digit in its magic, and keep the checksum in its place.
 public struct ArchiveManifest: Equatable, Sendable {
     /// The name of an empty object that keeps the folder of a deleted topic from being collected.
     public static let keepMarker = "keep"
@@ -55,14 +57,29 @@ public struct ArchiveManifest: Equatable, Sendable {
         return bytes
     }
 
-    fileprivate static func decode(_ bytes: UnsafeRawBufferPointer) throws(CodecError) -> Self {
+    /// Decodes a manifest, or returns `nil` if it is intact but has the format of a later release.
+    fileprivate static func decode(_ bytes: UnsafeRawBufferPointer) throws(CodecError) -> Self? {
         var reader = ByteReader(bytes)
         let magic = try reader.integer(UInt32.self)
-        guard magic == Self.magic else { throw .invalid(field: "magic", value: UInt64(magic)) }
+        guard magic << 8 == Self.magic << 8, magic >= Self.magic else {
+            throw .invalid(field: "magic", value: UInt64(magic))
+        }
+
         let checksum = try reader.integer(UInt32.self)
         guard checksum == CRC32C.checksum(UnsafeRawBufferPointer(rebasing: bytes[8...])) else {
             throw .checksumMismatch(field: "the manifest")
         }
+        guard magic == Self.magic else { return nil }
+        do {
+            return try decodeFields(&reader)
+        } catch {
+            if case .invalid("version", _) = error { return nil }
+            guard error.isUnknownSetting else { throw error }
+            return nil
+        }
+    }
+
+    private static func decodeFields(_ reader: inout ByteReader) throws(CodecError) -> Self {
         let takenAt: Timestamp = try reader.identifier()
         let (first, next): (Sequence, Sequence) = (try reader.identifier(), try reader.identifier())
         var settings = ByteReader(try reader.slice(Int(try reader.integer(UInt32.self))))
@@ -98,9 +115,13 @@ extension ArchiveStore {
     {
         let names = try list(folder).compactMap { ArchiveName(file: $0) }
         guard let name = names.filter({ $0.kind == .manifest }).max() else { return nil }
-        let everything = 0..<ArchivedRange.sizeMax
-        return (
-            name, try read(folder + "/" + name.file, everything, decode: ArchiveManifest.decode)
-        )
+        let (path, everything) = (folder + "/" + name.file, 0..<ArchivedRange.sizeMax)
+        guard let manifest = try read(path, everything, decode: ArchiveManifest.decode) else {
+            throw .failed(
+                what: "read \(path)",
+                reason: "A newer release has written it. Use that release, or a later one."
+            )
+        }
+        return (name, manifest)
     }
 }

@@ -25,6 +25,9 @@ public enum BackupError: Error, Equatable, Sendable, CustomStringConvertible {
         case .damaged(MetaCommand.oldArchiveError):
             "The backup has a topic with the setting `archive`, which tiering has replaced. With"
                 + " the previous release, run `wiber topic edit --no-archive` and take a new backup."
+        case .damaged(let error) where error.isUnknownSetting:
+            "The backup has a topic setting that this release does not know (\(error)). Use the"
+                + " release that wrote it, or a newer one."
         case .damaged(let error):
             "The backup is damaged: \(error). Use another copy."
         case .misplaced(let kind):
@@ -41,5 +44,15 @@ public enum BackupError: Error, Equatable, Sendable, CustomStringConvertible {
         case .otherTopics:
             "The files do not match the backup's list of topics. Use another copy."
         }
+    }
+}
+
+extension CodecError {
+    /// Whether a topic's configuration was refused for a setting that a later release may define.
+    ///
+    /// A configuration is decoded only after its checksum has matched, so this is not corruption.
+    var isUnknownSetting: Bool {
+        guard case .invalid(let field, _) = self else { return false }
+        return ["setting", "retention", "dedup", "flags"].contains(field)
     }
 }

@@ -7,49 +7,49 @@ public struct ConsumerConfiguration: Equatable, Sendable {
     /// The first message that a consumer delivers.
     public enum DeliverPolicy: UInt8, Sendable, CaseIterable {
         /// The oldest message of the topic.
-        case all
+        case all = 0
         /// The newest message that matches the filters.
-        case last
+        case last = 1
         /// The first message that is published after the consumer was created.
-        case new
+        case new = 2
         /// The message at ``ConsumerConfiguration/startSequence``.
-        case byStartSequence
+        case byStartSequence = 3
         /// The first message at or after ``ConsumerConfiguration/startTime``.
-        case byStartTime
+        case byStartTime = 4
         /// The newest message of each subject that matches the filters.
-        case lastPerSubject
+        case lastPerSubject = 5
     }
 
     /// The meaning of an acknowledgement.
     public enum AckPolicy: UInt8, Sendable, CaseIterable {
         /// A message is done as soon as it is sent.
-        case none
+        case none = 0
         /// An acknowledgement also covers all earlier messages.
-        case all
+        case all = 1
         /// Each message needs its own acknowledgement.
-        case explicit
+        case explicit = 2
         /// The mirror or the source that names the consumer acknowledges what it has committed.
-        case flowControl
+        case flowControl = 3
     }
 
     /// The pace of first deliveries.
     public enum ReplayPolicy: UInt8, Sendable, CaseIterable {
         /// As fast as the client reads.
-        case instant
+        case instant = 0
         /// With the intervals at which the messages were stored.
-        case original
+        case original = 1
     }
 
     /// The rule by which a pull consumer chooses among waiting requests.
     public enum PriorityPolicy: UInt8, Sendable, CaseIterable {
         /// All requests are served in turn.
-        case none
+        case none = 0
         /// A request with a threshold is served only while the consumer's backlog reaches it.
-        case overflow
+        case overflow = 1
         /// One client is served until it stops pulling.
-        case pinnedClient
+        case pinnedClient = 2
         /// Requests with a lower priority number are served first.
-        case prioritized
+        case prioritized = 3
     }
 
     /// The settings of priority groups.

@@ -6,20 +6,38 @@ extension EndToEnd {
     struct HowToTests {
         private typealias Block = (language: String, text: String)
 
+        /// Paths below `docs`.
         private static let pages = [
-            "store-keys-and-values", "elect-a-leader", "store-objects", "run-a-job-queue",
-            "handle-dead-letters", "delay-messages", "write-atomically",
+            "time",
+            "concepts/copies",
+            "how-to/delay-messages",
+            "how-to/delete-messages",
+            "how-to/elect-a-leader",
+            "how-to/handle-dead-letters",
+            "how-to/publish-and-read",
+            "how-to/run-a-job-queue",
+            "how-to/store-keys-and-values",
+            "how-to/store-objects",
+            "how-to/write-atomically",
         ]
 
-        @Test func `the examples work as printed`() throws {
-            let cluster = try Cluster.started(nodes: 3)
-            for page in Self.pages { try follow(page, on: cluster) }
+        /// For each page, how the blocks start that the test cannot run or compare.
+        private static let skipped = [
+            // The output consists of measurements.
+            "time": ["wiber demo time", "wiber time"],
+            // These run until Ctrl-C, or need other servers.
+            "how-to/publish-and-read": ["wiber sub 'orders.>'", "export WIBER_"],
+        ]
+
+        @Test(arguments: pages)
+        func `the examples work as printed on a new cluster`(page: String) throws {
+            try follow(page, on: try Cluster.started(nodes: 3))
         }
 
         @Test(arguments: ["jobs", "DELAYED_jobs"])
         func `the job queue survives the death of a leader`(topic: String) throws {
             let cluster = try Cluster.started(nodes: 3)
-            try follow("run-jobs-through-a-failover", on: cluster) {
+            try follow("how-to/run-jobs-through-a-failover", on: cluster) {
                 try cluster.leader(of: topic).kill()
             }
             #expect(cluster.nodes.count(where: \.isRunning) == 2)
@@ -30,12 +48,14 @@ extension EndToEnd {
         /// A block must print the `text` block that follows it. Without one, it must succeed.
         private func follow(_ page: String, on cluster: Cluster, act: () throws -> Void = {}) throws
         {
-            let file = Settings.projectRoot.appending(path: "docs/how-to/\(page).md")
+            let file = Settings.projectRoot.appending(path: "docs/\(page).md")
             let blocks = Self.blocks(of: try String(contentsOf: file, encoding: .utf8))
-            #expect(blocks.contains { $0.language == "python" }, "\(page) has no program")
+            #expect(blocks.contains { $0.language == "sh" }, "\(page) has no commands")
+            let skipped = Self.skipped[page] ?? []
             for (block, next) in zip(blocks, blocks.dropFirst() + [("", "")]) {
                 if block.language == "console" { try act() }
                 guard ["sh", "python"].contains(block.language) else { continue }
+                if skipped.contains(where: block.text.hasPrefix) { continue }
                 let showsOutput = next.language == "text"
                 let command = try run(block, stopsAtErrors: !showsOutput, on: cluster)
                 let isRight =
@@ -65,6 +85,7 @@ extension EndToEnd {
 
         private static func withoutTimes(_ text: String) -> String {
             text.replacing(/\d{4}-\d\d-\d\dT[\d:.]+Z/, with: "TIME")
+                .replacing(/lamport +\d+/, with: "lamport TIME")
         }
     }
 }

@@ -18,6 +18,7 @@ extension EndToEnd {
             "how-to/run-a-job-queue",
             "how-to/store-keys-and-values",
             "how-to/store-objects",
+            "how-to/use-a-nats-client",
             "how-to/write-atomically",
         ]
 
@@ -27,6 +28,8 @@ extension EndToEnd {
             "time": ["wiber demo time", "wiber time"],
             // These run until Ctrl-C, or need other servers.
             "how-to/publish-and-read": ["wiber sub 'orders.>'", "export WIBER_"],
+            // These need a secured cluster, or two terminals.
+            "how-to/use-a-nats-client": ["import asyncio\nimport os", "wiber reply", "wiber req"],
         ]
 
         @Test(arguments: pages)

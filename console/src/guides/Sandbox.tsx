@@ -14,7 +14,11 @@ export function Sandbox({ guide }: { guide: GuideInfo }) {
   if (isExported()) {
     return (
       <Notice title="The sandbox needs a running Wiber">
-        <p>These pages contain only the stories. To crash nodes yourself, run this and open the address it prints:</p>
+        <p>
+          These pages contain only the stories. To crash nodes yourself,{" "}
+          {window.wiberProject ? <a href={window.wiberProject}>install Wiber</a> : "install Wiber"}, run this command,
+          and open the address that it prints:
+        </p>
         <pre>wiber guide</pre>
       </Notice>
     );

@@ -1,4 +1,4 @@
-import { loadStory, useLoaded } from "./source";
+import { isExported, loadStory, useLoaded } from "./source";
 import { Failure, Loading } from "./Status";
 import { countUntil, GuideInfo } from "./timeline";
 import { Viewer } from "./Viewer";
@@ -18,7 +18,7 @@ export function Story({ guide, next }: { guide: GuideInfo; next?: GuideInfo }) {
             <p className="guide-eyebrow">Step {count} of {stops.length}</p>
             {isOver && (
               <p className="guide-onward">
-                <a href={`#/guides/${guide.id}/sandbox`}>Try it in the sandbox</a>
+                {!isExported() && <a href={`#/guides/${guide.id}/sandbox`}>Try it in the sandbox</a>}
                 {next && <a href={`#/guides/${next.id}`}>Next guide →</a>}
               </p>
             )}

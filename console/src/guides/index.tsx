@@ -2,7 +2,7 @@ import "./guides.css";
 import "./stage.css";
 import "./consumer.css";
 import { Sandbox } from "./Sandbox";
-import { loadGuides, useLoaded } from "./source";
+import { isExported, loadGuides, useLoaded } from "./source";
 import { Failure, Loading, Notice } from "./Status";
 import { Story } from "./Story";
 import { GuideInfo } from "./timeline";
@@ -43,14 +43,33 @@ const pictures: Record<string, string> = {
   "event-time": "M3 7h3c6 0 5 10 11 10h4M3 17h3c6 0 5-10 11-10h4M18 4l3 3-3 3M18 14l3 3-3 3",
 };
 
+/** The introduction of the exported pages, whose readers may never have heard of Wiber. */
+function Welcome() {
+  return (
+    <>
+      <p>
+        Wiber is a messaging server that works with NATS clients. It keeps each message on several machines, and
+        acknowledges it only after a majority has synced it to disk.{" "}
+        {window.wiberProject && <a href={window.wiberProject}>Get Wiber and its documentation.</a>}
+      </p>
+      <p>
+        Each story was recorded from Wiber’s own code on a simulated network. You need nothing but this browser, and no
+        knowledge of distributed systems.
+      </p>
+    </>
+  );
+}
+
 function Contents({ guides }: { guides: GuideInfo[] }) {
   return (
     <div className="guide-contents">
       <h1>How Wiber works</h1>
-      <p>
-        Each guide runs Wiber’s own code on a simulated network. Follow the story step by step, and then break the
-        cluster yourself in the sandbox. You need no knowledge of distributed systems.
-      </p>
+      {isExported() ? <Welcome /> : (
+        <p>
+          Each guide runs Wiber’s own code on a simulated network. Follow the story step by step, and then break the
+          cluster yourself in the sandbox. You need no knowledge of distributed systems.
+        </p>
+      )}
       <ol>
         {guides.map(({ id, title, summary }, place) => (
           <li key={id} className="card">
@@ -59,7 +78,7 @@ function Contents({ guides }: { guides: GuideInfo[] }) {
             <p>{summary}</p>
             <div>
               <a className={place === 0 ? "button primary" : "button"} href={`#/guides/${id}`}>Start the story</a>
-              <a className="button" href={`#/guides/${id}/sandbox`}>Sandbox</a>
+              {!isExported() && <a className="button" href={`#/guides/${id}/sandbox`}>Sandbox</a>}
             </div>
           </li>
         ))}

@@ -5,6 +5,8 @@ declare global {
   interface Window {
     /** Set by the pages that `wiber guide --export` writes. */
     wiberStories?: Timeline[];
+    /** The project's address, which `scripts/release site` adds to those pages. */
+    wiberProject?: string;
   }
 }
 

@@ -144,6 +144,8 @@ def test_the_export_works_without_a_server(browser):
         index = pathlib.Path(directory, "index.html").as_uri()
         page = browser.open(index, reduced_motion="reduce")
         expect(page.get_by_role("link", name="Start the story")).to_have_count(len(GUIDES))
+        expect(page.get_by_text("Wiber is a messaging server")).to_be_visible()
+        expect(page.get_by_role("link", name="Sandbox")).to_have_count(0)
         walk_story(page, index, "consumers")
         assert_consumer_has_finished(page)
         walk_story(page, index, "event-time")

@@ -2,19 +2,33 @@ import Foundation
 import Testing
 
 extension EndToEnd {
-    @Suite("README")
+    @Suite("The README and the tutorial")
     struct ReadmeTests {
         /// Commands that build or test the project, which this test does not run itself.
         private static let builders: Set<String> = ["./dev up", "./dev check"]
 
-        /// Runs the `sh` blocks of README.md line by line, with the example's ports replaced by
-        /// free ones.
+        private static let tutorial = "docs/tutorial.md"
+
+        @Test func `the commands of the README work as printed`() throws {
+            let commands = Self.blocks("sh", of: try read("README.md")).flatMap { $0 }
+            #expect(Set(commands).isSuperset(of: Self.builders))
+            try follow("README.md")
+        }
+
+        @Test func `the commands and the worker of the tutorial work as printed`() throws {
+            try follow(Self.tutorial, then: runWorker)
+        }
+
+        /// Runs the `sh` blocks of a page line by line, with the example's ports replaced by free
+        /// ones.
         ///
         /// No command names a server, so each must find the cluster by itself.
-        @Test func `the commands of README work as printed`() throws {
-            let commands = Self.blocks("sh", of: try read("README.md")).flatMap { $0 }
-            #expect(commands.contains("./dev up"))
-            #expect(commands.contains("./dev check"))
+        private func follow(
+            _ page: String,
+            then finish: (URL, [(old: String, new: String)]) throws -> Void = { _, _ in }
+        ) throws {
+            let commands = Self.blocks("sh", of: try read(page)).flatMap { $0 }
+            #expect(commands.first == "./dev up")
             let (cluster, ports) = try startAsDevUpDoes()
             defer { try? FileManager.default.removeItem(at: cluster.folder) }
             defer { _ = try? cluster.process.end(SIGINT) }
@@ -31,13 +45,13 @@ extension EndToEnd {
                 )
                 #expect(command.isSuccess, "\(line)\n\(command.output)\(command.errors)")
             }
-            try runWorker(in: cluster.folder, ports: ports)
+            try finish(cluster.folder, ports)
         }
 
-        /// Runs the README's Python worker until it has printed the output that the README shows.
+        /// Runs the tutorial's Python worker until it has printed the output that the page shows.
         private func runWorker(in folder: URL, ports: [(old: String, new: String)]) throws {
-            let readme = try read("README.md")
-            let programs = Self.blocks("python", of: readme).map { $0.joined(separator: "\n") }
+            let page = try read(Self.tutorial)
+            let programs = Self.blocks("python", of: page).map { $0.joined(separator: "\n") }
             var program = try #require(programs.first { $0.contains("ack_sync") })
             for (old, new) in ports { program = program.replacing(old, with: new) }
             let output = folder.appending(path: "worker.out")
@@ -48,9 +62,9 @@ extension EndToEnd {
                 errors: folder.appending(path: "worker.err")
             )
             defer { _ = try? worker.end(SIGKILL) }
-            try eventually("the worker prints what the README shows") {
+            try eventually("the worker prints what the tutorial shows") {
                 let text = try String(contentsOf: output, encoding: .utf8)
-                return !text.isEmpty && readme.contains("```text\n\(text)```")
+                return !text.isEmpty && page.contains("```text\n\(text)```")
             }
         }
 

@@ -15,8 +15,8 @@ struct SwiftExampleTests {
             .flatMap { try Project.swiftFiles(under: $0) }
             // A reader's package is beside the clone, and the example package is inside it.
             .map { Self.unindented($0.text.replacing(#""../..""#, with: #""../wiber""#)) }
-        for file in try Project.markdownFiles()
-        where ["README.md", "docs/how-to/", "Sources/"].contains(where: file.path.hasPrefix) {
+        let pages = ["README.md", "docs/tutorial.md", "docs/how-to/", "Sources/"]
+        for file in try Project.markdownFiles() where pages.contains(where: file.path.hasPrefix) {
             for block in Self.blocks(in: file.text) {
                 let code = Self.unindented(block)
                 let isCopied = programs.contains { $0.contains(code) }

@@ -52,9 +52,7 @@ jobs:
       - name: Build the artifacts
         run: ./dev package
       - name: Install and run the artifacts
-        env:
-          WIBER_PACKAGES: .build/package
-        run: ./dev check --filter 'EndToEnd/Package'
+        run: WIBER_PACKAGES=$PWD/.build/package ./dev check --filter EndToEnd/Package
       - uses: actions/upload-artifact@v7
         with:
           name: package-${{ matrix.architecture }}

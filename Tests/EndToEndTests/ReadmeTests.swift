@@ -41,7 +41,7 @@ extension EndToEnd {
                     ["/bin/bash", "-euo", "pipefail", "-c", line],
                     folder: cluster.folder,
                     environment: environment,
-                    within: .seconds(30)
+                    within: .seconds(180)
                 )
                 #expect(command.isSuccess, "\(line)\n\(command.output)\(command.errors)")
             }

@@ -30,13 +30,22 @@ struct DropInServer {
                 printError("\(programName): configuration file \(arguments.file ?? "") is valid")
             case .signal(let request): try ServerProcess.send(request)
             case .serve:
-                return await Self(arguments: arguments, options: try arguments.options()).serve()
+                return await Self(arguments: arguments, options: try options(arguments)).serve()
             }
             return 0
         } catch {
             printError("\(programName): \(error)")
             return 1
         }
+    }
+
+    /// Reads the options, with the store directory that the container image sets as the default.
+    private static func options(_ arguments: ServerArguments) throws -> NATSServerOptions {
+        var options = try arguments.options()
+        if options.hasJetStream, options.storeDirectory == nil {
+            options.storeDirectory = ProcessInfo.processInfo.environment["WIBER_DEFAULT_STORE_DIR"]
+        }
+        return options
     }
 
     /// Loads the certificates, as nats-server does for `-t`, and prints the warnings.
@@ -156,14 +165,29 @@ struct DropInServer {
                     "Can't start JetStream: storage directory is not a directory: \(path)"
                 )
             }
-            return try await body(path + "/wiber")
+            return try await body(Self.folder(inStore: path))
         }
-        let parent = FileManager.default.temporaryDirectory.path
+        let usual = FileManager.default.temporaryDirectory.path
+        // Without JetStream, nats-server writes nothing, so its container may be read-only.
+        let isReadOnly = access(usual, W_OK) != 0 && errno == EROFS
+        let parent = isReadOnly && !options.hasJetStream ? "/dev/shm" : usual
         let prefix = "wiber-nats-server-"
         let store = try TemporaryStore(in: parent, prefix: prefix)
         defer { store.remove() }
         Thread.detachNewThread { TemporaryStore.removeAbandoned(in: parent, prefix: prefix) }
         try await body(store.path)
+    }
+
+    /// The directory `wiber` in the store directory, or in a volume that is mounted on `jetstream`.
+    ///
+    /// nats-server writes only below `jetstream`, so a container may keep nothing else.
+    private static func folder(inStore path: String) -> String {
+        var (store, inner) = (stat(), stat())
+        let isMounted =
+            stat(path, &store) == 0 && stat(path + "/jetstream", &inner) == 0
+            && store.st_dev != inner.st_dev
+        let usual = path + "/wiber"
+        return isMounted && access(usual, F_OK) != 0 ? path + "/jetstream/wiber" : usual
     }
 
     private func runner(
@@ -193,7 +217,7 @@ struct DropInServer {
             http: cluster.http
         )
         runner.complete(from: cluster)
-        runner.readConfiguration = { [arguments] _ in try arguments.options().configuration() }
+        runner.readConfiguration = { [arguments] _ in try Self.options(arguments).configuration() }
         runner.logFile = options.process.logFile
         if let size = options.process.logFileSizeMax { runner.logRotation.sizeMax = size }
         if let count = options.process.logFilesMax { runner.logRotation.filesMax = count }

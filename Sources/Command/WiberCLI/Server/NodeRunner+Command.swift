@@ -1,3 +1,4 @@
+import Foundation
 import WiberConfig
 import WiberConsole
 import WiberServer
@@ -8,6 +9,7 @@ extension NodeRunner {
         archive = cluster.archive?.location
         limits = cluster.limits
         remotes = cluster.remotes
+        healthFile = ProcessInfo.processInfo.environment["WIBER_HEALTH_FILE"]
         startupSettings = cluster.startupSettings
         console = { [access = cluster.http.console] router, isMonitoringOnly in
             ConsoleRoutes(mode: .node, access: access, isMonitoringOnly: isMonitoringOnly)

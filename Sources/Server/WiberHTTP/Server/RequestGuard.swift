@@ -53,9 +53,13 @@ package struct RequestGuard: RouterMiddleware {
     private func refusal(of request: Request) async -> String? {
         let path = request.uri.path
         if Self.exemptPaths.contains(path) { return nil }
-        if settings.isMonitoringOnlyWithoutUsers, Self.natsPaths.contains(path) { return nil }
         let authority = request.head.authority?.lowercased() ?? ""
         let host = Self.host(in: authority)
+        if Self.natsPaths.contains(path) {
+            // A container's name has no dot, unlike every name that a website can have.
+            let isContainer = !host.contains(".") && request.headers[.origin] == nil
+            if settings.isMonitoringOnlyWithoutUsers || isContainer { return nil }
+        }
         let isCommand =
             HTTPField.Name(NodeHTTPClient.commandHeader).flatMap { request.headers[$0] } != nil
         guard await isKnown(host) || isCommand else {

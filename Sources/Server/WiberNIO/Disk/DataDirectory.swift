@@ -16,6 +16,10 @@ public enum DataDirectoryError: Error, Sendable, CustomStringConvertible {
             "The data directory \(path) is in use"
                 + (processID.map { " by process \($0)" } ?? "")
                 + ". Stop that process, or choose another directory with --data."
+        case .disk(let error) where error.code == EACCES:
+            "\(error). Give the directory to this user with `chown -R \(geteuid()):\(getegid())`."
+                + " For a volume on Kubernetes, set `fsGroup: \(getegid())` in the pod's"
+                + " securityContext."
         case .disk(let error): "\(error)"
         }
     }

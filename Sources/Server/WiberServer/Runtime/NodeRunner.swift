@@ -60,6 +60,8 @@ package struct NodeRunner: Sendable {
     package var listeners = ListenerSettings()
     /// The sizes of the files in the data directory.
     package var storage = LogOptions()
+    /// A file that gets the result of `/healthz` every second.
+    package var healthFile: String?
 
     /// The time limit for an orderly stop, which takes under a second unless the disk hangs.
     static let stopTime = Duration.seconds(10)
@@ -179,7 +181,7 @@ package struct NodeRunner: Sendable {
             let ports = try await node.start()
             started.continuation.yield()
             do { try ready(ports) } catch { logger.error("\(error)") }
-            try await node.serve(until: stops) { await reloader.reload() }
+            try await node.serve(until: stops, healthFile: healthFile) { await reloader.reload() }
         } catch {
             isDiskHung = error is StopError
             // The command prints the error to standard error.

@@ -93,6 +93,7 @@ struct RunningNode: Sendable {
     /// - Throws: `ShardFailure`, or ``StopError``, after which the node is not closed.
     func serve(
         until stops: AsyncStream<StopRequest>,
+        healthFile: String? = nil,
         reload: @escaping HostQueryService.Reload = {
             "An embedded node has no configuration file to reload."
         }
@@ -107,12 +108,18 @@ struct RunningNode: Sendable {
             await series.run(on: host)
         }
         defer { sampling.cancel() }
+        let reporting = healthFile.map { path in
+            Task { await HealthFile(path: path, host: host, logger: logger).run() }
+        }
+        defer { reporting?.cancel() }
         try await waitForEnd(stops)
         // Closing would wait for the hung thread.
         guard Health(of: host).storageProblem == nil else { throw StopError() }
-        // An answer and a sample need the event loop, which closing stops.
+        // An answer, a sample and a report need the event loop, which closing stops.
         answering.cancel()
         sampling.cancel()
+        reporting?.cancel()
+        await reporting?.value
         await answering.value
         await sampling.value
         await close()

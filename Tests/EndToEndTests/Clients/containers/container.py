@@ -128,6 +128,19 @@ class Container:
         output, _ = process.communicate(timeout=120)
         return subprocess.CompletedProcess(command, process.returncode, output)
 
+    def output(self, *command):
+        """Returns the output of a command, which is repeated until it succeeds."""
+        results = []
+        try:
+            eventually(command, lambda: results.append(self.exec(*command)) or results[-1].returncode == 0)
+        except AssertionError as error:
+            raise AssertionError(f"{error}\n{results[-1:]}\n{self.log()[-2000:]}") from None
+        return results[-1].stdout
+
+    def wait_until_healthy(self):
+        self.output(*self.image.config["Healthcheck"]["Test"][1:])
+        return self
+
     def is_healthy(self):
         """Runs the image's health check."""
         return self.exec(*self.image.config["Healthcheck"]["Test"][1:]).returncode == 0

@@ -1,0 +1,76 @@
+"""Runs the services of packaging/compose/compose.yaml, as Compose has parsed them, from the image.
+
+Usage: compose.py IMAGE FOLDER CLIENT_NAMESPACE ADDRESS=NAMESPACE...
+"""
+import json
+import signal
+import sys
+from pathlib import Path
+
+import name_server
+from container import Container, Image, run
+
+ROOT = Path(__file__).resolve().parents[4]
+# The keys that this script applies, and those that change nothing without an engine.
+KNOWN = {"image", "command", "entrypoint", "environment", "healthcheck", "ports", "volumes", "read_only", "tmpfs",
+         "networks", "restart", "stop_grace_period", "cap_drop", "security_opt"}
+
+image, clients = Image(sys.argv[1], sys.argv[2]), sys.argv[3]
+services = json.loads(run(
+    ROOT / ".build/clients/programs/bin/docker-compose", "--file", ROOT / "packaging/compose/compose.yaml",
+    "config", "--format", "json"))["services"]
+sites = dict(zip(services, (word.split("=") for word in sys.argv[4:]), strict=True))
+volumes, forwarders = {}, []
+
+
+def start(name):
+    service = services[name]
+    assert service.keys() <= KNOWN, service.keys() - KNOWN
+    assert service["image"] == "wiber:" + image.config["Labels"]["org.opencontainers.image.version"]
+    assert service["healthcheck"]["test"] == image.config["Healthcheck"]["Test"]
+    mounts = {path: image.volume(path) for path in service["tmpfs"]}
+    for mount in service["volumes"]:
+        source, target = mount["source"], mount["target"]
+        is_named = mount["type"] == "volume"
+        mounts[target] = volumes.setdefault(source, image.volume(target)) if is_named else source + ":ro"
+    return Container(
+        image, service["command"], entrypoint=service["entrypoint"], network=sites[name][1], hostname="random",
+        mounts=mounts, files=name_server.RESOLV_CONF, environment=service["environment"],
+        read_only=service["read_only"])
+
+
+def publish(container, text):
+    container.output("wiber", "pub", "orders", text, "--header", f"Nats-Msg-Id:{text}")
+
+
+for name, (address, network) in sites.items():
+    name_server.start(network, {other: site[0] for other, site in sites.items()})
+    for port in services[name]["ports"]:
+        assert port["host_ip"] == "127.0.0.1", "a cluster without users must stay local"
+        forward = f"nc -ll -p {port['published']} -e busybox nc {address} {port['target']}"
+        forwarders.append(Container(image, ["busybox", *forward.split()], network=clients))
+# This container stands for the machine, which has only the published ports.
+machine = Container(image, ["sleep", "3600"], network=clients)
+
+nodes = {"n1": start("n1")}
+nodes["n1"].output("test", "-s", "/dev/shm/wiber-health")
+assert not nodes["n1"].is_healthy(), "one of three nodes is not a cluster"
+nodes |= {name: start(name) for name in ("n2", "n3")}
+for node in nodes.values():
+    node.wait_until_healthy()
+assert "3 of 3 nodes up" in nodes["n1"].output("sh", "-c", "wiber cluster status | grep '3 of 3'")
+publish(machine, "first")
+machine.output("wiber", "topic", "ls", "--server", "127.0.0.1:4224")
+machine.output("wiber", "cluster", "status")
+
+nodes["n1"].stop(signal.SIGKILL)
+publish(nodes["n2"], "second")
+nodes["n1"] = start("n1").wait_until_healthy()
+
+for node in nodes.values():
+    assert node.stop() == 0, node.log()
+nodes = {name: start(name) for name in services}
+for node in nodes.values():
+    node.wait_until_healthy()
+stored = machine.output("wiber", "topic", "view", "orders")
+assert "first" in stored and "second" in stored, stored

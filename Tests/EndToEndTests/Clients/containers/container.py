@@ -7,6 +7,7 @@
 
 From a shell: container.py ARCHIVE [COMMAND...] runs the image in the caller's network namespace.
 """
+import contextlib
 import ctypes
 import json
 import os
@@ -94,24 +95,33 @@ class Container:
             "environment": self.environment, "user": int(self.user), "group": int(self.group),
             "directory": config["WorkingDir"], "is_new_network": network == "new",
         }
+        (folder / "plan").write_text(json.dumps(plan))
         join = {None: [], "new": ["unshare", "--net"]}.get(network, ["nsenter", f"--net={network}"])
         isolate = ["unshare", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child"]
         with open(self.log_file, "w") as log:
             self.process = subprocess.Popen(
                 ["setpriv", "--pdeathsig", "KILL", *join, *isolate,
-                 sys.executable, "-B", __file__, "--inside", json.dumps(plan)],
+                 sys.executable, "-B", __file__, "--inside", folder / "plan"],
                 env=TOOLS, stdin=subprocess.DEVNULL, stdout=output or log, stderr=subprocess.STDOUT)
-        eventually("the start of the container", lambda: self.process.poll() is not None or self.pid)
+        self.first = None
+        eventually("the start of the container", self.has_started)
 
-    @property
-    def pid(self):
-        """The ID on this machine of the container's first process, once that has its root."""
+    def has_started(self):
         try:
             children = Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text()
             pid = int(children.split()[0])
-            return None if b"--inside" in Path(f"/proc/{pid}/cmdline").read_bytes() else pid
+            # A command line is empty during an exec.
+            words = Path(f"/proc/{pid}/cmdline").read_bytes()
+            if words and b"--inside" not in words:
+                self.first = pid
         except (OSError, IndexError):
-            return None
+            pass
+        return self.first or self.process.poll() is not None
+
+    @property
+    def pid(self):
+        """The ID on this machine of the container's first process, or None after its exit."""
+        return self.first if self.process.poll() is None else None
 
     def start(self, *command):
         """Starts another process in the container."""
@@ -154,7 +164,8 @@ class Container:
     def stop(self, number=signal.SIGTERM):
         """Signals the first process if it is running, and returns the exit status."""
         if pid := self.pid:
-            os.kill(pid, number)
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, number)
         return self.wait()
 
 
@@ -218,6 +229,6 @@ def enter(plan):
 if __name__ == "__main__":
     if sys.argv[1] == "--inside":
         import warnings  # noqa: F401. os.execvpe imports it, when Python's files are out of reach.
-        enter(json.loads(sys.argv[2]))
+        enter(json.loads(Path(sys.argv[2]).read_text()))
     with tempfile.TemporaryDirectory() as scratch:
         sys.exit(Container(Image(sys.argv[1], scratch), sys.argv[2:], network=None, output=sys.stdout).wait())

@@ -26,25 +26,28 @@ extension ClusterCommand {
         func run() async throws {
             try await client.guarded {
                 let line = try LineClient(servers: client.server)
-                let body = leadersOnly ? ["leaders_only": true] : [:]
-                while true {
-                    let json = try await line.post("/api/cluster/balance", body)
-                    let reply = try Progress(json: json)
-                    guard let moving = reply.topicsMoving else {
-                        return client.output == .text ? report(reply) : Terminal.say(json)
-                    }
-                    if client.output == .text {
-                        Terminal.say(
-                            "Moving the replicas of \(Plural.of(max(1, moving), "topic"))."
-                        )
-                    }
+                try await Self.run(line, leadersOnly: leadersOnly, output: client.output)
+            }
+        }
+
+        /// Returns when the cluster is balanced.
+        static func run(_ line: LineClient, leadersOnly: Bool, output: OutputFormat) async throws {
+            let body = leadersOnly ? ["leaders_only": true] : [:]
+            while true {
+                let json = try await line.post("/api/cluster/balance", body)
+                let reply = try Progress(json: json)
+                guard let moving = reply.topicsMoving else {
+                    return output == .text ? report(reply, leadersOnly) : Terminal.say(json)
+                }
+                if output == .text {
+                    Terminal.say("Moving the replicas of \(Plural.of(max(1, moving), "topic")).")
                 }
             }
         }
 
         private struct Progress: JSONReply { let topicsMoving, topicsMissingReplicas: Int? }
 
-        private func report(_ reply: Progress) {
+        private static func report(_ reply: Progress, _ leadersOnly: Bool) {
             Terminal.say(
                 "The \(leadersOnly ? "leaders" : "replicas and leaders") are spread evenly."
             )

@@ -57,6 +57,16 @@ struct Serve: AsyncParsableCommand {
             start, and only if the missing nodes have never held data.
             """
     ) var forceBootstrap = false
+    @Option(
+        help:
+            "Another placement tag, such as zone:a. Ignored if it has no value after the colon, or if the file has its key. Can be repeated."
+    ) var tag: [String] = []
+    @Option(
+        help: ArgumentHelp(
+            "Reload as on SIGHUP when this file, or a file in this directory, changes. Can be repeated.",
+            valueName: "path"
+        )
+    ) var watch: [String] = []
     @Option(help: "The format of log lines.") var logFormat: OutputFormat = .text
     @Option(help: .hidden) var parent: Int32?
 
@@ -72,15 +82,18 @@ struct Serve: AsyncParsableCommand {
         if let parent {
             Self.end(with: parent)
         }
+        let watcher = FileWatch(paths: watch)
         let cluster = try addingAddresses(to: load())
         let name = try chosenNode(cluster)
         let folder = data ?? cluster.dataDirectory
         try check(folder)
         try requireProtectedPeers(cluster)
         let directory = folder + "/" + name
+        let tags = try addingTags(to: cluster.tags[name] ?? [])
         do {
             var configuration = try cluster.node(name, onlyJoins: join)
             configuration.forcesBootstrap = forceBootstrap
+            configuration.tags = tags
             var runner = NodeRunner(
                 configuration: configuration,
                 directory: directory,
@@ -92,7 +105,8 @@ struct Serve: AsyncParsableCommand {
                 http: cluster.http
             )
             runner.complete(from: cluster)
-            try await runner.run()
+            runner.advice = Advice(environment: ProcessInfo.processInfo.environment)
+            try await runner.run { _ in watcher.start() }
         } catch {
             ExitDeadline.set(seconds: 2)
             Terminal.printError("wiber: \(error)")
@@ -140,6 +154,17 @@ struct Serve: AsyncParsableCommand {
         if let listen { changed.listen(on: listen, node: try chosenNode(cluster)) }
         changed.http.allowedHosts += allowedHost
         return changed
+    }
+
+    /// Applies `--tag`, whose value may come from a variable that is empty.
+    private func addingTags(to configured: [String]) throws -> [String] {
+        let added = tag.filter { tag in
+            let key = String(tag.prefix { $0 != ":" })
+            return !tag.hasSuffix(":") && !configured.contains(tag)
+                && NodeTag.value(of: key, in: configured) == nil
+        }
+        if let refusal = NodeTag.refusal(of: configured + added) { throw ValidationError(refusal) }
+        return (configured + added).sorted()
     }
 
     /// Checks that `folder` is the parent of the nodes' directories.

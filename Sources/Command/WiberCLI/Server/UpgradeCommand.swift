@@ -27,6 +27,13 @@ struct UpgradeCommand: ParsableCommand {
                   ./wiber-new upgrade check
                 """
         )
+        @Option(
+            help: ArgumentHelp(
+                "The node that you restart first. It may be down or behind.",
+                valueName: "node"
+            )
+        )
+        var first: String?
         @OptionGroup var client: ClientOptions
 
         func run() async throws {
@@ -34,7 +41,8 @@ struct UpgradeCommand: ParsableCommand {
                 let line = try LineClient(servers: client.server)
                 let check = try UpgradeCheck(
                     cluster: try await line.readAll("/api/cluster"),
-                    topics: try await line.readAll(LineClient.topicsOfAllAccounts)
+                    topics: try await line.readAll(LineClient.topicsOfAllAccounts),
+                    first: first
                 )
                 show(check)
                 if !check.isReady { throw ExitCode(1) }

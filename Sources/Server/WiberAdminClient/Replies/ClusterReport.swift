@@ -40,4 +40,7 @@ package struct ClusterReport: JSONReply {
     /// Why the next feature level is not enabled yet.
     package let featureLevelWaitsFor: String?
     package let nodes: [Node]
+
+    /// Whether the answering node belongs to a cluster.
+    package var isFormed: Bool { clusterId.contains { $0 != "0" && $0 != "-" } }
 }

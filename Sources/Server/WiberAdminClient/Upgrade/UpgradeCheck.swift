@@ -13,13 +13,17 @@ package struct UpgradeCheck: Sendable {
     private let levels: LevelRange
     private let wire: WireVersions
     private let software: String
+    private let first: String?
 
     /// Checks the JSON of `/api/cluster` and `/api/topics`.
+    ///
+    /// The node `first` is restarted first, so it may be down or behind.
     ///
     /// - Throws: ``ClientError/unexpected(_:)`` if either document cannot be decoded.
     package init(
         cluster: String,
         topics: String,
+        first: String? = nil,
         levels: LevelRange = Version.levels,
         wire: WireVersions = .supported,
         software: String = Version.current
@@ -27,6 +31,7 @@ package struct UpgradeCheck: Sendable {
         self.levels = levels
         self.wire = wire
         self.software = software
+        self.first = first
         let report = try ClusterReport(json: cluster)
         let list = try [TopicReport](json: topics)
         summary =
@@ -40,7 +45,7 @@ package struct UpgradeCheck: Sendable {
     package var isReady: Bool { problems.isEmpty }
 
     private mutating func check(_ report: ClusterReport) {
-        for node in report.nodes where !node.isUp {
+        for node in report.nodes where !node.isUp && node.id != first {
             problems.append(
                 "Node \(node.id) is \(node.state). Start it before you stop another node."
             )
@@ -103,6 +108,7 @@ package struct UpgradeCheck: Sendable {
 
     private mutating func check(_ topics: [TopicReport]) {
         for topic in topics {
+            if topic.replicas.map(\.node) == [first] { continue }
             if topic.leader == nil {
                 problems.append(
                     "Topic \(topic.qualifiedName) has no leader. See `wiber cluster status`."
@@ -112,7 +118,7 @@ package struct UpgradeCheck: Sendable {
                     "Topic \(topic.qualifiedName) is moving. Wait until the move has finished."
                 )
             } else {
-                let behind = topic.replicas.filter { !$0.current }.map(\.node)
+                let behind = topic.replicas.filter { !$0.current && $0.node != first }.map(\.node)
                 guard !behind.isEmpty else { continue }
                 problems.append(
                     "Topic \(topic.qualifiedName) is not up to date on"

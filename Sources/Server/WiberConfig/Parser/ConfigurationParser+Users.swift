@@ -1,3 +1,4 @@
+import Foundation
 import WiberAuth
 import WiberBase
 import Yams
@@ -7,7 +8,9 @@ extension ConfigurationParser {
     /// The top-level keys of the users and accounts, which SIGHUP reloads.
     static let accessKeys =
         ["authorization", "auth_timeout", "accounts", "system_account"] + operatorKeys
-    private static let proofKeys = ["password", "token", "nkey", "certificate"]
+    private static let proofKeys = [
+        "password", "password_file", "token", "token_file", "nkey", "certificate",
+    ]
 
     /// Reads the users; any `authorization` key requires authentication, even an empty one.
     mutating func parseAccess(_ fields: [String: Node], tls: TLSSettings) -> AccessPolicy {
@@ -124,11 +127,14 @@ extension ConfigurationParser {
     }
 
     private mutating func parseProof(_ fields: [String: Node]) -> User.Proof {
-        if let text = credential(fields, "password") { return .password(Secret(text)) }
+        if let text = secret(fields, "password") { return .password(Secret(text)) }
         if let text = credential(fields, "nkey") { return .nkey(text) }
-        if let text = credential(fields, "token") {
+        if let text = secret(fields, "token") {
             if text.contains(" ") {
-                reader.error(fields["token"], "Invalid token: remove its spaces.")
+                reader.error(
+                    fields["token"] ?? fields["token_file"],
+                    "Invalid token: remove its spaces."
+                )
             }
             return .token(Secret(text))
         }
@@ -140,6 +146,27 @@ extension ConfigurationParser {
                 + " address, a URI or a DNS name."
         )
         return .none
+    }
+
+    /// The value of `key`, or the line in the file that `key_file` names.
+    private mutating func secret(_ fields: [String: Node], _ key: String) -> String? {
+        let fileKey = key + "_file"
+        guard let path = credential(fields, fileKey) else { return credential(fields, key) }
+        guard let data = try? FileHandle(forReadingAtPath: path)?.read(upToCount: 2_048),
+            let text = String(data: data, encoding: .utf8)
+        else {
+            reader.error(
+                fields[fileKey],
+                "Cannot read a \(key) from \(path). Check that the file exists, is readable and is not empty."
+            )
+            return nil
+        }
+        let line = text.trimmingCharacters(in: .newlines)
+        return reader.text(
+            Node.scalar(.init(line, Tag(.str), .any, fields[fileKey]?.mark)),
+            "content of \(fileKey)",
+            limit: 1_024
+        )
     }
 
     mutating func credential(_ fields: [String: Node], _ key: String) -> String? {

@@ -62,6 +62,8 @@ package struct NodeRunner: Sendable {
     package var storage = LogOptions()
     /// A file that gets the result of `/healthz` every second.
     package var healthFile: String?
+    /// The deployment's instructions for a node that is refused.
+    package var advice = Advice()
 
     /// The time limit for an orderly stop, which takes under a second unless the disk hangs.
     static let stopTime = Duration.seconds(10)
@@ -300,12 +302,14 @@ package struct NodeRunner: Sendable {
         if let archive { configuration.archive?.key = archive.key }
         let remotes = RemotePool(remotes, clientName: "wiber \(own.name)", logger: logger)
         var callbacks = ShardHost.Callbacks(
-            trace: { event in
-                guard event.level == .audit else { return logger.log(event) }
-                surroundings.audit(AuditRecord(event))
+            trace: { [advice] event in
+                guard event.level != .audit else { return surroundings.audit(AuditRecord(event)) }
+                logger.log(event)
+                advice.log(after: event, logger)
             },
             tracesConnections: isVerbose,
-            fatal: { reason in
+            fatal: { [advice] reason in
+                advice.log(after: reason, logger)
                 surroundings.fatal(reason)
                 events.continuation.yield(.failed)
             },
@@ -383,6 +387,7 @@ package struct NodeRunner: Sendable {
         options.hasReplicas = configuration.hasPeers
         let (store, recovery) = try LogStore.open(disk, options: options, identity: identity)
         report(recovery, logger)
+        if store.writer.superblock.clusterID == .zero { advice.logForEmptyNode(logger) }
         var random = SystemRandomNumberGenerator()
         var limits = NodeLimits()
         limits.clients = self.limits

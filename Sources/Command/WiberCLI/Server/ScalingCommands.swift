@@ -1,0 +1,168 @@
+import ArgumentParser
+import WiberAdminClient
+import WiberConfig
+
+// Commands for orchestrators. Each of them can be repeated safely.
+extension ClusterCommand {
+    struct Join: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Add a new node to the cluster if necessary, and move replicas to it.",
+            discussion: """
+                Run this next to `wiber serve`, with the same file and node. If the node is empty, \
+                and another node in the file belongs to a cluster that has no member of this name, \
+                the command runs add-node. When all nodes in the file are up, it runs balance. It \
+                retries until it succeeds.
+
+                The command changes nothing for a node that has data, that founds a cluster, or \
+                that has lost its disk.
+
+                Examples:
+                  wiber cluster join --config cluster.yaml --node n4
+                """
+        )
+        @Option(help: "The cluster's configuration file (YAML).") var config: String
+        @Option(help: "The ID of the node in the configuration.") var node: String
+        @OptionGroup var client: ClientOptions
+
+        private enum Stage { case checking, adding, balancing, done }
+
+        func run() async throws {
+            let cluster = try readConfiguration(config)
+            guard cluster.nodes.contains(where: { $0.name == node }) else {
+                throw client.output.failure("\(config) has no node \(node). Add it to `nodes`.")
+            }
+            var stage = Stage.checking
+            var failures = 0
+            while stage != .done {
+                do {
+                    try await advance(&stage, in: cluster)
+                } catch {
+                    failures += 1
+                    // The first attempts usually fail because the node is still starting.
+                    if failures.isMultiple(of: 30) {
+                        Terminal.printError("wiber: Still trying to join: \(error)")
+                    }
+                }
+                if stage != .done { try await Task.sleep(for: .seconds(1)) }
+            }
+            if client.output == .json { Terminal.printJSON(["node": node, "done": true]) }
+        }
+
+        private func advance(_ stage: inout Stage, in cluster: ClusterConfiguration) async throws {
+            guard let own = cluster.nodes.first(where: { $0.name == node }) else { return }
+            let local = try connect(to: own.host, own.port)
+            let report = try await ClusterReport(json: local.read("/api/cluster"))
+            guard !report.isFormed else {
+                // A node that was removed still has its data, and must not add itself again.
+                stage = stage == .checking ? .done : .balancing
+                let isUp = { name in report.nodes.contains { $0.id == name && $0.isUp } }
+                guard stage == .balancing, cluster.nodes.map(\.name).allSatisfy(isUp) else {
+                    return
+                }
+                try await Balance.run(local, leadersOnly: false, output: client.output)
+                stage = .done
+                return
+            }
+            for other in cluster.nodes where other.name != node {
+                guard let line = try? connect(to: other.host, other.port),
+                    let seen = try? await ClusterReport(json: line.read("/api/cluster")),
+                    seen.isFormed, seen.metaLeader != nil
+                else { continue }
+                let members = try await ClusterReport(json: line.readAll("/api/cluster")).nodes
+                guard !members.contains(where: { $0.id == node }) else {
+                    if stage == .checking { stage = .done }
+                    return
+                }
+                stage = .adding
+                var request: [String: Any] = ["id": node, "host": own.host, "port": own.port]
+                request["rpc_port"] = own.rpcPort
+                request["http_port"] = own.httpPort
+                try await line.post("/api/nodes", request)
+                if client.output == .text { Terminal.say("Added \(node) to the cluster.") }
+                return
+            }
+        }
+
+        private func connect(to host: String, _ port: Int) throws -> LineClient {
+            var servers = try client.server
+            servers.addresses = [ServerAddress(host: host, port: port)]
+            return try LineClient(servers: servers)
+        }
+    }
+
+    struct Shrink: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Remove all nodes except the given ones, one at a time.",
+            discussion: """
+                Each node's replicas move to other nodes first, as with remove-node. The command \
+                changes nothing if a node to keep is down, if a topic has no leader, or if a topic \
+                has more replicas than there would be nodes. Connect to a node that you keep.
+
+                Examples:
+                  wiber cluster shrink --keep n1 n2 n3
+                """
+        )
+        @Option(
+            parsing: .upToNextOption,
+            help: ArgumentHelp("The nodes to keep.", valueName: "node")
+        )
+        var keep: [String]
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var client: ClientOptions
+
+        func run() async throws {
+            try await client.guarded {
+                let line = try LineClient(servers: client.server)
+                let view = try await ClusterView(of: line)
+                let surplus = view.cluster.nodes.filter { !keep.contains($0.id) }
+                guard !surplus.isEmpty else {
+                    if client.output == .text { Terminal.say("There is no node to remove.") }
+                    return
+                }
+                let names = surplus.map(\.id).joined(separator: ", ")
+                if let refusal = view.refusal(ofKeeping: keep) {
+                    throw ClientError.refused("Cannot remove \(names). \(refusal)")
+                }
+                try confirmation.ask(to: "permanently remove \(names)", output: client.output)
+                for member in surplus.reversed() {
+                    guard let node = ProtocolToken(argument: member.id) else { continue }
+                    if !member.leaving {
+                        try await line.post("/api/nodes/\(node.inPath)", method: "DELETE")
+                    }
+                    try await NodeProgress(client: client, node: node).run(line, waits: true)
+                }
+            }
+        }
+    }
+
+    struct Ready: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Check that one node is ready, and that its replicas have caught up.",
+            discussion: """
+                The command exits with status 1 unless the node that it connects to has caught up. \
+                /readyz succeeds earlier, as soon as the node knows the leaders of its topics. In a \
+                rolling restart, wait for this command before you stop the next node.
+
+                Examples:
+                  wiber cluster ready --server nats://10.0.0.2:4222
+                """
+        )
+        @OptionGroup var client: ClientOptions
+
+        func run() async throws {
+            try await client.guarded {
+                let line = try LineClient(servers: client.server)
+                _ = try await line.read("/readyz")
+                let view = try await ClusterView(of: line)
+                let node = view.cluster.node
+                if let lag = view.lag {
+                    throw ClientError.refused("Node \(node) is not ready: \(lag).")
+                }
+                switch client.output {
+                case .text: Terminal.say("Node \(node) is ready, and has caught up.")
+                case .json: Terminal.printJSON(["node": node, "ready": true])
+                }
+            }
+        }
+    }
+}

@@ -10,8 +10,8 @@ extension EndToEnd {
             let panels: [Panel]
         }
 
-        private static let rules = "contrib/prometheus/alerts.yml"
-        private static let dashboard = "contrib/grafana/wiber.json"
+        private static let rules = "packaging/helm/wiber/files/alerts.yml"
+        private static let dashboard = "packaging/helm/wiber/files/dashboard.json"
 
         private func promtool(_ arguments: String..., input: String = "") throws {
             let path = Settings.projectRoot.appending(path: ".build/clients/promtool").path

@@ -1,5 +1,5 @@
 # Run with: promtool test rules alerts_test.yml
-rule_files: [alerts.yml]
+rule_files: [../../packaging/helm/wiber/files/alerts.yml]
 evaluation_interval: 1m
 
 tests:

@@ -1,3 +1,4 @@
+import Foundation
 import Testing
 import WiberAuth
 import WiberBase
@@ -18,6 +19,23 @@ struct SecurityConfigurationTests {
 
     private func users(_ list: String) throws -> ClusterConfiguration {
         try cluster("authorization: { users: [\(list)] }")
+    }
+
+    @Test func `a password or a token can come from a file`() throws {
+        let file = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString)
+        let list = "{ user: a, password_file: \(file.path) }, { user: b, token_file: \(file.path) }"
+        #expect(throws: ConfigurationError.self) { try users(list) }
+        defer { try? FileManager.default.removeItem(at: file) }
+        for invalid in ["", "\n", "two\nlines"] {
+            try Data(invalid.utf8).write(to: file)
+            #expect(throws: ConfigurationError.self) { try users(list) }
+        }
+        try Data("secret\n".utf8).write(to: file)
+        let expected = try users("{ user: a, password: secret }, { user: b, token: secret }")
+        #expect(try users(list).access == expected.access)
+        #expect(throws: ConfigurationError.self) {
+            try users("{ user: a, password: secret, password_file: \(file.path) }")
+        }
     }
 
     @Test func `every kind of user reaches the node, and needs no restart`() throws {

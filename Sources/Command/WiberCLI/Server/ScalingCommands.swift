@@ -1,6 +1,7 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberConfig
+import WiberShardContext
 
 // Commands for orchestrators. Each of them can be repeated safely.
 extension ClusterCommand {
@@ -55,7 +56,7 @@ extension ClusterCommand {
             guard !report.isFormed else {
                 // A node that was removed still has its data, and must not add itself again.
                 stage = stage == .checking ? .done : .balancing
-                let isUp = { name in report.nodes.contains { $0.id == name && $0.isUp } }
+                let isUp = { (name: String) in report.nodes.contains { $0.id == name && $0.isUp } }
                 guard stage == .balancing, cluster.nodes.map(\.name).allSatisfy(isUp) else {
                     return
                 }

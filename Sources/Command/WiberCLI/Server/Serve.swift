@@ -67,6 +67,8 @@ struct Serve: AsyncParsableCommand {
             valueName: "path"
         )
     ) var watch: [String] = []
+    @Flag(help: "Ignore SIGTERM in lame duck mode. Kubernetes sends it after the preStop hook.")
+    var finishLameDuck = false
     @Option(help: "The format of log lines.") var logFormat: OutputFormat = .text
     @Option(help: .hidden) var parent: Int32?
 
@@ -105,6 +107,7 @@ struct Serve: AsyncParsableCommand {
                 http: cluster.http
             )
             runner.complete(from: cluster)
+            runner.finishesLameDuck = finishLameDuck
             runner.advice = Advice(environment: ProcessInfo.processInfo.environment)
             try await runner.run { _ in watcher.start() }
         } catch {

@@ -29,7 +29,7 @@ package struct Advice: Sendable {
 
     /// Logs the instructions for an event, if it is another node's refusal of this one.
     func log(after event: TraceEvent, _ logger: Logger) {
-        guard !texts.isEmpty, event.message == "handshake rejected by peer" else { return }
+        guard !texts.isEmpty, "\(event.message)" == "handshake rejected by peer" else { return }
         for (key, value) in event.metadata where key == "why" { log(after: value, logger) }
     }
 

@@ -46,6 +46,40 @@ struct UpgradeCheckTests {
         try UpgradeCheck(cluster: cluster, topics: topics, levels: .testing, software: "0.2.0")
     }
 
+    @Test func `the node that restarts first may be down and behind`() throws {
+        let nodes = cluster([node("n1"), node("n2", "dead"), node("n3")])
+        let topics = twoReplicas(isCurrent: false)
+        #expect(try UpgradeCheck(cluster: nodes, topics: topics, first: "n2").isReady)
+        #expect(try UpgradeCheck(cluster: nodes, topics: topics, first: "n3").problems.count == 2)
+    }
+
+    @Test func `a node has not caught up while it lags or replaces another`() throws {
+        func lag(_ nodes: [String], isCurrent: Bool) throws -> String? {
+            let report = cluster(nodes).replacing(#""node":"n1""#, with: #""node":"n2""#)
+            return try ClusterView(cluster: report, topics: twoReplicas(isCurrent: isCurrent)).lag
+        }
+        #expect(try lag(three, isCurrent: true) == nil)
+        #expect(try lag(three, isCurrent: false) == "it is behind in 1 topic, such as news")
+        #expect(try lag(three + [node("n2", "dead", leaving: true)], isCurrent: true) != nil)
+    }
+
+    @Test func `a cluster shrinks only to running nodes that can hold every replica`() throws {
+        let nodes = cluster(three + [node("n4", "dead")])
+        let view = try ClusterView(cluster: nodes, topics: twoReplicas(isCurrent: true))
+        #expect(view.refusal(ofKeeping: ["n1", "n2"]) == nil)
+        #expect(view.refusal(ofKeeping: ["n1", "n4"]) == "Node n4 is dead. Start it first.")
+        #expect(view.refusal(ofKeeping: ["n1", "n9"])?.contains("replicas news 1") == true)
+        #expect(view.refusal(ofKeeping: ["n9"])?.contains("None of the nodes") == true)
+    }
+
+    private func twoReplicas(isCurrent: Bool) -> String {
+        let leader = #"{"node":"n1","role":"leader","current":true},"#
+        return topic(isCurrent: isCurrent).replacing(
+            #""replicas":["#,
+            with: #""replicas":["# + leader
+        )
+    }
+
     private var three: [String] { ["n1", "n2", "n3"].map { node($0) } }
 
     @Test func `a healthy cluster is ready, with a note about the irreversible level change`()

@@ -1,0 +1,94 @@
+{{/* Refuses combinations of values that the schema cannot express. */}}
+{{- define "wiber.validate" -}}
+{{- $values := .Values -}}
+{{- $config := toYaml $values.config -}}
+{{- if and $values.tls.existingSecret $values.tls.certManager.enabled -}}
+  {{- fail "Set tls.existingSecret or tls.certManager.enabled, not both." -}}
+{{- end -}}
+{{- if and (or $values.tls.clients.verify $values.tls.clients.existingSecret) (not (include "wiber.hasClientTLS" .)) -}}
+  {{- fail "tls.clients needs TLS. Set tls.existingSecret or tls.certManager.enabled, and leave tls.clients.enabled on." -}}
+{{- end -}}
+{{- if and (or $values.auth.users $values.config.authorization) (not $values.auth.existingSecret) -}}
+  {{- fail "Users need auth.existingSecret, which has the admin token." -}}
+{{- end -}}
+{{- if dig "authorization" "users" nil $values.config -}}
+  {{- fail "Move config.authorization.users to auth.users." -}}
+{{- end -}}
+{{- if or (regexMatch `(?m)^[ -]*(password|token):` $config) (regexMatch `://[^/\s]+@` $config) -}}
+  {{- fail "config has a password or a token, which would end up in a ConfigMap. Use creds_file or nkey_file with extraVolumes." -}}
+{{- end -}}
+{{- range list "nodes" "data_dir" "lame_duck" -}}
+  {{- if hasKey $values.config . }}{{ fail (printf "The chart sets config.%s. Remove it." .) }}{{ end -}}
+{{- end -}}
+{{- range list "peers" "http" "clients" -}}
+  {{- if hasKey ($values.config.tls | default dict) . }}{{ fail (printf "Use the value `tls` in place of config.tls.%s." .) }}{{ end -}}
+{{- end -}}
+{{- range concat $values.pausedPods (keys $values.nodeSettings) -}}
+  {{- if not (regexMatch (printf `^%s-\d+$` (include "wiber.name" $)) .) -}}
+    {{- fail (printf "%s in pausedPods or nodeSettings is not a pod of this release. Use a name such as %s-0." . (include "wiber.name" $)) -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The configuration file without `nodes`, which can change while the pods keep running. */}}
+{{- define "wiber.settings" -}}
+{{- $values := .Values -}}
+{{- $config := mergeOverwrite (dict
+  "cluster" (printf "%s.%s" (include "wiber.name" .) .Release.Namespace)
+  "data_dir" "/var/lib/wiber"
+  "no_advertise" true
+  "lame_duck" (dict "duration" (printf "%ds" (int $values.lameDuckSeconds)) "grace" (printf "%dms" (mul $values.lameDuckSeconds 200)))
+  "jetstream" (dict "default_replicas" (ternary 3 1 (ge (int $values.replicas) 3)))
+  "http" dict
+) (deepCopy $values.config) -}}
+{{- $hosts := concat (include "wiber.serviceHosts" . | splitList " ") ($config.http.allowed_hosts | default list) -}}
+{{- $_ := set $config.http "allowed_hosts" $hosts -}}
+
+{{- if include "wiber.hasTLS" . -}}
+  {{- $clients := dict "verify" $values.tls.clients.verify -}}
+  {{- if $values.tls.clients.existingSecret -}}
+    {{- $_ := set $clients "cert_file" "/etc/wiber/client-tls/tls.crt" -}}
+    {{- $_ := set $clients "key_file" "/etc/wiber/client-tls/tls.key" -}}
+  {{- end -}}
+  {{- $_ := set $config "tls" (mergeOverwrite ($config.tls | default dict) (dict
+    "ca_file" "/etc/wiber/tls/ca.pem"
+    "cert_file" "/etc/wiber/tls/{node}.pem"
+    "key_file" "/etc/wiber/tls/{node}.key"
+  )) -}}
+  {{- $_ := set $config.tls "clients" (ternary $clients false $values.tls.clients.enabled) -}}
+  {{- $_ := set $config.tls "http" $values.tls.http.enabled -}}
+{{- else -}}
+  {{- $_ := set $config "insecure_peers" true -}}
+{{- end -}}
+
+{{- if $values.auth.existingSecret -}}
+  {{- $given := list (dict "user" "wiber-admin" "role" "admin" "tokenKey" $values.auth.adminTokenKey) -}}
+  {{- if $values.podMonitor.enabled -}}
+    {{- $nothing := dict "publish" (dict "deny" ">") "subscribe" (dict "deny" ">") -}}
+    {{- $given = append $given (dict "user" "wiber-metrics" "role" "reader" "tokenKey" $values.auth.metricsTokenKey "permissions" $nothing) -}}
+  {{- end -}}
+  {{- $users := list -}}
+  {{- range concat $given $values.auth.users -}}
+    {{- $user := omit . "passwordKey" "tokenKey" -}}
+    {{- with .passwordKey }}{{ $_ := set $user "password_file" (print "/etc/wiber/users/" .) }}{{ end -}}
+    {{- with .tokenKey }}{{ $_ := set $user "token_file" (print "/etc/wiber/users/" .) }}{{ end -}}
+    {{- $users = append $users $user -}}
+  {{- end -}}
+  {{- $_ := set $config "authorization" (set ($config.authorization | default dict) "users" $users) -}}
+{{- end -}}
+{{- toYaml $config -}}
+{{- end -}}
+
+{{/* The whole configuration file. A new cluster forms only if all listed nodes are up and empty. */}}
+{{- define "wiber.config" -}}
+{{- $nodes := list -}}
+{{- range include "wiber.pods" . | splitList " " -}}
+  {{- $node := dict "id" . "host" (printf "%s.%s" . (include "wiber.domain" $)) "port" 4222 "listen" "0.0.0.0" -}}
+  {{- range $name, $key := dict "websocket" "websocket_port" "mqtt" "mqtt_port" "leafnodes" "leafnode_port" -}}
+    {{- with get $.Values.ports $name }}{{ $_ := set $node $key (int .) }}{{ end -}}
+  {{- end -}}
+  {{- $nodes = append $nodes (mergeOverwrite $node (get $.Values.nodeSettings . | default dict)) -}}
+{{- end -}}
+{{ include "wiber.settings" . }}
+{{ toYaml (dict "nodes" $nodes) }}
+{{ end -}}

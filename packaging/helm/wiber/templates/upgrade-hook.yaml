@@ -1,0 +1,62 @@
+{{- if .Values.upgradeHook.enabled -}}
+{{- $context := dict "root" . "isHook" true -}}
+{{- $pods := include "wiber.pods" . | splitList " " -}}
+{{- $servers := list -}}
+{{- range $pods -}}
+  {{- $servers = append $servers (printf "%s://%s.%s:4222" (include "wiber.scheme" $) . (include "wiber.domain" $)) -}}
+{{- end -}}
+{{- $files := dict -}}
+{{- range .Values.extraVolumes }}{{ if or .secret .configMap }}{{ $_ := set $files .name . }}{{ end }}{{ end -}}
+{{- $hook := dict "helm.sh/hook" "pre-upgrade,pre-rollback" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" -}}
+{{- $labels := include "wiber.selector" . | fromYaml | merge (dict "app.kubernetes.io/component" "upgrade") -}}
+apiVersion: batch/v1
+kind: Job
+{{ include "wiber.metadata" (dict "root" . "suffix" "-upgrade" "annotations" $hook) }}
+spec:
+  backoffLimit: 0
+  ttlSecondsAfterFinished: 86400
+  template:
+    metadata:
+      labels: {{- merge $labels .Values.podLabels .Values.commonLabels | toYaml | nindent 8 }}
+      annotations:
+        # The ConfigMap still has the old configuration when this Job runs.
+        wiber.yaml: | {{- include "wiber.config" . | trim | nindent 10 }}
+    spec:
+      {{- include "wiber.podSettings" $context | nindent 6 }}
+      restartPolicy: Never
+      containers:
+        - name: upgrade
+          image: {{ include "wiber.image" . | quote }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          command:
+            - sh
+            - -c
+            - | {{- .Files.Get "files/before-upgrade.sh" | trim | nindent 14 }}
+            - before-upgrade
+          args: {{ toJson $pods }}
+          env:
+            - { name: WIBER_SERVER, value: {{ join "," $servers | quote }} }
+            - name: FIRST_SURPLUS_HOST
+              value: {{ include "wiber.name" . }}-{{ .Values.replicas }}.{{ include "wiber.domain" . }}
+            {{- include "wiber.clientEnv" $context | trim | nindent 12 }}
+          terminationMessagePolicy: FallbackToLogsOnError
+          resources:
+            requests: { cpu: 50m, memory: 128Mi }
+          securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
+          volumeMounts:
+            - { name: config, mountPath: /etc/wiber/new, readOnly: true }
+            {{- include "wiber.secretMounts" $context | trim | nindent 12 }}
+            {{- range .Values.extraVolumeMounts }}{{ if hasKey $files .name }}
+            - {{ toJson . }}
+            {{- end }}{{ end }}
+      volumes:
+        - name: config
+          downwardAPI:
+            items:
+              - path: wiber.yaml
+                fieldRef: { fieldPath: "metadata.annotations['wiber.yaml']" }
+        {{- include "wiber.secretVolumes" $context | trim | nindent 8 }}
+        {{- range $files }}
+        - {{ toJson . }}
+        {{- end }}
+{{- end }}

@@ -1,0 +1,193 @@
+# docs/how-to/run-on-kubernetes.md in Wiber's repository explains how to use these values.
+
+image:
+  # The repository to which you have pushed the image, such as example.com/wiber. The default works only
+  # if you have loaded the image on the machines.
+  repository: wiber
+  # The default is the chart's appVersion.
+  tag: ""
+  # Takes precedence over the tag.
+  digest: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# The number of nodes, from 1 to 15. Use 3 or 5. Change it only with Helm, never with `kubectl scale`.
+replicas: 3
+# Whether the pods form a new cluster if all of their volumes are empty. Set it to false after the
+# first start, so that the loss of all volumes stops the cluster and does not leave an empty one.
+allowNewCluster: true
+# Pods that start without their node, so that you can run `wiber data` commands in them. A pod that
+# is running pauses after you delete it, and resumes when you take it off this list.
+pausedPods: []
+
+# Replaces the name of the resources, which is RELEASE-wiber, or RELEASE if that contains "wiber".
+fullnameOverride: ""
+clusterDomain: cluster.local
+# Labels for all resources.
+commonLabels: {}
+
+# The volume of each pod. Kubernetes does not allow changes to these settings after the installation.
+persistence:
+  size: 20Gi
+  # The default storage class applies if this is empty.
+  storageClassName: ""
+  annotations: {}
+
+# Any settings of Wiber's configuration file, except `nodes`, `data_dir` and `authorization.users`.
+# A change restarts the pods. They end up in a ConfigMap, so the chart refuses passwords and tokens.
+config: {}
+#   max_payload: 4MiB
+#   topics:
+#     - { name: orders, retention: { max_age: 30d } }
+
+# More keys for a pod's entry in `nodes`, by the pod's name.
+nodeSettings: {}
+#   wiber-0: { tags: ["zone:a"], advertise: "wiber-0.example.com:4222" }
+
+# text or json.
+logFormat: text
+# The time in which a stopping pod moves its clients to the other pods.
+lameDuckSeconds: 30
+
+# More ports, on the pods and the Service. 0 turns a port off.
+ports:
+  websocket: 0
+  mqtt: 0
+  leafnodes: 0
+
+# Either existingSecret or certManager turns TLS on. Nodes with and without TLS cannot talk to each
+# other, so choose before the installation. Renewed certificates apply without a restart.
+tls:
+  # A Secret with ca.pem, and POD.pem and POD.key for each pod, as `wiber tls generate` writes them.
+  existingSecret: ""
+  certManager:
+    # Creates a Certificate for each pod.
+    enabled: false
+    # By default, the chart creates an authority for this release. Another issuer must put ca.crt into
+    # its Secrets. Anyone who can get a wiber:// URI from it controls the cluster.
+    issuerRef: {}
+    duration: 2160h
+    # More than the 30 days at which WiberCertificateExpiring fires.
+    renewBefore: 1080h
+    # More names under which clients reach the cluster.
+    extraDNSNames: []
+  # The client port. WebSocket, MQTT and leaf nodes use the pod's certificate unless `config.tls`
+  # says otherwise.
+  clients:
+    enabled: true
+    # Requires client certificates from the authority of the nodes.
+    verify: false
+    # Another certificate for this port, as a Secret with tls.crt, tls.key and ca.crt. It must also be
+    # valid for *.NAME-nodes.NAMESPACE.svc.CLUSTER_DOMAIN, which the `wiber` command in a pod uses.
+    existingSecret: ""
+  # The port for the console, the HTTP API and the metrics.
+  http:
+    enabled: true
+
+auth:
+  # A Secret with the passwords and tokens. Setting it turns authentication on. Changed passwords and
+  # tokens apply without a restart, except for the admin token: restart the pods after you change it.
+  existingSecret: ""
+  # The key of the token for the user wiber-admin, which the chart and `kubectl exec` use.
+  adminTokenKey: admin-token
+  # The key of the token for the user wiber-metrics, which exists if podMonitor is enabled.
+  metricsTokenKey: metrics-token
+  # Users as in the configuration file, but with passwordKey or tokenKey, which name a key of the
+  # Secret. The key of a password should contain the hash from `wiber passwd`.
+  users: []
+  #   - { user: alice, passwordKey: alice, role: admin }
+  #   - { user: shop, nkey: UA6U..., permissions: { publish: "orders.>" } }
+
+service:
+  type: ClusterIP
+  annotations: {}
+  # Whether the Service also has the HTTP port.
+  http: true
+
+# Only the nodes can reach the peer port. This needs a network plugin that enforces policies.
+networkPolicy:
+  enabled: true
+  # The sources that may use the other ports. The default is every pod in the release's namespace.
+  clientsFrom:
+    - podSelector: {}
+  # More sources that may use the HTTP port, if podMonitor is enabled.
+  prometheusFrom:
+    - namespaceSelector:
+        matchLabels: { kubernetes.io/metadata.name: monitoring }
+
+# A Job that runs before each upgrade and rollback. It checks the new configuration, removes the nodes
+# that a lower `replicas` leaves out, and refuses the upgrade if a restart would not be safe.
+upgradeHook:
+  enabled: true
+
+podDisruptionBudget:
+  enabled: true
+
+# Whether the pods must run on different machines: required, preferred or none. Use required in production.
+antiAffinity: preferred
+# Whether the pods must be spread evenly over zones: required, preferred or none.
+zoneSpread: preferred
+# Each of these two replaces the rules of the corresponding setting above.
+affinity: {}
+topologySpreadConstraints: []
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+
+# There is no memory limit, because the budgets in `config` bound the memory. They total about 2 GiB.
+resources:
+  requests: { cpu: 250m, memory: 1Gi }
+
+# Succeeds when the node has caught up. The threshold is about a week, so that Kubernetes never kills
+# a node that is recovering its data or waiting for other nodes.
+startupProbe: { periodSeconds: 5, timeoutSeconds: 30, failureThreshold: 120000 }
+livenessProbe: { periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6 }
+readinessProbe: { periodSeconds: 5, timeoutSeconds: 5, failureThreshold: 3 }
+# With /healthz?js-server-only=true, a pod stays in the Service while its disk is full or it has no
+# leader. The disruption budget then counts such a pod as available.
+readinessPath: /readyz
+# The time for which a pod must be ready before the next one restarts.
+minReadySeconds: 10
+
+# These defaults meet the "restricted" Pod Security Standard.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+
+# The pods do not use the Kubernetes API. An account is useful for a cloud identity, as for S3.
+serviceAccount:
+  create: true
+  name: ""
+  annotations: {}
+
+podAnnotations: {}
+podLabels: {}
+# The upgrade hook also gets extraEnv, and the volumes that are Secrets or ConfigMaps.
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# These two need the Prometheus Operator. Their labels must match the selectors of your Prometheus.
+podMonitor:
+  enabled: false
+  interval: 30s
+  labels: {}
+prometheusRule:
+  enabled: false
+  labels: {}
+  # The names of alerts to leave out.
+  disabled: []
+
+# A ConfigMap for the dashboard sidecar of Grafana's chart.
+grafanaDashboard:
+  enabled: false
+  labels: { grafana_dashboard: "1" }
+  annotations: {}

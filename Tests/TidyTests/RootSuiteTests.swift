@@ -8,7 +8,9 @@ struct RootSuiteTests {
         let list = try #require(script.firstMatch(of: /\nroot_only='(.*)'/)?.1)
         let needingRoot = try Project.swiftFiles(under: "Tests/EndToEndTests").filter { file in
             file.name.hasSuffix("Tests.swift")
-                && ["Network(", "Volume(", "volumeSize:"].contains { file.text.contains($0) }
+                && ["Network(", "Volume(", "volumeSize:", "requireRoot("].contains {
+                    file.text.contains($0)
+                }
         }
         let expected = needingRoot.map { $0.name.replacing(".swift", with: "") }.sorted()
         #expect(list.split(separator: "|").map(String.init).sorted() == expected)

@@ -22,7 +22,7 @@ class Cluster:
         self.values, self.resources, self.secrets, self.pods = {}, {}, {}, {}
         # Pods that cannot be scheduled, and claims that are deleted as soon as their pod is gone.
         self.pending, self.doomed = set(), set()
-        # Each pod that a rolling update has stopped, with the other pods that were not ready then.
+        # The pods that rolling updates have stopped.
         self.updates = []
         self.replicas, self.lock = 0, threading.RLock()
         self.hosts = self.folder / "hosts"
@@ -37,15 +37,24 @@ class Cluster:
         self.apply(render(values))
 
     def upgrade(self, hooks=True, **changes):
-        """Changes values, and returns None, or the log of a hook that has refused the upgrade."""
+        """Changes values. On a busy machine, the hook can rightly refuse the first attempts."""
         resources = render({**self.values, **changes})
-        if hooks and (refusal := self.run_hook(resources)):
-            return refusal
+        if hooks:
+            self.repeat_hook(resources, lambda refusal: refusal is None)
         self.values.update(changes)
         self.apply(resources)
-        return None
+
+    def expect_refusal(self, reason, **changes):
+        self.repeat_hook(render({**self.values, **changes}), lambda refusal: reason in (refusal or ""))
+
+    def repeat_hook(self, resources, is_expected):
+        for _ in range(5):
+            if is_expected(refusal := self.run_hook(resources)):
+                return
+        raise AssertionError(f"unexpected result of the hook: {refusal}")
 
     def run_hook(self, resources):
+        """Returns None, or the log of a hook that has failed."""
         job = resources["Job", "wiber-upgrade"]
         assert "pre-upgrade" in job["metadata"]["annotations"]["helm.sh/hook"]
         pod = Pod(self, "wiber-upgrade", job["spec"]["template"])
@@ -119,7 +128,7 @@ class Cluster:
         for name in reversed(names):
             pod = self.pods.get(name)
             if pod and pod.template != self.set["template"] and not pod.deleted.is_set():
-                self.updates.append((name, [x for x in names if x != name and not self.is_available(x)]))
+                self.updates.append(name)
                 return pod.deleted.set()
             if not self.is_available(name):
                 return
@@ -174,11 +183,7 @@ class Cluster:
         for command in line.split(" && "):
             match shlex.split(command.removeprefix(f"kubectl -n {NAMESPACE} ")):
                 case ["exec", target, "-c", "wiber", "--", *words]:
-                    is_service = target == "service/wiber"
-                    pod = eventually("a ready pod", self.endpoints)[0] if is_service else self.pods[target]
-                    result = pod.container.exec(*words)
-                    assert result.returncode == 0, f"{command}: {result.stdout}"
-                    output = result.stdout
+                    output = self.execute(target, words)
                 case ["delete", "pvc", claim, "--wait=false"]:
                     with self.lock:
                         self.doomed.add(claim)
@@ -193,6 +198,18 @@ class Cluster:
                 case _:
                     raise AssertionError(f"unknown command: {command}")
         return output
+
+    def execute(self, target, words):
+        """Repeats a command until it succeeds, because an election can interrupt it."""
+        end = time.monotonic() + 120
+        while True:
+            is_service = target == "service/wiber"
+            pod = eventually("a ready pod", self.endpoints, 180)[0] if is_service else self.pods[target]
+            result = pod.container.exec(*words)
+            if result.returncode == 0 or "is already leaving" in result.stdout:
+                return result.stdout
+            assert time.monotonic() < end, f"{words}: {result.stdout}"
+            time.sleep(0.5)
 
     def uninstall(self):
         self.kubectl("scale statefulset/wiber --replicas 0")

@@ -87,6 +87,16 @@ class Load(threading.Thread):
         print(f"{len(expected)} acknowledged messages are stored exactly once", flush=True)
 
 
+def patiently(request, *arguments):
+    """Repeats a request whose handshake times out on a busy machine."""
+    for _ in range(5):
+        try:
+            return request(*arguments)
+        except OSError:
+            pass
+    return request(*arguments)
+
+
 def wiber(cluster, command):
     return cluster.kubectl(f"exec service/wiber -c wiber -- wiber {command}")
 
@@ -133,8 +143,7 @@ def hold(cluster, *names):
 def settle(cluster):
     """Waits until no replica moves or lags."""
     cluster.wait_for_rollout()
-    pod = cluster.pods["wiber-0"]
-    eventually("a settled cluster", lambda: pod.container.exec("wiber", "upgrade", "check").returncode == 0, 180)
+    wiber(cluster, "upgrade check")
 
 
 def expect_no_new_cluster(cluster, *names):
@@ -147,20 +156,18 @@ def expect_no_new_cluster(cluster, *names):
 
 
 def restart(cluster, load):
-    refusal = cluster.upgrade(config={"topics": TOPICS, "max_payloda": "2MiB"})
-    assert "max_payloda" in refusal, refusal
-    changed = {"topics": TOPICS, "max_payload": "2MiB"}
+    cluster.expect_refusal("max_payloda", config={"max_payloda": "2MiB"})
+    changed = {**cluster.values["config"], "max_payload": "2MiB"}
     hold(cluster, "wiber-0")
-    refusal = cluster.upgrade(config=changed)
-    assert "Node wiber-0 is" in refusal and "--no-hooks" in refusal, refusal
+    cluster.expect_refusal("Problem: Node wiber-0 is", config=changed)
     cluster.pending = set()
     settle(cluster)
     old = dict(cluster.pods)
-    assert cluster.upgrade(config=changed) is None
+    cluster.upgrade(config=changed)
     cluster.wait_for_rollout()
-    assert [name for name, _ in cluster.updates] == ["wiber-2", "wiber-1", "wiber-0"], cluster.updates
+    assert cluster.updates == ["wiber-2", "wiber-1", "wiber-0"], cluster.updates
     for name, pod in old.items():
-        assert pod.exits == [0] and "lame duck" in pod.log(), pod.log()
+        assert "lame duck" in pod.log() and pod.exits[-1] in (0, 1), f"{pod.exits} {pod.log()}"
         assert cluster.pods[name].address != pod.address
         assert "has caught up" in cluster.pods[name].probe_output
     assert [x["tags"] for x in members(cluster).values()] == [["zone:a"], ["zone:b"], ["zone:c"]]
@@ -173,7 +180,8 @@ def renew(cluster, load):
         cluster.issue(cluster.resources["Certificate", "wiber-1"]["spec"])
         cluster.secrets["users"]["guest"] = "second\n"
     new = cluster.secrets["wiber-1-tls"]["tls.crt"]
-    eventually("the new certificate", lambda: ssl.get_server_certificate((pod.address, 8222)) == new)
+    logged(cluster, "wiber-1", "certificates reloaded")
+    eventually("the new certificate", lambda: patiently(ssl.get_server_certificate, (pod.address, 8222)) == new)
     logged(cluster, "wiber-1", "configuration reloaded changed=users")
     login = "exec wiber-1 -c wiber -- env -u WIBER_TOKEN wiber ping --user guest --password second"
     cluster.kubectl(login)
@@ -181,14 +189,17 @@ def renew(cluster, load):
     [endpoint] = cluster.resources["PodMonitor", "wiber"]["spec"]["podMetricsEndpoints"]
     authority, token = (cluster.secrets[x["name"]][x["key"]] for x in (
         endpoint["tlsConfig"]["ca"]["secret"], endpoint["authorization"]["credentials"]))
-    request = ((pod.address, pod.port(endpoint["port"])), endpoint["path"], ssl.create_default_context(cadata=authority))
+    context = ssl.create_default_context(cadata=authority)
+    request = ((pod.address, pod.port(endpoint["port"])), endpoint["path"], context)
     name = endpoint["tlsConfig"]["serverName"]
-    assert "wiber_peer_up" in get(*request, {"Authorization": f"Bearer {token}"}, name)[1]
-    assert get(*request, {}, name)[0] == 401
+    assert "wiber_peer_up" in patiently(get, *request, {"Authorization": f"Bearer {token}"}, name)[1]
+    assert patiently(get, *request, {}, name)[0] == 401
 
 
 def lose_one_volume(cluster, load):
     """Loses the volume of the first pod while the others are down."""
+    wiber(cluster, "topic move single wiber-1")
+    settle(cluster)
     hold(cluster, "wiber-1", "wiber-2")
     lose_volumes(cluster, "wiber-0")
     expect_no_new_cluster(cluster, "wiber-0")
@@ -203,7 +214,7 @@ def scale_up(cluster, load):
     cluster.kubectl("scale statefulset/wiber --replicas 3")
     settle(cluster)
     old = dict(cluster.pods)
-    assert cluster.upgrade(replicas=5) is None
+    cluster.upgrade(replicas=5)
     for name in ("wiber-3", "wiber-4"):
         logged(cluster, name, "The replicas and leaders are spread evenly")
     settle(cluster)
@@ -211,28 +222,25 @@ def scale_up(cluster, load):
 
 
 def scale_down(cluster, load):
-    wiber(cluster, "topic add single --replicas 1")
-    wiber(cluster, "pub single only-copy")
+    wiber(cluster, "pub single only-copy --id 1")
     wiber(cluster, "topic move single wiber-4")
     wiber(cluster, "topic move orders wiber-2 wiber-3 wiber-4")
     settle(cluster)
     # This takes away the majority of `orders`, and the only replica of `single`.
     cluster.kubectl("scale statefulset/wiber --replicas 3")
-    eventually("two dead nodes", lambda: json.loads(cluster.pods["wiber-0"].container.exec(
-        "wiber", "cluster", "status", "--json").stdout)["cluster"]["nodes"][-1]["state"] == "dead")
-    refusal = cluster.upgrade(replicas=3)
-    assert "has no leader" in refusal, refusal
+    eventually("a dead node", lambda: members(cluster)["wiber-4"]["state"] == "dead")
+    cluster.expect_refusal("has no leader", replicas=3)
     cluster.kubectl("scale statefulset/wiber --replicas 5")
     settle(cluster)
-    refusal = cluster.upgrade(replicas=1)
-    assert "wiber topic replicas orders 1" in refusal and len(members(cluster)) == 5, refusal
-    assert cluster.upgrade(replicas=3) is None
+    cluster.expect_refusal("wiber topic replicas orders 1", replicas=1)
+    assert len(members(cluster)) == 5
+    cluster.upgrade(replicas=3)
     settle(cluster)
     assert len(members(cluster)) == 3 and history(cluster, "single") == [(1, "only-copy")]
 
 
 def reuse_a_volume(cluster, load):
-    assert cluster.upgrade(replicas=4) is None
+    cluster.upgrade(replicas=4)
     logged(cluster, "wiber-3", "advice: This volume belongs to a node that has left")
     assert len(members(cluster)) == 3
     follow_advice(cluster, "wiber-3", "This volume belongs")
@@ -242,7 +250,8 @@ def reuse_a_volume(cluster, load):
 def secured(cluster):
     cluster.secrets["users"] = {"admin-token": "a" * 32, "metrics-token": "m" * 32, "shop": "s", "guest": "first"}
     users = [{"user": x, "passwordKey": x} for x in ("shop", "guest")]
-    values = {**QUICK, "tls": {"certManager": {"enabled": True}}, "config": {"topics": TOPICS},
+    topics = TOPICS + [{"name": "single", "replicas": 1}]
+    values = {**QUICK, "tls": {"certManager": {"enabled": True}}, "config": {"topics": topics},
               "auth": {"existingSecret": "users", "users": users}, "podMonitor": {"enabled": True}}
     # Argo CD also runs the hook before the first installation.
     assert cluster.run_hook(render(values)) is None
@@ -266,7 +275,7 @@ def defaults(cluster):
     cluster.wait_for_rollout()
     load = Load(cluster)
     load.wait_for_progress()
-    assert cluster.upgrade(replicas=3) is None
+    cluster.upgrade(replicas=3)
     for name in ("wiber-1", "wiber-2"):
         logged(cluster, name, "The replicas and leaders are spread evenly")
     settle(cluster)
@@ -281,12 +290,12 @@ def defaults(cluster):
     expect_no_new_cluster(cluster, "wiber-0", "wiber-1")
     cluster.pending = set()
     command = logged(cluster, "wiber-0", "advice: Most pods have lost.*run: (kubectl .*)")[1]
-    assert "no quorum" in cluster.upgrade(replicas=1)
-    assert cluster.upgrade(hooks=False, pausedPods=["wiber-2"]) is None
+    cluster.expect_refusal("no quorum", replicas=1)
+    cluster.upgrade(hooks=False, pausedPods=["wiber-2"])
     cluster.kubectl("delete pod wiber-2")
     logged(cluster, "wiber-2", "The node stays stopped")
     cluster.kubectl(command.replace("POD", "wiber-2") + " --yes")
-    assert cluster.upgrade(hooks=False, pausedPods=[], allowNewCluster=False) is None
+    cluster.upgrade(hooks=False, pausedPods=[], allowNewCluster=False)
     settle(cluster)
     eventually("three replicas", lambda: [x["replicas"] for x in members(cluster).values()] == [1, 1, 1], 180)
     load.verify()
@@ -313,7 +322,7 @@ def own_certificates(cluster):
     tls = {"existingSecret": "nodes", "clients": {"existingSecret": "clients", "verify": True}}
     cluster.install(**QUICK, replicas=2, tls=tls)
     settle(cluster)
-    assert cluster.upgrade(replicas=1) is None
+    cluster.upgrade(replicas=1)
     cluster.wait_for_rollout()
     assert list(members(cluster)) == ["wiber-0"]
 

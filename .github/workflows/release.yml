@@ -49,6 +49,8 @@ jobs:
           persist-credentials: false
       - name: Let Git read the checkout, which belongs to another user
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - name: Update the system's libraries, which go into the image
+        run: apt-get update && DEBIAN_FRONTEND=noninteractive apt-get upgrade -y
       - name: Build the artifacts
         run: ./dev package
       - name: Install and run the artifacts

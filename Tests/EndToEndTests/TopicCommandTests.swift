@@ -187,6 +187,7 @@ extension EndToEnd {
                 let since = "topic get orders --since 2020-02-29T00:00:00+01:00"
                 let first = try wiber(since, at: node)
                 #expect(first.output.hasPrefix("sequence  1\n"), "\(first)")
+                #expect(try wiber("topic get orders --since 1d", at: node).output == first.output)
             }
             for (words, text) in [
                 ("topic get orders 6", "Message 6 of topic orders has expired or was removed"),
@@ -196,7 +197,7 @@ extension EndToEnd {
                 ("topic get nothing 1", "Topic 'nothing' does not exist"),
                 ("topic get orders", "exactly one of"),
                 ("topic get orders 1 --from 2", "--from requires --next"),
-                ("topic get orders --since yesterday", "--since takes a time such as"),
+                ("topic get orders --since yesterday", "Use an age such as 1h, or a time"),
                 (
                     "topic get orders --since 2200-01-01T00:00:00Z",
                     "no message at or after 2200-01-01"

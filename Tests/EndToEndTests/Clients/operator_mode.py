@@ -47,7 +47,7 @@ def start_cluster(count, jetstream):
 
 def push(admin, jwt, subject="$SYS.REQ.CLAIMS.UPDATE"):
     reply = json.loads(admin.request(subject, jwt))
-    assert reply["server"]["name"], reply
+    assert reply["server"]["name"] and reply["server"]["ver"].startswith("2."), reply
     return reply["data"]["message"] if "data" in reply else reply["error"]["description"]
 
 

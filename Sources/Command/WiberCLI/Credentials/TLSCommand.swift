@@ -87,7 +87,7 @@ struct TLSCommand: ParsableCommand {
                 """
 
                 Give each node ca.pem and its own two files. Keep ca.key secret: no node needs it.
-                Add this to \(config):
+                Add this to \(config), unless it already has a `tls` block:
 
                 tls:
                   ca_file: \(prefix)ca.pem

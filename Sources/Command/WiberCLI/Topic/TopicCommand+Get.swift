@@ -29,8 +29,14 @@ extension TopicCommand {
         @Option(help: "Read the first message with this subject (no wildcards).") var next:
             ProtocolToken?
         @Option(help: "With --next, start the search at this sequence.") var from: UInt64?
-        @Option(help: "Read the first message at or after this time, such as 2026-11-23T08:00:00Z.")
-        var since: String?
+        @Option(
+            help: ArgumentHelp(
+                "Read the first message since this age (30s, 1h, 7d) or time (2026-11-23T08:00:00Z).",
+                valueName: "age-or-time"
+            ),
+            transform: ReadOptions.time
+        )
+        var since: Timestamp?
         @Flag(help: "Print only the payload's bytes, without a final newline.") var raw = false
         @OptionGroup var client: ClientOptions
 
@@ -40,9 +46,6 @@ extension TopicCommand {
                 throw ValidationError(
                     "Pass exactly one of: a sequence, --last SUBJECT, --next SUBJECT, --since TIME."
                 )
-            }
-            guard since.map({ Timestamp(rfc3339: $0) != nil }) ?? true else {
-                throw ValidationError("--since takes a time such as 2026-11-23T08:00:00Z.")
             }
             guard !raw || client.output == .text else {
                 throw ValidationError("Use either --raw or --json, not both.")
@@ -66,9 +69,7 @@ extension TopicCommand {
         private var path: String {
             let messages = "/api/topics/\(topic.inPath)/messages"
             if let sequence { return "\(messages)/\(sequence)" }
-            if let since = since.flatMap({ Timestamp(rfc3339: $0) }) {
-                return "\(messages)?since=\(since.rfc3339)"
-            }
+            if let since { return "\(messages)?since=\(since.rfc3339)" }
             if let last { return "\(messages)?last=\(last.inPath)" }
             return "\(messages)?next=\(next?.inPath ?? "")&from=\(from ?? 1)"
         }

@@ -44,6 +44,8 @@ extension ClientError {
 
     private static func remedy(for error: WiberError) -> String? {
         switch error.code {
+        case .cannotConnect where error.message.contains("Authentication Timeout"):
+            "Try again. If the server uses an auth callout, check that its service is running."
         case .cannotConnect:
             "Start a cluster with `wiber cluster up`, or choose another server with --server."
         case .disconnected, .timeout, .unavailable: "Check the nodes with `wiber cluster status`."

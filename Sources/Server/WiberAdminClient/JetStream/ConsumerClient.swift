@@ -88,7 +88,8 @@ package struct ConsumerClient: Sendable {
 
     private static func failure(of request: ConsumerRequest, _ error: APIError) -> ClientError {
         let text = request.describe(error) { topic in
-            topic.map { "List its consumers with `wiber consumer ls \($0)`." }
+            topic.map { "\($0)".contains("$") ? "'\($0)'" : "\($0)" }
+                .map { "List its consumers with `wiber consumer ls \($0)`." }
                 ?? "List the topics with `wiber topic ls`."
         }
         return switch error.code {

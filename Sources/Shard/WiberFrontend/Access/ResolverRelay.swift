@@ -1,5 +1,6 @@
 import WiberAuth
 import WiberBase
+import WiberClientProtocols
 import WiberCluster
 import WiberConsumer
 import WiberJSON
@@ -108,7 +109,7 @@ final class ResolverRelay: MessageHandler {
                 json.field("host", shard.ownAddress?.host ?? "")
                 json.field("id", shard.serverID)
                 json.field("cluster", shard.configuration.cluster)
-                json.field("ver", shard.configuration.version)
+                json.field("ver", ServerInfo.protocolVersion)
                 json.field("jetstream", shard.configuration.jetStream.isEnabled)
                 json.field("seq", replyCount)
                 json.field("time", shard.time.wall.apiText)

@@ -16,6 +16,11 @@ struct ClientErrorTests {
         #expect(error.description == "Conflict. The operation may still have taken effect.")
     }
 
+    @Test func `a login that timed out does not advise starting a cluster`() {
+        let error = ClientError(WiberError(.cannotConnect, "Authentication Timeout."))
+        #expect("\(error)".contains("auth callout") && !"\(error)".contains("cluster up"))
+    }
+
     @Test func `a code appears once, and a denied inbox names the option`() {
         #expect("\(ClientError.refused("ERR FORBIDDEN No. (FORBIDDEN)"))" == "No. (FORBIDDEN)")
         let denial = #"Permissions Violation for Subscription to "_INBOX.a.*"."#

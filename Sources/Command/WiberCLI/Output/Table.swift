@@ -65,13 +65,14 @@ struct Table {
         }
     }
 
-    /// Breaks after a space or a comma where possible, and within a word otherwise.
+    /// Breaks after a space or a comma where possible, and else between the parts of an address.
     private static func wrap(_ text: String, to width: Int) -> [String] {
         var pieces: [String] = []
         var rest = Array(text)[...]
         while rest.count > width {
             let head = rest.prefix(width)
-            let end = head.lastIndex { $0 == " " || $0 == "," }.map { $0 + 1 } ?? head.endIndex
+            let last = head.lastIndex(where: " ,".contains) ?? head.lastIndex(where: ":.".contains)
+            let end = last.map { $0 + 1 } ?? head.endIndex
             pieces.append(String(rest[..<end]))
             rest = rest[end...].drop { $0 == " " }
         }

@@ -12,7 +12,7 @@ public enum Remedy: String, Sendable {
         switch self {
         case .start: "the node repairs this at its next start"
         case .replicas:
-            "the node fetches this from other replicas at its next start; a single node"
+            "the node fetches this from other replicas after its next start; a single node"
                 + " refuses to start"
         case .none: "this cannot be repaired, and the node refuses to start"
         }

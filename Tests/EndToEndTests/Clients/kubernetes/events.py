@@ -56,9 +56,13 @@ class Load(threading.Thread):
         sizes = f"{len(headers)} {len(headers + body)}"
         stream.write(f"HPUB orders _INBOX.load.{number} {sizes}\r\n{headers}{body}\r\n".encode())
         stream.flush()
-        while (line := stream.readline()).startswith(b"INFO"):
-            pass
-        reply = json.loads(stream.readline()) if line.startswith(b"MSG") else {}
+        reply = {}
+        while (line := stream.readline()).startswith((b"INFO", b"MSG")):
+            payload = stream.readline() if line.startswith(b"MSG") else None
+            # A repeated message can get a second reply, which arrives during the next publish.
+            if line.startswith(f"MSG _INBOX.load.{number} ".encode()):
+                reply = json.loads(payload)
+                break
         if not reply.get("seq"):
             raise OSError(f"not stored: {line} {reply}")
         return reply["seq"]
@@ -83,7 +87,8 @@ class Load(threading.Thread):
         self.join(180)
         expected = [(sequence, f"order-{number}") for number, sequence in enumerate(self.acknowledged)]
         eventually("the complete history", lambda: len(history(self.cluster, "orders")) >= len(expected))
-        assert history(self.cluster, "orders") == expected
+        stored = history(self.cluster, "orders")
+        assert stored == expected, f"{len(stored)} stored, differences: {sorted({*stored} ^ {*expected})[:10]}"
         print(f"{len(expected)} acknowledged messages are stored exactly once", flush=True)
 
 

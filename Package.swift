@@ -146,8 +146,8 @@ targets += folder(
             "WiberDedupTests",
             ["TestDisk", "WiberBase", "WiberDedup", "WiberLog", "WiberTopic"]
         ),
-        tests("WiberMetaTests", ["WiberBase", "WiberMeta"]),
-        tests("WiberConsumerTests", ["WiberBase", "WiberConsumer"]),
+        tests("WiberMetaTests", ["TestDisk", "WiberBase", "WiberMeta"]),
+        tests("WiberConsumerTests", ["TestDisk", "WiberBase", "WiberConsumer"]),
         tests("WiberBackupTests", ["WiberBackup", "WiberBase", "WiberTopic"]),
     ]
 )
@@ -179,7 +179,7 @@ targets += folder(
         library("WiberNATSProtocol", settings: librarySettings),
         tests(
             "WiberPeerProtocolTests",
-            ["WiberAuth", "WiberBase", "WiberFuzz", "WiberPeerProtocol"]
+            ["TestDisk", "WiberAuth", "WiberBase", "WiberFuzz", "WiberPeerProtocol"]
         ),
         tests(
             "WiberClientProtocolsTests",
@@ -607,7 +607,7 @@ targets += folder(
 )
 
 targets += [
-    // An in-memory disk, shared by the log and node tests.
+    // An in-memory disk and the recorded encodings, which several test targets share.
     .target(
         name: "TestDisk",
         dependencies: ["WiberBase", "WiberLog"],

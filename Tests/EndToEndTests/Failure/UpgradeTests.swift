@@ -16,14 +16,60 @@ extension EndToEnd {
             let nodes: [Node]
         }
 
-        /// A launcher that enables the test-only feature level 2.
+        /// A launcher that enables the test-only feature level 2, and so makes the new release.
+        ///
+        /// Without it, the same binary is the old release.
         private static let launcher = ["/usr/bin/env", "WIBER_TEST_FEATURE_LEVEL=1"]
+        private static let topics = "  - { name: orders, dedup: { window: 1h } }\n"
 
-        private func start(more: String = "") throws -> Cluster {
-            let cluster = try Cluster(nodes: 3, more: more)
-            for node in cluster.nodes { node.launcher = Self.launcher }
-            try cluster.startAll()
-            return cluster
+        /// Runs `steps` under a load of plain publishes, publishes with IDs and a consumer.
+        private func underLoad(
+            _ what: String,
+            on cluster: Cluster,
+            _ steps: (Load) throws -> Void
+        ) throws {
+            let paths = [".venv/bin/python", "Tests/EndToEndTests/Clients/upgrade_load.py"]
+            let errors = cluster.folder.appending(path: "client.stderr")
+            let client = try ChildProcess(
+                paths.map { Settings.projectRoot.appending(path: $0).path }
+                    + cluster.nodes.map { "\($0.port)" },
+                folder: cluster.folder,
+                output: cluster.folder.appending(path: "client.stdout"),
+                errors: errors
+            )
+            defer { _ = try? client.end(SIGKILL) }
+            try Load.run(what, on: cluster) { load in
+                try waitForMore(load, at: cluster.nodes[0])
+                try steps(load)
+                try waitForMore(load, at: cluster.nodes[0])
+            }
+            client.signal(SIGTERM)
+            let exit = try client.wait(within: .seconds(120))
+            let text = try String(contentsOf: errors, encoding: .utf8)
+            #expect(exit == .code(0), "\(text)")
+        }
+
+        private func waitForMore(_ load: Load, at node: Node) throws {
+            let before = try obtain("the last order") { try node.topic("orders").lastSequence }
+            try load.waitForMore(200)
+            try eventually("more orders", within: .seconds(90)) {
+                try node.topic("orders").lastSequence >= before + 5
+            }
+        }
+
+        /// Restarts a node with another release, as docs/how-to/upgrade.md describes it.
+        private func restart(_ node: Node, with launcher: [String], _ load: Load) throws {
+            let other = load.cluster.others(than: node)[0]
+            #expect(try node.terminate() == .code(0), "\(node.logTail)")
+            try waitForMore(load, at: other)
+            try eventually("\(node.id) is in the way of an upgrade") {
+                try wiber(other, "upgrade", "check").exit == .code(1)
+            }
+            node.launcher = launcher
+            try node.startAndWait()
+            try eventually("nothing is in the way of the next node") {
+                try wiber(other, "upgrade", "check").isSuccess
+            }
         }
 
         private func report(_ node: Node) throws -> Report {
@@ -45,29 +91,18 @@ extension EndToEnd {
 
         @Test func `a rolling upgrade loses nothing, and ends with the next feature level`() throws
         {
-            let held = "feature_level_max: 1\n"
-            let cluster = try start(more: held)
+            let cluster = try Cluster.started(nodes: 3, topics: Self.topics)
             let first = cluster.nodes[0]
-            #expect(try report(first).featureLevel == 1)
-            let check = try wiber(first, "upgrade", "check")
-            #expect(check.isSuccess, "\(check.output)\(check.errors)")
+            let check = try obtain("a cluster that is ready for an upgrade") {
+                let check = try wiber(first, "upgrade", "check")
+                return check.isSuccess ? check : nil
+            }
             #expect(check.output.contains("feature level rises from 1 to 2"), "\(check.output)")
 
-            try cluster.configure("")
-            try Load.run("A rolling upgrade", on: cluster) { load in
+            try underLoad("A rolling upgrade", on: cluster) { load in
                 for node in cluster.nodes {
-                    try load.waitForMore(200)
                     #expect(try report(first).featureLevel == 1)
-                    #expect(try node.terminate() == .code(0), "\(node.logTail)")
-                    try load.waitForMore(200)
-                    let other = cluster.others(than: node)[0]
-                    try eventually("\(node.id) is in the way of an upgrade") {
-                        try wiber(other, "upgrade", "check").exit == .code(1)
-                    }
-                    try node.startAndWait()
-                    try eventually("nothing is in the way of the next node") {
-                        try wiber(other, "upgrade", "check").isSuccess
-                    }
+                    try restart(node, with: Self.launcher, load)
                 }
                 try waitForLevel(2, on: cluster)
                 try load.waitForMore(200)
@@ -80,13 +115,11 @@ extension EndToEnd {
 
         @Test func `feature_level_max on one node holds the level, and allows a downgrade`() throws
         {
-            let held = "feature_level_max: 1\n"
-            let cluster = try start(more: held)
-            try Load.run("A rolling upgrade and back", on: cluster) { load in
-                try cluster.configure("")
-                for node in cluster.nodes.prefix(2) {
-                    #expect(try node.terminate() == .code(0), "\(node.logTail)")
-                    try node.startAndWait()
+            let cluster = try Cluster.started(nodes: 3, topics: Self.topics)
+            try underLoad("A rolling upgrade and back", on: cluster) { load in
+                for node in cluster.nodes {
+                    try cluster.configure(node.id == "n3" ? "feature_level_max: 1\n" : "")
+                    try restart(node, with: Self.launcher, load)
                 }
                 let node = cluster.nodes[0]
                 try eventually("n3 is waited for") {
@@ -97,22 +130,47 @@ extension EndToEnd {
                     status.contains("feature level is not enabled yet: n3 supports only level 1"),
                     "\(status)"
                 )
-                try load.waitForMore(200)
-                #expect(try report(node).nodes.map(\.featureLevelMax) == [2, 2, 1])
-                try cluster.configure(held)
-                for node in cluster.nodes.prefix(2) {
-                    #expect(try node.terminate() == .code(0), "\(node.logTail)")
-                    try node.startAndWait()
+                try eventually("all nodes have reported their levels") {
+                    try report(node).nodes.map(\.featureLevelMax) == [2, 2, 1]
                 }
+                for node in cluster.nodes { try restart(node, with: [], load) }
                 #expect(try report(node).featureLevel == 1)
             }
         }
 
+        /// The old release neither starts on a stopped node's data, nor takes it for damaged.
+        private func expectOldReleaseRefused(by node: Node, in cluster: Cluster) throws {
+            let commands = [
+                [
+                    "serve", "--config", cluster.configuration.path, "--node", node.id, "--data",
+                    node.data.deletingLastPathComponent().path,
+                ],
+                ["data", "check", node.data.path], ["data", "repair", node.data.path],
+                [
+                    "data", "export", node.data.path, "--to",
+                    cluster.folder.appending(path: "export").path,
+                ],
+                ["upgrade", "check"] + cluster.nodes[0].serverOption,
+            ]
+            for arguments in commands {
+                let command = try Command.wiber(arguments)
+                let text = command.output + command.errors
+                #expect(!command.isSuccess, "\(arguments): \(text)")
+                #expect(
+                    text.contains("at feature level 2, but this binary"),
+                    "\(arguments): \(text)"
+                )
+            }
+        }
+
         @Test func `a downgrade below the cluster's level is refused with advice`() throws {
-            let cluster = try start()
+            let cluster = try Cluster(nodes: 3)
+            for node in cluster.nodes { node.launcher = Self.launcher }
+            try cluster.startAll()
             try waitForLevel(2, on: cluster)
             let node = cluster.nodes[1]
             try node.terminate()
+            try expectOldReleaseRefused(by: node, in: cluster)
             try cluster.configure("feature_level_max: 1\n")
             try node.start()
             try eventually("\(node.id) stops by itself") { !node.isRunning }

@@ -4,9 +4,11 @@ import WiberBase
 @testable import WiberPeerProtocol
 
 /// At least one sample of every frame type.
+///
+/// Their bytes are recorded (``FrozenFrameTests``), so add new samples at the end.
 enum FrameSamples {
     static let all: [Frame] = [
-        .hello(hello), .helloReply(reply(nil)), .helloReply(reply(.otherStore)), .goodbye,
+        .hello(fullHello), .helloReply(reply(nil)), .helloReply(reply(.otherStore)), .goodbye,
         .heartbeat(heartbeat(true)), .heartbeat(heartbeat(false)),
         .raft(GroupID(7), []), .raft(GroupID(.max), Array(0...200)),
         .forwardPublish(forward), .forwardReply(stored), .forwardReply(refused),
@@ -69,7 +71,54 @@ enum FrameSamples {
         ),
         .gatewayResponse(GatewayResponse(token: 24, json: [123, 125])),
         .tunnel(TunnelFrame(tunnel: 25, isFromOpener: false)), .tunnel(tunnel),
+        .forwardPublish(requests), .forwardReply(detailed), .heartbeat(strained),
+        .interest([leafInterest]), .part(lastPart),
     ]
+
+    private static var fullHello: Hello {
+        var hello = hello
+        (hello.wire, hello.levels, hello.software) = (WireVersions(13, 14), levels, "0.1.0")
+        (hello.host, hello.port, hello.rpcPort, hello.httpPort) = ("h", 5, 6, 7)
+        (hello.number, hello.receiver, hello.wantsNodes) = (NodeID(8), NodeID(9), true)
+        hello.advertised = AdvertisedAddresses(
+            client: HostPort(host: "c", port: 1),
+            http: HostPort(host: "::1", port: 2),
+            webSocket: HostPort(host: "w", port: 3)
+        )
+        return hello
+    }
+
+    private static let levels = LevelRange(.base, FeatureLevel(rawValue: 2))
+
+    private static var requests: ForwardPublish {
+        var requests = forward
+        requests.isRequests = true
+        return requests
+    }
+
+    private static var detailed: ForwardReply {
+        var run = ForwardRun(first: Sequence(4), count: 1, outcome: .stored)
+        run.detail = "12"
+        return ForwardReply(request: 16, status: .stored, text: "", runs: [run])
+    }
+
+    private static var strained: Heartbeat {
+        var strained = heartbeat(false)
+        strained.exhaustedBudgets = [BudgetSet(.topics), BudgetSet(.diskResponse)]
+        return strained
+    }
+
+    private static var leafInterest: InterestChange {
+        var change = interest[1]
+        (change.origin, change.weight) = (LeafOrigin(name: "edge", isHub: true), 3)
+        return change
+    }
+
+    private static var lastPart: FramePart {
+        var part = FramePart(position: 76, length: 9, bytes: [4, 5])
+        part.head = [6]
+        return part
+    }
 
     private static var tunnel: TunnelFrame {
         var frame = TunnelFrame(tunnel: 25, isFromOpener: true)
@@ -145,14 +194,17 @@ enum FrameSamples {
     )
 
     private static func reply(_ refusal: HelloRefusal?) -> HelloReply {
-        HelloReply(
+        var reply = HelloReply(
             refusal: refusal,
             text: refusal == nil ? "" : "use replace-node",
             cluster: cluster,
             node: "n2",
             store: store,
-            incarnation: 4
+            incarnation: 4,
+            nodes: [5, 6]
         )
+        (reply.wire, reply.levels, reply.software) = (WireVersions(13, 14), levels, "0.1.0")
+        return reply
     }
 
     private static func heartbeat(_ isDiskStalled: Bool) -> Heartbeat {
@@ -162,7 +214,7 @@ enum FrameSamples {
             wall: Timestamp(1_795_394_164_000_000_001),
             isDiskStalled: isDiskStalled,
             formation: isDiskStalled ? .committed : .inLog,
-            level: .test,
+            level: FeatureLevel(rawValue: 2),
             echo: 999,
             echoAge: 12
         )

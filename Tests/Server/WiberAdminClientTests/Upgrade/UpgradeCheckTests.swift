@@ -1,3 +1,4 @@
+import Foundation
 import Testing
 import WiberBase
 
@@ -81,6 +82,27 @@ struct UpgradeCheckTests {
     }
 
     private var three: [String] { ["n1", "n2", "n3"].map { node($0) } }
+
+    /// An upgrade starts with the new binary's check of the old nodes.
+    @Test func `the replies of every release can be checked`() throws {
+        let tests = (0..<4).reduce(URL(filePath: #filePath).resolvingSymlinksInPath()) { url, _ in
+            url.deletingLastPathComponent()
+        }
+        let folder = tests.appending(path: "Fixtures")
+        let releases = try FileManager.default.contentsOfDirectory(atPath: folder.path).filter {
+            $0.first?.isNumber == true
+        }
+        #expect(!releases.isEmpty)
+        for release in releases {
+            let replies = try ["cluster", "topics"].map {
+                try String(
+                    contentsOf: folder.appending(path: "\(release)/api-\($0).json"),
+                    encoding: .utf8
+                )
+            }
+            #expect(try check(replies[0], replies[1]).summary.contains("Cluster fixture: 3 nodes"))
+        }
+    }
 
     @Test func `a healthy cluster is ready, with a note about the irreversible level change`()
         throws

@@ -4,6 +4,7 @@ import WiberMeta
 
 @Suite("Meta commands")
 struct MetaCommandTests {
+    /// Their bytes are recorded (``FrozenMetaTests``), so add new commands at the end.
     static let commands: [MetaCommand] = [
         .form(clusterID: sampleCluster, nodes: [sampleNode(1, store: 7), sampleNode(2)]),
         .form(clusterID: sampleCluster, nodes: []),
@@ -21,12 +22,14 @@ struct MetaCommandTests {
         .abandonRestore(GroupID(9)),
         .tagNode(NodeID(2), tags: ["ssd", "zone:a"]), .tagNode(NodeID(2), tags: []),
         .createTopic(limited, replicas: [NodeID(1)]),
-        .announce(NodeID(2), LevelRange(.base, .test), software: nil),
+        .announce(NodeID(2), LevelRange(.base, FeatureLevel(rawValue: 2)), software: nil),
         .announce(NodeID(2), LevelRange(.base, .base), software: "0.2.0-rc.1"),
-        .raise(.test), .recovered(from: sampleCluster), .lostTopic(full), .markTestLevel,
+        .raise(FeatureLevel(rawValue: 2)), .recovered(from: sampleCluster), .lostTopic(full),
+        .markTestLevel,
         .storeAccount(AccountRecord(name: .system, issuedAt: 5, token: "jwt")),
         .claimTopic(GroupID(9), TopicClaim(term: Term(3), round: 2)),
         .expireTopic(GroupID(9), TopicClaim(term: Term(.max), round: .max)),
+        .resize(GroupID(9), to: [NodeID(1), NodeID(4)]),
     ]
 
     /// A topic with a placement and a quota.

@@ -1,0 +1,154 @@
+import TestDisk
+import Testing
+import WiberBase
+
+@testable import WiberMeta
+
+@Suite("Frozen formats: metadata")
+struct FrozenMetaTests {
+    /// Topics with one change each, so that no two settings can swap their tags unnoticed.
+    private static var topics: [TopicConfiguration] {
+        let flags: [WritableKeyPath<TopicConfiguration, Bool>] = [
+            \.allowsRollup, \.allowsTimeToLive,
+            \.stream.isMemory, \.stream.discardsNew, \.stream.discardsNewPerSubject,
+            \.stream.sendsNoAcks,
+            \.stream.isSealed, \.stream.deniesDelete, \.stream.deniesPurge, \.stream.storesSubjects,
+            \.stream.allowsDirectGet, \.stream.allowsAtomicBatches, \.stream.allowsFastIngest,
+            \.stream.isCounter,
+            \.stream.allowsSchedules, \.stream.isAsynchronous, \.stream.isDelayQueue,
+            \.stream.hasDelayQueue,
+        ]
+        let single = flags.map { flag in
+            var sample = topic("t", [])
+            sample[keyPath: flag] = true
+            return sample
+        }
+        return single + [numbered, mirror]
+    }
+
+    private static var numbered: TopicConfiguration {
+        var sample = MetaCommandTests.restored
+        (sample.account, sample.replicaGoal, sample.restoringNode) = (.system, .count(5), NodeID(2))
+        (sample.stream.messageSizeMax, sample.stream.firstSequence, sample.stream.overhead) = (
+            1, 2, 3
+        )
+        (sample.stream.consumersMax, sample.stream.consumerInactiveThreshold) = (4, 5)
+        (sample.stream.consumerAckPendingMax, sample.stream.deleteMarkerTimeToLive) = (6, 7)
+        (sample.stream.metadata, sample.stream.inheritedSubjects) = (["k": "v", "a": ""], ["i"])
+        sample.stream.retentionPolicy = .workQueue
+        var imported = TopicConfiguration.Origin(name: "other")
+        imported.importPrefix = "JS.shop"
+        sample.stream.copying.sources = [origin, imported]
+        sample.stream.copying.transform = .init(source: "a.*", destination: "b.*")
+        sample.stream.copying.republish = .init(.init(source: "c", destination: "d"))
+        sample.stream.copying.republish?.isHeadersOnly = true
+        return sample
+    }
+
+    private static var mirror: TopicConfiguration {
+        var sample = topic("t", [])
+        sample.replicaGoal = .clusterDefault
+        (sample.stream.copying.mirror, sample.stream.copying.isMirrorDirect) = (origin, true)
+        return sample
+    }
+
+    private static var origin: TopicConfiguration.Origin {
+        var origin = TopicConfiguration.Origin(name: "origin")
+        (origin.remote, origin.startSequence, origin.startTime) = ("east", 8, Timestamp(9))
+        (origin.filter, origin.transforms) = ("f", [.init(source: "g", destination: "h")])
+        origin.consumer = .init(name: "c", deliverSubject: "to")
+        return origin
+    }
+
+    @Test func `every command has its recorded bytes`() throws {
+        let commands = MetaCommandTests.commands
+        let differences = try Recording.differences(of: "meta", commands) {
+            $0.encode(into: &$1)
+        } decode: {
+            try MetaCommand.decode(&$0)
+        }
+        #expect(differences == [])
+        let known = Recording.tags(refusedAs: "command") {
+            [MetaCommand.version, $0]
+        } decode: {
+            try MetaCommand.decode(&$0)
+        }
+        #expect(Set(commands.map { $0.encoded[1] }) == known)
+    }
+
+    @Test func `every setting of a topic has its recorded bytes`() throws {
+        let differences = try Recording.differences(of: "topic", Self.topics) {
+            $1 += MetaCommand.encodeVersioned($0)
+        } decode: {
+            try MetaCommand.decodeVersioned(&$0)
+        }
+        #expect(differences == [])
+        #expect(
+            try Recording.differences(of: "retention", TopicConfiguration.RetentionPolicy.self)
+                == []
+        )
+        #expect(try Recording.differences(of: "dedup", TopicConfiguration.DedupKey.self) == [])
+
+        var used: Set<UInt8> = []
+        for sample in Self.topics {
+            var bytes: [UInt8] = []
+            MetaCommand.encodeSettings(of: sample, into: &bytes)
+            try bytes.withUnsafeBytes { bytes in
+                var reader = ByteReader(bytes, at: 4)
+                while reader.remaining > 0 {
+                    used.insert(try reader.integer())
+                    _ = try reader.blob()
+                }
+            }
+        }
+        var target = topic("t")
+        let known = Recording.tags(refusedAs: "setting") {
+            [1, 0, 0, 0, $0, 0, 0, 0, 0]
+        } decode: {
+            try MetaCommand.decodeSettings(of: &target, &$0)
+        }
+        #expect(used == known)
+    }
+
+    /// The log stores the position of a mirror or a source under this key.
+    @Test func `the key of an origin does not change`() {
+        #expect(Self.origin.key == 3_235_528_991_414_812_891)
+    }
+
+    @Test func `a checkpoint and a list of nodes have their recorded bytes`() throws {
+        var state = MetaState.formed(nodes: 4)
+        let commands: [MetaCommand] = [
+            .bindStore(node: NodeID(1), storeID: UniqueID(high: 4, low: 5)),
+            .announce(NodeID(1), LevelRange(.base, .base), software: "0.1.0"),
+            .tagNode(NodeID(2), tags: ["ssd"]), .createTopic(topic("t"), replicas: [NodeID(1)]),
+            .claimTopic(GroupID(5), TopicClaim(term: Term(3), round: 2)),
+            .move(GroupID(5), to: [NodeID(2)]),
+            .drain(NodeID(3), true), .removeNode(NodeID(4)),
+            .recovered(from: UniqueID(high: 6, low: 7)),
+            .storeAccount(AccountRecord(name: .system, issuedAt: 5, token: "jwt")),
+        ]
+        for (index, command) in zip(UInt64(2)..., commands) {
+            let before = state
+            _ = state.apply(command, at: LogIndex(index), time: Timestamp(index))
+            #expect(state != before, "\(command)")
+        }
+        let checkpoint = try Recording.differences(of: "checkpoint", [state]) {
+            var encoder = CheckpointEncoder($0, deletedNames: [TopicName("old", in: .system)])
+            $1 += encoder.nextPiece(size: .max)
+        } decode: {
+            let piece = try CheckpointPiece.decode(&$0)
+            var loaded = piece.cluster
+            for topic in piece.topics { _ = loaded?.insert(topic) }
+            for account in piece.accounts { _ = loaded?.accounts.store(account) }
+            return loaded
+        }
+        var node = sampleNode(1, store: 7)
+        (node.since, node.isLeaving) = (LogIndex(8), true)
+        let list = try Recording.differences(of: "nodes", [node]) {
+            $1 += MetaCommand.encode([$0])
+        } decode: {
+            try MetaCommand.decodeNodes(&$0).first
+        }
+        #expect(checkpoint + list == [])
+    }
+}

@@ -30,8 +30,8 @@ async def send(stream, number):
     return ack
 
 
-async def work(subscription, seen):
-    while True:
+async def work(subscription, seen, finished):
+    while not finished.is_set():
         try:
             for message in await subscription.fetch(10, timeout=1):
                 assert int(message.data) == message.metadata.sequence.stream, message
@@ -46,13 +46,14 @@ async def ignore(_error):
 
 
 async def main(*ports):
-    stopping, seen, count = asyncio.Event(), set(), 0
+    stopping, finished, seen, count = asyncio.Event(), asyncio.Event(), set(), 0
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopping.set)
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGTERM])  # The test's thread has blocked it.
     servers = [f"nats://127.0.0.1:{port}" for port in ports]
     client = await nats.connect(servers, max_reconnect_attempts=-1, reconnect_time_wait=0.05, error_cb=ignore)
     stream = client.jetstream(timeout=2)
     await insist(lambda: stream.add_consumer("orders", ConsumerConfig(durable_name="billing", ack_wait=2)))
-    worker = asyncio.create_task(work(await stream.pull_subscribe_bind("billing", "orders"), seen))
+    worker = asyncio.create_task(work(await stream.pull_subscribe_bind("billing", "orders"), seen, finished))
     while not stopping.is_set():
         count += 1
         await send(stream, count)
@@ -63,6 +64,8 @@ async def main(*ports):
     while (await insist(lambda: stream.consumer_info("orders", "billing"))).ack_floor.stream_seq < count:
         assert not worker.done(), worker.exception()
         await asyncio.sleep(0.05)
+    finished.set()
+    await worker
     assert seen == set(range(1, count + 1)), f"never delivered: {set(range(1, count + 1)) - seen}"
     assert (await insist(lambda: stream.stream_info("orders"))).state.messages == count
 

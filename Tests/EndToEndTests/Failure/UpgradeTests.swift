@@ -51,6 +51,8 @@ extension EndToEnd {
 
         private func waitForMore(_ load: Load, at node: Node) throws {
             let before = try obtain("the last order") { try node.topic("orders").lastSequence }
+            // A budget keeps the final comparison short. Only a strict run measures gaps.
+            if !Settings.isStrict { load.log.allow(2_000) }
             try load.waitForMore(200)
             try eventually("more orders", within: .seconds(90)) {
                 try node.topic("orders").lastSequence >= before + 5
@@ -60,6 +62,8 @@ extension EndToEnd {
         /// Restarts a node with another release, as docs/how-to/upgrade.md describes it.
         private func restart(_ node: Node, with launcher: [String], _ load: Load) throws {
             let other = load.cluster.others(than: node)[0]
+            if !Settings.isStrict { try load.flow() }
+
             #expect(try node.terminate() == .code(0), "\(node.logTail)")
             try waitForMore(load, at: other)
             try eventually("\(node.id) is in the way of an upgrade") {
@@ -105,7 +109,7 @@ extension EndToEnd {
                     try restart(node, with: Self.launcher, load)
                 }
                 try waitForLevel(2, on: cluster)
-                try load.waitForMore(200)
+                try waitForMore(load, at: first)
                 if Settings.isStrict { #expect(load.log.longestGap <= .milliseconds(300)) }
             }
             let metrics = try HTTP.get("/metrics", port: first.httpPort).text

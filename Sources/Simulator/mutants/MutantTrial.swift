@@ -102,9 +102,10 @@ extension Mutant {
             .nodes(.leaders)
         case .requestsNumberedAnew, .forwardSentTwice:
             .nodes(.restarts)
-        case .removalsForgotten, .removalsNotUndone, .removedCounts, .rewriteNotSynced,
+        case .removalsForgotten, .relocationEndIgnored, .relocationGapsIgnored, .relocatedNotErased:
+            .nodes(.relocations)
+        case .removalsNotUndone, .removedCounts, .rewriteNotSynced,
             .rewriteErasesLive, .eraseForgottenAtStart, .deadlinesForgotten,
-            .relocationEndIgnored, .relocationGapsIgnored, .relocatedNotErased,
             .floorIgnored, .quotaIgnored, .archiveEntriesTrimmed, .archiveGapsIgnored,
             .archivedNotErased:
             .nodes(.removals)
@@ -132,9 +133,10 @@ extension Mutant {
             .copyWithoutJump, .deadDoneWithoutCopy, .deadLoggedAsDone, .deadCopiedBeforeCommit,
             .everyRedeliveryLogged, .refusedUpdateApplied:
             .nodes(.consumers)
-        case .ackLoggedBeforeRemoval, .ackLoggedBeforeRead, .exhaustedNotNeeded,
+        case .ackLoggedBeforeRemoval, .exhaustedNotNeeded,
             .unscannedNotNeeded, .changeNotSwept, .removedBeforeChangeLogged:
             .nodes(.queues)
+        case .ackLoggedBeforeRead: .nodes(.handovers)
         case .sentBeforeReserved, .keysForgottenOnFailover, .progressNotLogged, .deadlineForgotten,
             .deadlineRestarted:
             .nodes(.consumers)

@@ -3,14 +3,14 @@ import WiberNode
 
 /// Checks that no file still contains an erased message.
 extension World {
-    /// Searches the WAL and segment files of every machine that reports no pending erasure.
-    func checkErasures() {
+    /// Searches the WAL and segment files of each machine that reports no pending erasure.
+    func checkErasures(on machines: [Machine]) {
         guard let keys = history.topics["keys"], !keys.erased.isEmpty else { return }
         let bodies = keys.erased.sorted().compactMap { sequence in
             keys.bodies[sequence].map { PatternSearch.Pattern(number: sequence, bytes: $0) }
         }
         let search = PatternSearch(bodies)
-        for machine in healthyMachines
+        for machine in machines
         where !machine.isDamaged && machine.core?.inspector.erasures == 0 {
             for path in machine.disk.paths where settings.scenario.erases(path) {
                 guard let file = machine.disk.file(path) else { continue }

@@ -69,8 +69,8 @@ extension World {
         }
         checkFirstSequences()
         checkStatistics()
-        checker.checkRemovals(self)
-        checkErasures()
+        checker.checkRemovals(on: healthyMachines, self)
+        checkErasures(on: healthyMachines)
     }
 
     private func check(

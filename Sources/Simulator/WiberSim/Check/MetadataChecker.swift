@@ -15,6 +15,12 @@ struct MetadataChecker {
         group != .meta && group.rawValue < states.count && states.last?.topic(group) == nil
     }
 
+    /// Whether the committed entries up to `index` have deleted the topic.
+    func isDeleted(_ group: GroupID, by index: LogIndex) -> Bool {
+        let position = min(Int(index.rawValue), states.count - 1)
+        return group.rawValue <= position && states[position].topic(group) == nil
+    }
+
     /// Whether committed entries have deleted the topic, or at some time moved it off the node.
     func isReleased(_ group: GroupID, by node: NodeID) -> Bool {
         states.dropFirst(Int(group.rawValue)).contains { state in

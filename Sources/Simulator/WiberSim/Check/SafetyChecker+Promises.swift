@@ -44,6 +44,7 @@ extension SafetyChecker {
             "\(machine.name) starts with damaged groups \(recovery.impaired), but no damage"
                 + " was injected: \(recovery.impairedBy)"
         )
+        checkSlots(recovery, on: machine)
         // The groups that the previous process repaired but did not get to use.
         let healed = machine.impaired.intersection(recovery.groups.map(\.id))
         machine.impaired = Set(machine.durable.keys).union(recovery.impaired)
@@ -90,6 +91,28 @@ extension SafetyChecker {
         machine.proven = machine.durable
         machine.unseen = [:]
         machine.damageCount = 0
+    }
+
+    /// Checks that a node keeps the vote of a deleted topic until its meta log starts after the
+    /// deletion (docs/invariants.md, "Slot reuse").
+    private func checkSlots(_ recovery: Recovery, on machine: Machine) {
+        if machine.isDamaged || recovery.impaired.contains(.meta) {
+            repairedMachines.insert(machine.index)
+        }
+        guard !repairedMachines.contains(machine.index),
+            let base = recovery.groups.first(where: { $0.id == .meta })?.base.index
+        else { return }
+        let kept = Set(recovery.groups.map(\.id) + recovery.removed + recovery.impaired)
+        let early = machine.durable.filter { group, state in
+            state.term > .zero && !kept.contains(group) && metadata.isDeleted(group)
+                && !metadata.isDeleted(group, by: base)
+        }
+        require(
+            early.isEmpty,
+            "slot reuse",
+            "\(machine.name) has no slots for the groups \(early.keys.sorted()), although its meta log"
+                + " starts at \(base.next), before their deletion"
+        )
     }
 
     /// Checks a repaired group.

@@ -29,10 +29,26 @@ extension SafetyChecker {
         )
     }
 
+    /// Checks the messages and files of each replica of `keys` that is up to date, twice a second.
+    ///
+    /// Later relocations and snapshots would hide most errors from the checks at the end.
+    func watchRemovals(_ world: World) {
+        guard world.settings.scenario == .relocations, !world.areFaultsOver else { return }
+        now = world.now
+        for machine in world.machines {
+            guard let view = machine.core?.inspector.view(of: "keys"),
+                Int(view.applied.rawValue) == groups[view.id]?.entries.count
+            else { continue }
+            checkRemovals(on: [machine], world)
+            world.checkErasures(on: [machine])
+        }
+        world.after(500_000_000) { [self] in watchRemovals($0) }
+    }
+
     /// Checks that every replica treats the same messages as deleted, and can read the others.
-    func checkRemovals(_ world: World) {
+    func checkRemovals(on machines: [Machine], _ world: World) {
         guard let keys = world.history.topics["keys"], keys.first <= keys.last else { return }
-        for machine in world.healthyMachines {
+        for machine in machines {
             guard let inspector = machine.core?.inspector, inspector.view(of: "keys") != nil else {
                 continue
             }

@@ -42,6 +42,8 @@ final class SafetyChecker {
     private(set) var metadata = MetadataChecker()
     /// The groups of topics that were deleted as idle.
     var ended: Set<GroupID> = []
+    /// The machines whose meta log may have been repaired, and so may start earlier than it did.
+    var repairedMachines: Set<Int> = []
     var causality = CausalityChecker()
     var expiry = ExpiryChecker()
     /// The committed messages of the topic with event times.

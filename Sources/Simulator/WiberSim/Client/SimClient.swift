@@ -152,11 +152,22 @@ final class SimClient {
         let text = "\(name)-\(published)" + Substring(Self.dots.utf8.prefix(padding))
         let hasID = topic == "ids" || topic == "short" && random.chance(perMille: 300)
         let id = hasID ? "\(name)/\(published)" : nil
-        let subject = topic == "keys" ? "keys.\(random.draw(0...Settings.subjects - 1))" : nil
+        let subject = topic == "keys" ? "keys.\(drawKey(world))" : nil
         let publish = Publish(topic: topic, text: text, id: id, subject: subject)
         publish.createdAt = world.now
         publish.eventTime = eventTime(for: topic, world)
         return publish
+    }
+
+    /// Chooses the number of a subject of `keys`.
+    ///
+    /// In the scenario `relocations`, each subject is about four times as rare as the one before.
+    private func drawKey(_ world: World) -> UInt64 {
+        let last = Settings.subjects - 1
+        guard world.settings.scenario == .relocations else { return random.draw(0...last) }
+        var number: UInt64 = 0
+        while number < last, random.chance(perMille: 250) { number += 1 }
+        return number
     }
 
     func publish(_ publish: Publish, _ world: World) {

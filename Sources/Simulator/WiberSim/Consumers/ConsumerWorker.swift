@@ -203,6 +203,12 @@ final class ConsumerWorker {
         guard plan.configuration.ackPolicy != .none, mode == .random || mode == .draining else {
             return
         }
+        if world.settings.scenario == .handovers, mode == .random, random.chance(perMille: 700) {
+            return world.after(random.draw(0...plan.configuration.ackWait)) { [self, plan] world in
+                guard mode == .random, session.isOpen else { return }
+                acknowledge(delivery, of: plan, "+ACK", world)
+            }
+        }
         switch mode == .draining ? 0 : random.draw(0...19) {
         case 0...14: acknowledge(delivery, of: plan, "+ACK", world)
         case 15: acknowledge(delivery, of: plan, "+TERM", world)

@@ -68,6 +68,33 @@ final class ConsumerWorkload {
         checkIdleness(world)
         RemovalChecker.checkSweeps(world)
         world.checker.consumers.checkReplicas(world)
+        checkDeletions(world)
+    }
+
+    /// Checks that an interest topic removes the messages that only deleted consumers needed.
+    ///
+    /// Every new leader sweeps, so this shows only in a cluster without faults.
+    private func checkDeletions(_ world: World) {
+        guard world.settings.keysPolicy == .interest, world.checker.violation == nil else { return }
+        let client = SimClient(name: "last", seed: random.next())
+        client.reconnect(world)
+        for _ in 0..<2 * Settings.subjects where client.link != nil {
+            client.publish(client.newPublish(RemovalChecker.topic, world), world)
+        }
+        _ = world.run(within: Self.stallMax) { client.pending.isEmpty }
+        let session = NATSSession(name: "deleter", seed: random.next())
+        session.connect(world)
+        for plan in world.checker.consumers.removalChecker(world).plans {
+            plan.mayBeDeleted = true
+            session.request(plan.subject("DELETE"), [], world) { _, _ in }
+        }
+        _ = world.run(within: Self.stallMax) {
+            world.checker.consumers.removalChecker(world).planned.isEmpty
+        }
+        session.disconnect(world)
+        RemovalChecker.checkSweeps(world)
+        // The checks of the archive need a settled cluster.
+        _ = world.run(within: Simulation.recoveryTimeout) { world.isSettled }
     }
 
     /// Checks that every client gets its remaining messages without a stall (docs/invariants.md,

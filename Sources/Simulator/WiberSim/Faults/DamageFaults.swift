@@ -64,7 +64,8 @@ struct DamageFaults {
         case .wipe: FounderFaults(world: world).wipe(machine)
         case .kill, .crashAtEffect, .powerCut, .powerCutAll, .pause, .shutdown, .isolate, .oneWay,
             .split, .partial, .reset, .stall, .slowDisk, .hungDisk, .failedSync, .fullDisk,
-            .unreadable, .crashLoop, .clockJump, .transfer, .move, .scratch, .drain, .purge,
+            .unreadable, .crashLoop, .crashInWrite, .clockJump, .transfer, .move, .scratch, .drain,
+            .purge,
             .remove,
             .cutAtInstall, .lostPromise, .lostTail, .lostFounder, .rotEverywhere, .rotAlone,
             .addNode,

@@ -46,6 +46,7 @@ struct DiskFaults {
             .purge, .remove, .cutAtInstall, .rot, .staleSector, .misdirected, .lostEnd, .lostFile,
             .wipe, .lostPromise, .lostFounder, .rotEverywhere, .rotAlone, .addNode, .removeNode,
             .replaceNode, .loseNode, .upgrade, .downgrade, .idleExpiry, .backup, .quota, .crashLoop,
+            .crashInWrite,
             .lostTail:
             break
         }

@@ -59,6 +59,10 @@ package struct Fault: Sendable {
         ///
         /// Not in the `swarm` scenario.
         case crashLoop
+        /// See ``ProcessFaults/crashInWrite(_:to:on:)``.
+        ///
+        /// Not in the `swarm` scenario.
+        case crashInWrite
         /// See ``EntryFaults/rotEverywhere(_:)`` and ``EntryFaults/rotAlone(_:_:)``.
         ///
         /// The latter is not in the `swarm` scenario.
@@ -74,7 +78,7 @@ package struct Fault: Sendable {
                 .oneWay, .split, .partial, .reset, .stall, .slowDisk, .hungDisk, .failedSync,
                 .fullDisk, .unreadable, .clockJump, .transfer, .move, .scratch, .drain, .purge,
                 .remove, .cutAtInstall, .addNode, .removeNode, .replaceNode, .loseNode,
-                .upgrade, .downgrade, .idleExpiry, .backup, .quota, .crashLoop:
+                .upgrade, .downgrade, .idleExpiry, .backup, .quota, .crashLoop, .crashInWrite:
                 false
             }
         }
@@ -135,7 +139,7 @@ struct FaultPlan {
         case .lostPromise, .lostFounder, .rotAlone, .cutAtInstall, .move, .scratch, .drain, .remove,
             .addNode, .removeNode, .replaceNode, .loseNode, .upgrade, .downgrade, .idleExpiry,
             .backup,
-            .quota, .crashLoop:
+            .quota, .crashLoop, .crashInWrite:
             true
         default: false
         }

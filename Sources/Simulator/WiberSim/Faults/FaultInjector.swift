@@ -48,6 +48,7 @@ struct FaultInjector {
         case .crashAtEffect:
             world.machines[machineIndex].effectsUntilCrash = Int(random.draw(0...60))
         case .crashLoop: processes.crashLoop(machineIndex, &random)
+        case .crashInWrite: world.writeCrashes[machineIndex] = fault
         case .shutdown: world.handle(machineIndex, .shutdown)
         case .pause:
             world.pause(machineIndex)
@@ -123,6 +124,7 @@ struct FaultInjector {
     /// Stopped processes stay down until they are started.
     func healAll() {
         world.areFaultsOver = true
+        world.writeCrashes = [:]
         for machineIndex in world.machines.indices {
             world.machines[machineIndex].effectsUntilCrash = nil
             world.machines[machineIndex].diskSlowness = 1

@@ -36,7 +36,7 @@ struct NetworkFaults {
             .removeNode, .replaceNode, .loseNode, .upgrade, .downgrade, .idleExpiry, .backup,
             .quota,
             .staleSector, .misdirected, .lostEnd, .lostFile, .wipe, .lostPromise, .lostFounder,
-            .rotEverywhere, .rotAlone, .crashLoop, .lostTail:
+            .rotEverywhere, .rotAlone, .crashLoop, .crashInWrite, .lostTail:
             for other in others { pairs += [(machineIndex, other), (other, machineIndex)] }
         }
         for (from, to) in pairs { world.network.block(from: from, to: to) }

@@ -1,6 +1,8 @@
 import WiberBase
 import WiberLog
 import WiberNode
+import WiberPeerProtocol
+import WiberReplica
 import WiberShardContext
 
 /// Kills, pauses and restarts processes, and cuts their power.
@@ -62,6 +64,42 @@ struct ProcessFaults {
                 }
             }
         }
+    }
+
+    /// Triggers a pending `crashInWrite` fault, if a write to a peer has two appends of one group.
+    ///
+    /// The process dies when the socket has taken only the first append, so the follower may have
+    /// an entry without the next one of the same turn.
+    ///
+    /// - Returns: Whether the process has crashed.
+    func crashInWrite(_ bytes: [UInt8], to connection: ConnectionID, on machineIndex: Int) -> Bool {
+        guard let fault = world.writeCrashes[machineIndex],
+            let (link, side) = world.machines[machineIndex].links[connection.rawValue],
+            link.isPeerLink, side == 0, let frame = Self.secondAppend(in: bytes)
+        else { return false }
+        world.writeCrashes[machineIndex] = nil
+        let end = frame.lowerBound + world.random.index(below: frame.count)
+        world.network.write(machineIndex, connection, Array(bytes[..<end]))
+        endProcess(machineIndex, fault) { $0.kill(machineIndex) }
+        return true
+    }
+
+    /// The first append that follows another one of its group.
+    ///
+    /// The few other Raft messages that promise only a term count as appends.
+    private static func secondAppend(in bytes: [UInt8]) -> Range<Int>? {
+        var groups: Set<GroupID> = []
+        var found: Range<Int>?
+        bytes.withUnsafeBytes { raw in
+            FrameWalk.forEach(in: raw) { kind, frame, body in
+                guard found == nil, kind == .raft,
+                    let peek = RaftPeek(UnsafeRawBufferPointer(rebasing: raw[body])),
+                    case .term = peek.promise
+                else { return }
+                if !groups.insert(peek.group).inserted { found = frame }
+            }
+        }
+        return found
     }
 
     /// Triggers a pending `cutAtInstall` fault, after the machine has installed a snapshot.

@@ -59,6 +59,11 @@ struct TopicFaults {
     func remove(_ fault: Fault, _ machineIndex: Int, _ random: inout RandomSource) {
         guard let keys = world.history.topics["keys"], keys.last > 0 else { return }
         let token = UInt64(fault.number) + 5 << 32
+        if world.settings.scenario == .relocations {
+            // Most recent messages are already replaced, so choose among those that exist.
+            let sequence = random.pick(keys.live.keys.sorted()) ?? keys.last
+            return delete(sequence, token: token, machineIndex, &random)
+        }
         if random.chance(perMille: 300), world.settings.keysPolicy == .limits {
             return world.handle(
                 machineIndex,
@@ -68,14 +73,7 @@ struct TopicFaults {
         if random.chance(perMille: 600) {
             let reach = world.settings.tiersKeys && fault.number.isMultiple(of: 2) ? keys.last : 30
             let sequence = keys.last - random.draw(0...min(keys.last - 1, reach))
-            world.history.topics["keys"]?.deletionRequests.insert(sequence)
-            let one = Sequence(sequence)
-            world.promises[token] = .deleted("keys", [sequence..<sequence + 1])
-            let isErasing = random.chance(perMille: 500)
-            return world.handle(
-                machineIndex,
-                .admin(token, isErasing ? .erase(topic: "keys", one) : .remove(topic: "keys", one))
-            )
+            return delete(sequence, token: token, machineIndex, &random)
         }
         let number = random.draw(0...Settings.subjects)
         let subject = "keys." + (number == Settings.subjects ? "*" : "\(number)")
@@ -100,6 +98,23 @@ struct TopicFaults {
                     keep: kept
                 )
             )
+        )
+    }
+
+    /// Deletes or erases one message of `keys`.
+    private func delete(
+        _ sequence: UInt64,
+        token: UInt64,
+        _ machineIndex: Int,
+        _ random: inout RandomSource
+    ) {
+        world.history.topics["keys"]?.deletionRequests.insert(sequence)
+        let one = Sequence(sequence)
+        world.promises[token] = .deleted("keys", [sequence..<sequence + 1])
+        let isErasing = random.chance(perMille: 500)
+        world.handle(
+            machineIndex,
+            .admin(token, isErasing ? .erase(topic: "keys", one) : .remove(topic: "keys", one))
         )
     }
 

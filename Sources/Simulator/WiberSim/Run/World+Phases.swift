@@ -11,6 +11,7 @@ extension World {
         FaultInjector(world: self).schedule(plan)
         watchLeaders()
         checker.archive.watch(self)
+        checker.watchRemovals(self)
         for number in 0..<settings.workload.clients {
             let client = SimClient(name: "c\(number + 1)", seed: random.next())
             client.speaksNATS = settings.scenario.hasNATS && number % 2 == 1

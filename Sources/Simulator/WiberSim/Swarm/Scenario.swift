@@ -31,6 +31,9 @@ package enum Scenario: String, CaseIterable, Sendable {
     case repairs
     /// Deletions from the middle of a topic, with crashes, network faults and corruption.
     case removals
+    /// Some subjects are written rarely, so that their messages are relocated, with erasures,
+    /// crashes and outages.
+    case relocations
     /// Nodes join, leave and are replaced, with crashes and network faults.
     case nodes
     /// Like ``nodes``, with corruption on one node at a time.
@@ -51,7 +54,9 @@ package enum Scenario: String, CaseIterable, Sendable {
     case consumers
     /// Like ``consumers``, with work-queue or interest retention.
     case queues
-    /// Mirrors and sources copy topics, with the faults of ``consumers``.
+    /// Slow workers share a work queue whose leader changes often.
+    case handovers
+    /// Mirrors and sources copy topics, with the faults of ``consumers`` and crashes in writes.
     case copies
     /// Topics come, move and go, with long outages and corruption, so that nodes need checkpoints.
     case metadata
@@ -144,12 +149,18 @@ package enum Scenario: String, CaseIterable, Sendable {
                 .clockJump, .clockJump, .clockJump, .kill, .kill, .powerCut, .powerCutAll, .pause,
                 .isolate, .oneWay, .split, .partial, .stall, .reset, .transfer, .transfer,
             ]
-        case .consumers, .queues, .copies:
+        case .consumers, .queues: Self.consumerKinds
+        case .copies: Self.consumerKinds + [.crashInWrite, .crashInWrite, .crashInWrite]
+        case .handovers:
             [
-                .kill, .kill, .powerCut, .powerCutAll, .crashAtEffect, .shutdown, .pause, .isolate,
-                .isolate, .oneWay, .split, .partial, .reset, .stall, .hungDisk, .fullDisk,
-                .cutAtInstall, .transfer, .transfer, .move, .move, .remove, .remove, .remove,
-                .purge, .purge,
+                .transfer, .transfer, .transfer, .transfer, .transfer, .transfer, .shutdown, .kill,
+                .crashInWrite, .powerCut, .isolate, .move,
+            ]
+        case .relocations:
+            [
+                .remove, .remove, .remove, .remove, .remove, .kill, .kill, .kill, .isolate,
+                .isolate, .pause, .powerCut, .powerCutAll, .crashAtEffect, .crashInWrite, .shutdown,
+                .transfer, .cutAtInstall,
             ]
         case .features, .accounts:
             [
@@ -166,17 +177,24 @@ package enum Scenario: String, CaseIterable, Sendable {
         }
     }
 
+    private static let consumerKinds: [Fault.Kind] = [
+        .kill, .kill, .powerCut, .powerCutAll, .crashAtEffect, .shutdown, .pause, .isolate,
+        .isolate, .oneWay, .split, .partial, .reset, .stall, .hungDisk, .fullDisk,
+        .cutAtInstall, .transfer, .transfer, .move, .move, .remove, .remove, .remove,
+        .purge, .purge,
+    ]
+
     /// Whether topics move between a fixed set of nodes.
     var hasMoves: Bool {
         [.moves, .repairs, .copies, .metadata, .features, .accounts].contains(self) || hasConsumers
     }
 
     /// Whether NATS clients use consumers.
-    var hasConsumers: Bool { self == .consumers || self == .queues }
+    var hasConsumers: Bool { self == .consumers || self == .queues || self == .handovers }
 
     /// Whether the topic `keys` exists, which has several subjects.
     var hasKeys: Bool {
-        [.removals, .operations, .clocks, .consumers, .queues, .copies].contains(self)
+        [.removals, .relocations, .operations, .clocks, .copies].contains(self) || hasConsumers
     }
 
     /// Whether every second client uses the NATS protocol.
@@ -190,7 +208,8 @@ package enum Scenario: String, CaseIterable, Sendable {
         switch self {
         case .swarm: nil
         case .power, .damage, .restarts, .idleExpiry, .metadata: 500_000_000
-        case .moves, .repairs, .removals, .nodes, .turnover, .upgrades, .operations, .clocks:
+        case .moves, .repairs, .removals, .nodes, .turnover, .upgrades, .operations, .clocks,
+            .relocations, .handovers:
             700_000_000
         case .leaders, .wipes, .absences, .consumers, .queues, .copies, .features, .accounts:
             1_000_000_000
@@ -214,7 +233,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .power, .damage: 500_000_000
         case .restarts: 100_000_000
         case .leaders, .wipes, .moves, .repairs, .removals, .nodes, .turnover, .upgrades,
-            .operations, .clocks:
+            .operations, .clocks, .relocations, .handovers:
             2_000_000_000
         case .idleExpiry, .consumers, .queues, .copies, .metadata, .features, .accounts:
             4_000_000_000
@@ -263,6 +282,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             settings.hasTags = random.chance(perMille: 400)
             settings.adaptSegmentsToNetwork()
         case .removals: settings.drawForRemovals(&random)
+        case .relocations: settings.drawForRelocations(&random)
         case .operations:
             settings.keysMax = random.pick([1, 2, 5, nil] as [UInt64?]) ?? nil
             settings.keysTimeToLive = random.pick([nil, nil, 3_000_000_000] as [UInt64?]) ?? nil
@@ -276,6 +296,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             settings.workload.padding = 400
         case .consumers, .copies: settings.drawForConsumers(&random)
         case .queues: settings.drawForQueues(&random)
+        case .handovers: settings.drawForHandovers(&random)
         case .features: settings.drawForFeatures(&random)
         case .accounts:
             settings.drawForConsumers(&random)
@@ -301,6 +322,26 @@ extension Settings {
             let others = Self.subjects - 1
             keysQuota = Self.subjects * (most - 1) + random.draw(1...others)
         }
+    }
+
+    fileprivate mutating func drawForRelocations(_ random: inout RandomSource) {
+        keysMax = random.pick([1, 2, 3])
+        log.segmentSize = 4 << 10
+        log.relocationGainMin = 16 << 10
+        limits.compactionPause = .milliseconds(random.draw(50...2_000))
+        limits.erasePause = .milliseconds(random.draw(50...500))
+        limits.replicaAbsence = .milliseconds(random.draw(100...1_000))
+        workload.pause = 10_000_000...200_000_000
+        workload.burst = min(workload.burst, 4)
+        workload.padding = min(workload.padding, 200)
+    }
+
+    fileprivate mutating func drawForHandovers(_ random: inout RandomSource) {
+        drawForQueues(&random)
+        keysPolicy = .workQueue
+        // Large messages soon leave the memory, so a new leader must read them from a slow disk.
+        workload.padding = 800
+        disk.job = 2_000_000...20_000_000
     }
 
     fileprivate mutating func drawForFeatures(_ random: inout RandomSource) {

@@ -72,7 +72,8 @@ package struct Settings {
     /// from its middle.
     var topics: [String] {
         let all = ["news", "ids", "same", "short"]
-        return scenario.hasKeys ? all + ["keys", "keys", "keys"] : all
+        guard scenario.hasKeys else { return all }
+        return all + Array(repeating: "keys", count: scenario == .relocations ? 8 : 3)
     }
     /// The topics that faults move, and whose leaders they prefer.
     var faultTopics: [String] {
@@ -342,6 +343,8 @@ package struct Settings {
         keys.retention.maxPerSubject = keysMax
         keys.allowsTimeToLive = !tiersKeys
         if tiersKeys { (keys.localRetention, keys.dedupWindow) = (localRetention, 0) }
+        // Without a window for message IDs, a restart skips most entries.
+        if scenario == .relocations { keys.dedupWindow = 0 }
         keys.timeToLiveDefault = keysTimeToLive
         keys.keepFrom = keysHold
         keys.stream.retentionPolicy = keysPolicy

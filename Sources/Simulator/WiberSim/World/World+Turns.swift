@@ -76,7 +76,9 @@ extension World {
         case .write(let connection, let bytes):
             trace.note(.write, machineIndex, connection.rawValue, UInt64(bytes.count), now)
             trace.note(bytes)
-            network.write(machineIndex, connection, bytes)
+            if !ProcessFaults(world: self).crashInWrite(bytes, to: connection, on: machineIndex) {
+                network.write(machineIndex, connection, bytes)
+            }
         case .writeShared(let connection, let payload):
             trace.note(.write, machineIndex, connection.rawValue, UInt64(payload.bytes.count), now)
             trace.note(payload.bytes)

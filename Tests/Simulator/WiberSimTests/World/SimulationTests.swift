@@ -90,12 +90,9 @@ struct SimulationTests {
         #expect(report.statistics.metaCheckpoints > 5 && report.statistics.snapshots > 0)
     }
 
-    @Test func `the removals scenario relocates messages`() {
-        // About one seed in six relocates messages. Any change to the timing changes those seeds.
-        let isReached = (9...60).contains { seed in
-            Simulation.run(seed: seed, SimulationOptions(.removals)).statistics.relocations > 0
-        }
-        #expect(isReached)
+    @Test func `the relocations scenario relocates messages`() {
+        let report = Simulation.run(seed: 9, SimulationOptions(.relocations))
+        #expect(report.statistics.relocations > 5)
     }
 
     @Test func `skipped faults are not injected`() {

@@ -38,12 +38,20 @@ package final class Eraser: TopicComponent {
         maintenance = lower.maintenance
         log = lower.storage.log
         groups = lower.replicas.groups
+        // A trim or a snapshot may have removed the entry that requested an erasure.
+        let logs = log.groups
+        overwrite.isInherited = logs.registeredGroups.contains { group in
+            group != .meta && (logs.firstIndex(group)?.rawValue ?? 0) > 1
+        }
+        overwrite.isRequested = overwrite.isInherited
     }
 
     // MARK: Pending erasures
 
     /// Whether an erasure or an overwrite is in progress.
-    var isErasing: Bool { maintenance.hasOverwrites || overwrite.isPending }
+    var isErasing: Bool {
+        maintenance.hasOverwrites || overwrite.isPending || overwrite.owesFirstPass
+    }
 
     /// Whether a replica has erasures in progress.
     package func isErasing(_ slot: GroupSlot) -> Bool { !states[slot].erasures.isEmpty }
@@ -57,8 +65,10 @@ package final class Eraser: TopicComponent {
     }
 
     /// The number of message ranges that all replicas on this node have yet to erase.
+    ///
+    /// An overwrite of the write-ahead log after a start counts as one.
     package var totalPendingCount: Int {
-        groups.indices.reduce(0) { $0 + pendingCount($1) }
+        groups.indices.reduce(overwrite.owesFirstPass ? 1 : 0) { $0 + pendingCount($1) }
     }
 
     /// The last entry whose erasures a compaction of `segment` may carry out now.

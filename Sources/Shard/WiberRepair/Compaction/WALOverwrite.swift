@@ -14,4 +14,9 @@ struct WALOverwrite {
     var due = Instant.zero
     /// The time at which the rate limit last granted bytes.
     var allowedAt = Instant.zero
+    /// Whether the previous process may have left a pass unfinished that no log still asks for.
+    var isInherited = false
+
+    /// Whether the pass that replaces such an unfinished one has yet to end.
+    var owesFirstPass: Bool { isInherited && passesDone == 0 }
 }

@@ -15,6 +15,11 @@ struct RegressionTests {
 
     static let all = [
         Regression(
+            seed: 3,
+            scenario: .relocations,
+            name: "a restart after a snapshot left an erased message in the WAL"
+        ),
+        Regression(
             seed: 25,
             name: "messages that arrived during the last upload were never archived"
         ),

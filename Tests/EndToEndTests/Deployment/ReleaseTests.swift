@@ -6,7 +6,10 @@ extension EndToEnd {
     struct ReleaseTests {
         private static let script = Settings.projectRoot.appending(path: "scripts/release").path
 
-        private func run(_ words: String..., in folder: URL = Settings.projectRoot) throws
+        private func run(
+            _ words: String...,
+            in folder: URL = Settings.projectRoot
+        ) throws
             -> Command
         {
             try Command.run(words, folder: folder, within: .seconds(120))
@@ -66,7 +69,14 @@ extension EndToEnd {
                 let merge = try run(Self.script, "collect", "all", "amd64", "arm64", in: folder)
                 try #require(merge.isSuccess, "\(merge.errors)")
                 let all = folder.appending(path: "all")
-                let check = try run("/usr/bin/env", "LC_ALL=C", "sha256sum", "-c", "SHA256SUMS", in: all)
+                let check = try run(
+                    "/usr/bin/env",
+                    "LC_ALL=C",
+                    "sha256sum",
+                    "-c",
+                    "SHA256SUMS",
+                    in: all
+                )
                 #expect(check.output == "amd64.deb: OK\narm64.deb: OK\nchart.tgz: OK\n")
 
                 try Data("damaged".utf8).write(to: folder.appending(path: "arm64/arm64.deb"))

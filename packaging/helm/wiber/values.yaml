@@ -13,6 +13,9 @@ imagePullSecrets: []
 
 # The number of nodes, from 1 to 15. Use 3 or 5. Change it only with Helm, never with `kubectl scale`.
 replicas: 3
+# Whether a lower `replicas` may remove nodes, which is final. Set it only for that one upgrade, so
+# that a rollback or a forgotten --set cannot remove any.
+allowScaleDown: false
 # Whether the pods form a new cluster if all of their volumes are empty. Set it to false after the
 # first start, so that the loss of all volumes stops the cluster and does not leave an empty one.
 allowNewCluster: true
@@ -67,7 +70,7 @@ tls:
     # its Secrets. Anyone who can get a wiber:// URI from it controls the cluster.
     issuerRef: {}
     duration: 2160h
-    # More than the 30 days at which WiberCertificateExpiring fires.
+    # Less than `duration`, and more than the 30 days at which WiberCertificateExpiring fires.
     renewBefore: 1080h
     # More names under which clients reach the cluster.
     extraDNSNames: []
@@ -125,7 +128,8 @@ podDisruptionBudget:
 
 # Whether the pods must run on different machines: required, preferred or none. Use required in production.
 antiAffinity: preferred
-# Whether the pods must be spread evenly over zones: required, preferred or none.
+# Whether the pods must be spread evenly over zones: required, preferred or none. With required, pods
+# stay pending unless there are machines in three zones.
 zoneSpread: preferred
 # Each of these two replaces the rules of the corresponding setting above.
 affinity: {}
@@ -135,6 +139,7 @@ tolerations: []
 priorityClassName: ""
 
 # There is no memory limit, because the budgets in `config` bound the memory. They total about 2 GiB.
+# A limit that you add must not be lower than the request.
 resources:
   requests: { cpu: 250m, memory: 1Gi }
 

@@ -238,8 +238,9 @@ def scale_down(cluster, load):
     cluster.kubectl("scale statefulset/wiber --replicas 5")
     settle(cluster)
     cluster.expect_refusal("wiber topic replicas orders 1", replicas=1)
+    cluster.expect_refusal("allowScaleDown=true", replicas=3)
     assert len(members(cluster)) == 5
-    cluster.upgrade(replicas=3)
+    cluster.upgrade(replicas=3, allowScaleDown=True)
     settle(cluster)
     assert len(members(cluster)) == 3 and history(cluster, "single") == [(1, "only-copy")]
 
@@ -296,6 +297,7 @@ def defaults(cluster):
     cluster.pending = set()
     command = logged(cluster, "wiber-0", "advice: Most pods have lost.*run: (kubectl .*)")[1]
     cluster.expect_refusal("no quorum", replicas=1)
+    cluster.expect_refusal("no quorum", logFormat="json")
     cluster.upgrade(hooks=False, pausedPods=["wiber-2"])
     cluster.kubectl("delete pod wiber-2")
     logged(cluster, "wiber-2", "The node stays stopped")
@@ -327,7 +329,7 @@ def own_certificates(cluster):
     tls = {"existingSecret": "nodes", "clients": {"existingSecret": "clients", "verify": True}}
     cluster.install(**QUICK, replicas=2, tls=tls)
     settle(cluster)
-    cluster.upgrade(replicas=1)
+    cluster.upgrade(replicas=1, allowScaleDown=True)
     cluster.wait_for_rollout()
     assert list(members(cluster)) == ["wiber-0"]
 

@@ -43,6 +43,7 @@ INVALID = [
     ("image.repository", {"image": {"repository": ""}}),
     ("replicas", {"replicas": 0}), ("replicas", {"replicas": 16}), ("replicaCount", {"replicaCount": 5}),
     ("not both", {"tls": {"existingSecret": "a", "certManager": {"enabled": True}}}),
+    ("renewBefore", {"tls": {"certManager": {"enabled": True, "duration": "720h"}}}),
     ("needs TLS", {"tls": {"clients": {"verify": True}}}),
     ("auth.existingSecret", {"auth": {"users": USERS}}),
     ("password", {"auth": {"existingSecret": "a", "users": [{"user": "a", "password": "b"}]}}),

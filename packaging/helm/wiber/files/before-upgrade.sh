@@ -1,17 +1,24 @@
 # The arguments are the pods after the upgrade. The last one restarts first.
 for last; do :; done
 if ! wiber cluster status; then
-    if nc -z -w 5 "$FIRST_SURPLUS_HOST" 4222 2>/dev/null; then
-        echo "Cannot lower \`replicas\`: the cluster has no quorum, or this Job cannot log in." \
-            "Repair the cluster first, and change TLS or users in a separate upgrade." >&2
+    for host in $HOSTS; do
+        nc -z -w 5 "$host" 4222 2>/dev/null || continue
+        echo "Cannot check this upgrade: the cluster has no quorum, or this Job cannot log in." \
+            "If the upgrade is the repair, or changes the admin token, repeat it with --no-hooks," \
+            "and do not lower \`replicas\` in it." >&2
         exit 1
-    fi
-    # This is a first installation by Argo CD, or an upgrade that may repair the cluster.
-    echo "No working cluster was found, so nothing was checked."
+    done
+    # This is a first installation by Argo CD, or an upgrade of pods that cannot start.
+    echo "No node is running, so nothing was checked."
     exit 0
 fi
 wiber config check /etc/wiber/new/wiber.yaml || exit 1
-wiber cluster shrink --yes --keep "$@" || exit 1
+if [ "$ALLOW_SCALE_DOWN" = true ]; then
+    wiber cluster shrink --yes --keep "$@" || exit 1
+elif ! wiber cluster shrink --keep "$@" </dev/null; then
+    echo "To remove nodes for good, add --set allowScaleDown=true. Otherwise, raise \`replicas\`." >&2
+    exit 1
+fi
 for _ in 1 2 3 4 5 6; do
     report=$(wiber upgrade check --first "$last" 2>&1) && echo "$report" && exit 0
     sleep 2

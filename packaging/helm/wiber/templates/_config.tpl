@@ -8,6 +8,12 @@
 {{- if and (or $values.tls.clients.verify $values.tls.clients.existingSecret) (not (include "wiber.hasClientTLS" .)) -}}
   {{- fail "tls.clients needs TLS. Set tls.existingSecret or tls.certManager.enabled, and leave tls.clients.enabled on." -}}
 {{- end -}}
+{{- with $values.tls.certManager -}}
+  {{- $hours := list (trimSuffix "h" .renewBefore | int) (trimSuffix "h" .duration | int) -}}
+  {{- if and .enabled (last $hours) (ge (first $hours) (last $hours)) -}}
+    {{- fail "tls.certManager.renewBefore must be less than tls.certManager.duration." -}}
+  {{- end -}}
+{{- end -}}
 {{- if and (or $values.auth.users $values.config.authorization) (not $values.auth.existingSecret) -}}
   {{- fail "Users need auth.existingSecret, which has the admin token." -}}
 {{- end -}}

@@ -44,6 +44,9 @@ spec:
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
+          {{- if eq .Values.zoneSpread "required" }}
+          minDomains: 3
+          {{- end }}
           whenUnsatisfiable: {{ ternary "DoNotSchedule" "ScheduleAnyway" (eq .Values.zoneSpread "required") }}
           labelSelector:
             matchLabels: {{- toYaml $selector | nindent 14 }}

@@ -5,6 +5,11 @@
 {{- range $pods -}}
   {{- $servers = append $servers (printf "%s://%s.%s:4222" (include "wiber.scheme" $) . (include "wiber.domain" $)) -}}
 {{- end -}}
+{{- /* The pods, and the first one that a lower `replicas` would leave out. */ -}}
+{{- $hosts := list -}}
+{{- range append $pods (printf "%s-%d" (include "wiber.name" .) (int .Values.replicas)) -}}
+  {{- $hosts = append $hosts (printf "%s.%s" . (include "wiber.domain" $)) -}}
+{{- end -}}
 {{- $files := dict -}}
 {{- range .Values.extraVolumes }}{{ if or .secret .configMap }}{{ $_ := set $files .name . }}{{ end }}{{ end -}}
 {{- $hook := dict "helm.sh/hook" "pre-upgrade,pre-rollback" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" -}}
@@ -36,8 +41,8 @@ spec:
           args: {{ toJson $pods }}
           env:
             - { name: WIBER_SERVER, value: {{ join "," $servers | quote }} }
-            - name: FIRST_SURPLUS_HOST
-              value: {{ include "wiber.name" . }}-{{ .Values.replicas }}.{{ include "wiber.domain" . }}
+            - { name: HOSTS, value: {{ join " " $hosts | quote }} }
+            - { name: ALLOW_SCALE_DOWN, value: {{ .Values.allowScaleDown | quote }} }
             {{- include "wiber.clientEnv" $context | trim | nindent 12 }}
           terminationMessagePolicy: FallbackToLogsOnError
           resources:

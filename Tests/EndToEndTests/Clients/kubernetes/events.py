@@ -234,10 +234,10 @@ def scale_down(cluster, load):
     # This takes away the majority of `orders`, and the only replica of `single`.
     cluster.kubectl("scale statefulset/wiber --replicas 3")
     eventually("a dead node", lambda: members(cluster)["wiber-4"]["state"] == "dead")
-    cluster.expect_refusal("has no leader", replicas=3)
+    cluster.expect_refusal("has no leader", replicas=3, allowScaleDown=True)
     cluster.kubectl("scale statefulset/wiber --replicas 5")
     settle(cluster)
-    cluster.expect_refusal("wiber topic replicas orders 1", replicas=1)
+    cluster.expect_refusal("wiber topic replicas orders 1", replicas=1, allowScaleDown=True)
     cluster.expect_refusal("allowScaleDown=true", replicas=3)
     assert len(members(cluster)) == 5
     cluster.upgrade(replicas=3, allowScaleDown=True)

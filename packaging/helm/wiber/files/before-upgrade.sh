@@ -15,9 +15,13 @@ fi
 wiber config check /etc/wiber/new/wiber.yaml || exit 1
 if [ "$ALLOW_SCALE_DOWN" = true ]; then
     wiber cluster shrink --yes --keep "$@" || exit 1
-elif ! wiber cluster shrink --keep "$@" </dev/null; then
-    echo "To remove nodes for good, add --set allowScaleDown=true. Otherwise, raise \`replicas\`." >&2
-    exit 1
+else
+    status=$(wiber cluster status --json) || exit 1
+    for node in $(echo "$status" | grep -o "\"id\": *\"${last%-*}-[0-9]*\"" | cut -d '"' -f 4); do
+        [ "${node##*-}" -ge $# ] || continue
+        echo "This would remove $node for good. Raise \`replicas\`, or add --set allowScaleDown=true." >&2
+        exit 1
+    done
 fi
 for _ in 1 2 3 4 5 6; do
     report=$(wiber upgrade check --first "$last" 2>&1) && echo "$report" && exit 0

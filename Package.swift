@@ -1,6 +1,15 @@
 // swift-tools-version:6.2
 import PackageDescription
 
+/// Whether to leave out all other packages, and the targets that need them.
+///
+/// `./dev test` and `./dev mutants` set this, so that they download and compile no library.
+let isCoreOnly = Context.environment["WIBER_CORE"] != nil
+/// The only test targets to build, or `nil` for all.
+///
+/// SwiftPM links them into one program.
+let selectedTests = Context.environment["WIBER_TESTS"]?.split(separator: " ").map(String.init)
+
 /// The settings without unsafe flags.
 let librarySettings: [SwiftSetting] = [
     .treatAllWarnings(as: .error),
@@ -19,9 +28,10 @@ let settings = librarySettings + [.unsafeFlags(["-enable-testing"], .when(traits
 
 /// Optimizes a target in debug builds, and keeps the debug checks.
 ///
-/// Tests spend most of their time in simulations and model checks. This cuts it to a third.
-let quickTests: SwiftSetting = .unsafeFlags(
-    ["-O", "-whole-module-optimization", "-num-threads", "2"],
+/// A program that embeds a node is then usable in its own debug build. `./dev test` compiles single
+/// files without optimization instead, because that gives the first result sooner.
+let optimizedInDebug: SwiftSetting = .unsafeFlags(
+    isCoreOnly ? [] : ["-O", "-whole-module-optimization", "-num-threads", "2"],
     .when(configuration: .debug)
 )
 
@@ -62,7 +72,7 @@ func library(
 
 /// A library without I/O, clocks, randomness or concurrency.
 func pure(_ name: String, _ imports: [String] = [], adding more: [SwiftSetting] = []) -> Target {
-    library(name, imports, settings: settings + [quickTests] + more)
+    library(name, imports, settings: settings + [optimizedInDebug] + more)
 }
 
 func executable(
@@ -179,7 +189,7 @@ targets += folder(
         library("WiberNATSProtocol", settings: librarySettings),
         tests(
             "WiberPeerProtocolTests",
-            ["TestDisk", "WiberAuth", "WiberBase", "WiberFuzz", "WiberPeerProtocol"]
+            ["TestDisk", "WiberAuth", "WiberBase", "WiberPeerProtocol"]
         ),
         tests(
             "WiberClientProtocolsTests",
@@ -341,6 +351,7 @@ targets += folder(
     "Server",
     [
         library("WiberProcess", ["CWiber"]),
+        library("WiberTerminal", ["ArgumentParser"]),
         library(
             "WiberCredentials",
             [
@@ -469,6 +480,7 @@ targets += folder(
                 "NIOEmbedded",
             ]
         ),
+        tests("WiberTerminalTests", ["WiberTerminal"]),
         tests("WiberSeriesTests", ["WiberBase", "WiberSeries"]),
         tests(
             "WiberServerTests",
@@ -494,14 +506,15 @@ targets += folder(
 targets += folder(
     "Simulator",
     [
+        pure("WiberRaftReference", ["WiberBase", "WiberRaft"]),
         pure(
             "WiberSim",
             [
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberConsumer",
                 "WiberDedup",
                 "WiberJSON", "WiberJetStream", "WiberLog", "WiberMeta", "WiberNode",
-                "WiberPeerProtocol", "WiberRaft", "WiberReplica", "WiberShardContext", "WiberTime",
-                "WiberTopic",
+                "WiberPeerProtocol", "WiberRaft", "WiberRaftReference", "WiberReplica",
+                "WiberShardContext", "WiberTime", "WiberTopic",
             ],
             // Exclusivity checks cost 5 % of a seed's time, and the simulator holds no user data.
             // Test builds keep the checks.
@@ -518,7 +531,7 @@ targets += folder(
                 "WiberSim", "WiberTime",
             ]
         ),
-        pure("WiberModelCheck", ["WiberBase", "WiberRaft", "WiberSim"]),
+        pure("WiberModelCheck", ["WiberBase", "WiberRaft", "WiberRaftReference"]),
         library(
             "WiberFuzz",
             [
@@ -530,6 +543,11 @@ targets += folder(
                 "WiberSubject", "WiberTopic",
             ]
         ),
+        library(
+            "WiberSimCommand",
+            ["WiberProcess", "WiberSim", "WiberTerminal", "ArgumentParser"]
+        ),
+        executable("simulate", ["WiberSimCommand", "ArgumentParser"]),
         executable("explore", ["WiberModelCheck", "ArgumentParser"]),
         executable("mutants", ["WiberBase", "WiberModelCheck", "WiberProcess", "WiberSim"]),
         tests(
@@ -538,10 +556,13 @@ targets += folder(
             exclude: ["World/golden-traces.txt"]
         ),
         tests("WiberGuidesTests", ["WiberGuides"]),
-        tests("WiberModelCheckTests", ["WiberBase", "WiberModelCheck", "WiberRaft", "WiberSim"]),
+        tests(
+            "WiberModelCheckTests",
+            ["WiberBase", "WiberModelCheck", "WiberRaft", "WiberRaftReference", "WiberSim"]
+        ),
         tests(
             "WiberFuzzTests",
-            ["WiberBase", "WiberFuzz"],
+            ["TestDisk", "WiberBase", "WiberFuzz", "WiberPeerProtocol"],
             exclude: ["Corpus"]
         ),
     ]
@@ -584,9 +605,9 @@ targets += folder(
                 "WiberClient", "WiberClientProtocols", "WiberConfig", "WiberConsole",
                 "WiberConsumer", "WiberCredentials", "WiberHTTP", "WiberJSON", "WiberJetStream",
                 "WiberLog", "WiberMeta", "WiberNIO", "WiberNode", "WiberPeerProtocol",
-                "WiberProcess", "WiberRemote", "WiberServer", "WiberShardContext", "WiberSim",
-                "WiberTime", "ArgumentParser", "HTTPTypes", "Hummingbird", "NIOCore", "NIOPosix",
-                "UnixSignals",
+                "WiberProcess", "WiberRemote", "WiberServer", "WiberShardContext",
+                "WiberSimCommand", "WiberTerminal", "WiberTime", "ArgumentParser", "HTTPTypes",
+                "Hummingbird", "NIOCore", "NIOPosix", "UnixSignals",
             ]
         ),
         executable(
@@ -599,8 +620,8 @@ targets += folder(
             "WiberCLITests",
             [
                 "WiberAdminClient", "WiberBase", "WiberCLI", "WiberClientProtocols", "WiberConfig",
-                "WiberJSON", "WiberNode", "WiberPeerProtocol", "WiberShardContext",
-                "ArgumentParser",
+                "WiberJSON", "WiberNode", "WiberPeerProtocol", "WiberProcess", "WiberShardContext",
+                "WiberTerminal", "ArgumentParser",
             ]
         ),
     ]
@@ -612,7 +633,7 @@ targets += [
         name: "TestDisk",
         dependencies: ["WiberBase", "WiberLog"],
         path: "Tests/TestDisk",
-        swiftSettings: settings + [quickTests]
+        swiftSettings: settings + [optimizedInDebug]
     ),
     // The example is a package of its own, whose build would compile all libraries again.
     .executableTarget(
@@ -620,7 +641,8 @@ targets += [
         dependencies: ["WiberClient"],
         path: "examples/swift-worker/Sources/worker"
     ),
-    tests("TidyTests"),
+    // These tests scan every source file, which takes minutes without optimization.
+    .testTarget(name: "TidyTests", swiftSettings: settings + [.unsafeFlags(["-O"])]),
     tests(
         "EndToEndTests",
         ["WiberNATSProtocol", "Crypto"],
@@ -658,5 +680,22 @@ let package = Package(
         .package(url: "https://github.com/swift-server/async-http-client", from: "1.37.0"),
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
     ],
-    targets: targets
+    targets: targets.filter { !$0.isTest || selectedTests?.contains($0.name) ?? true }
 )
+
+if isCoreOnly {
+    /// The targets that need another package, directly or through other targets.
+    var outer: Set<String> = []
+    func isOuter(_ dependency: Target.Dependency) -> Bool {
+        switch dependency {
+        case .targetItem(let name, _), .byNameItem(let name, _): outer.contains(name)
+        default: true
+        }
+    }
+    while let index = package.targets.firstIndex(where: { $0.dependencies.contains(where: isOuter) }
+    ) {
+        outer.insert(package.targets.remove(at: index).name)
+    }
+    package.products = []
+    package.dependencies = []
+}

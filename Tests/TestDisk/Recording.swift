@@ -19,7 +19,7 @@ public enum Recording {
         encode: (Value, inout [UInt8]) -> Void,
         decode: (inout ByteReader) throws -> Value?
     ) throws -> [String] {
-        var recorded = try lines().filter { $0.key.hasPrefix(list + ".") }
+        var recorded = try self.samples(of: list)
         var counts: [Substring: Int] = [:]
         var problems: [String] = []
         for sample in samples {
@@ -76,6 +76,11 @@ public enum Recording {
                 }
             }
         }
+    }
+
+    /// Returns the recorded bytes of all samples of a list, by label.
+    public static func samples(of list: String) throws -> [String: [UInt8]] {
+        try lines().filter { $0.key.hasPrefix(list + ".") }
     }
 
     private static func lines() throws -> [String: [UInt8]] {

@@ -51,13 +51,16 @@ struct PureTargetTests {
         ),
         PureTarget(
             "WiberSim",
-            foundations.union(["WiberShardContext", "WiberReplica", "WiberNode"])
+            foundations.union([
+                "WiberShardContext", "WiberReplica", "WiberNode", "WiberRaftReference",
+            ])
         ),
         PureTarget(
             "WiberGuides",
             foundations.union(["WiberShardContext", "WiberReplica", "WiberNode", "WiberSim"])
         ),
-        PureTarget("WiberModelCheck", ["WiberBase", "WiberRaft", "WiberSim"]),
+        PureTarget("WiberRaftReference", ["WiberBase", "WiberRaft"]),
+        PureTarget("WiberModelCheck", ["WiberBase", "WiberRaft", "WiberRaftReference"]),
     ]
 
     /// The targets below the shard, which every layer of the shard may import.

@@ -1,6 +1,8 @@
 import ArgumentParser
 import Glibc
 import WiberConfig
+import WiberSimCommand
+import WiberTerminal
 
 /// The root command, which groups the server, the client commands and the tools.
 struct Wiber: AsyncParsableCommand {

@@ -3,6 +3,7 @@ import Testing
 import WiberAdminClient
 import WiberConfig
 import WiberNode
+import WiberProcess
 import WiberShardContext
 
 @testable import WiberCLI

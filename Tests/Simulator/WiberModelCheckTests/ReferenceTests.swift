@@ -2,6 +2,7 @@ import Testing
 import WiberBase
 import WiberModelCheck
 import WiberRaft
+import WiberRaftReference
 import WiberSim
 
 @Suite("Reference Raft (figure 2)")

@@ -1,10 +1,12 @@
 import ArgumentParser
 import Foundation
 import WiberAdminClient
+import WiberTerminal
 
 extension AccountCommand {
     struct Info: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "info",
             abstract: "Show an account's usage, limits, exports and imports.",
             discussion: """
                 Examples:

@@ -3,6 +3,7 @@ import WiberAdminClient
 import WiberBackup
 import WiberBase
 import WiberConfig
+import WiberTerminal
 
 /// The command `wiber archive`.
 struct ArchiveCommand: AsyncParsableCommand {

@@ -1,6 +1,7 @@
 import WiberAdminClient
 import WiberBackup
 import WiberBase
+import WiberTerminal
 
 /// The output of `wiber archive`.
 struct ArchiveListing {

@@ -4,6 +4,7 @@ import Glibc
 import WiberAdminClient
 import WiberBackup
 import WiberBase
+import WiberTerminal
 
 /// The command `wiber backup`.
 struct BackupCommand: AsyncParsableCommand {

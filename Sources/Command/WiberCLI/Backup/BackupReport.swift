@@ -2,6 +2,7 @@ import Foundation
 import WiberAdminClient
 import WiberBackup
 import WiberBase
+import WiberTerminal
 
 /// Prints the progress of a backup or restore to standard error, and builds its summary.
 struct BackupReport {

@@ -2,6 +2,7 @@ import ArgumentParser
 import WiberAdminClient
 import WiberBackup
 import WiberBase
+import WiberTerminal
 
 /// The command `wiber restore`.
 struct RestoreCommand: AsyncParsableCommand {

@@ -1,10 +1,12 @@
 import ArgumentParser
 import WiberBench
+import WiberTerminal
 
 extension BenchCommand {
     /// The command `wiber bench client`.
     struct Client: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "client",
             abstract: "Measure the Swift client library, and print its messages per second.",
             discussion: """
                 Examples:

@@ -1,6 +1,7 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberBench
+import WiberTerminal
 
 /// The command `wiber bench`.
 struct BenchCommand: ParsableCommand {

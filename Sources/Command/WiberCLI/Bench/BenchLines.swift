@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import WiberAdminClient
 import WiberBench
+import WiberTerminal
 
 extension BenchCommand {
     /// The command `wiber bench lines`, which uses the text protocol.

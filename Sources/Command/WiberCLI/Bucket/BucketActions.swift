@@ -1,6 +1,7 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberClient
+import WiberTerminal
 
 /// The verbs that `wiber kv` and `wiber object` share.
 struct BucketActions {

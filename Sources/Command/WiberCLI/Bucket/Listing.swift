@@ -1,4 +1,5 @@
 import WiberClient
+import WiberTerminal
 
 /// A list of buckets, keys or objects, whose first column is the name.
 struct Listing {

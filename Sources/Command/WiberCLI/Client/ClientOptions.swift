@@ -1,21 +1,7 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberClient
-
-/// How a command prints its result.
-enum OutputFormat: String, ExpressibleByArgument, CaseIterable {
-    case text
-    case json
-}
-
-/// `--output` and its shorthand `--json`.
-struct OutputOptions: ParsableArguments {
-    @Option(name: [.short, .long], help: ArgumentHelp("Output format.", valueName: "format"))
-    private var output: OutputFormat = .text
-    @Flag(help: "Same as --output json.") private var json = false
-
-    var format: OutputFormat { json ? .json : output }
-}
+import WiberTerminal
 
 // The two forms of `guarded` differ only in `async`, which the compiler resolves by context.
 // swift-format-ignore: AmbiguousTrailingClosureOverload

@@ -1,10 +1,12 @@
 import ArgumentParser
 import Foundation
 import WiberAdminClient
+import WiberTerminal
 
 /// The command `wiber shell`.
 struct Shell: ParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "shell",
         abstract: "Open an interactive shell for the text protocol.",
         discussion: """
             Tab completes commands and topics. The arrow keys browse the history, which is kept in \

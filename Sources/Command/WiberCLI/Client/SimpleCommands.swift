@@ -1,10 +1,12 @@
 import ArgumentParser
 import Foundation
 import WiberAdminClient
+import WiberTerminal
 
 /// The command `wiber ping`.
 struct Ping: ParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "ping",
         abstract: "Measure the round-trip time to a server.",
         discussion: """
             Examples:
@@ -40,6 +42,7 @@ struct Ping: ParsableCommand {
 /// The command `wiber topics`.
 struct Topics: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "topics",
         abstract: "List the topics. Same as `wiber topic ls`.",
         discussion: """
             Examples:
@@ -55,6 +58,7 @@ struct Topics: AsyncParsableCommand {
 /// The command `wiber stats`.
 struct Stats: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "stats",
         abstract: "Show statistics for one topic, or for all topics.",
         discussion: """
             With a topic, this is the same as `wiber topic info`.

@@ -2,10 +2,12 @@ import ArgumentParser
 import WiberAdminClient
 import WiberBase
 import WiberConsumer
+import WiberTerminal
 
 extension ConsumerCommand {
     struct Edit: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "edit",
             abstract: "Change a consumer's settings.",
             discussion: """
                 Settings that you omit stay as they are, and so does the consumer's position. The \
@@ -48,6 +50,7 @@ extension ConsumerCommand {
         enum Start: String, ExpressibleByArgument, CaseIterable { case all, new }
 
         static let configuration = CommandConfiguration(
+            commandName: "reset",
             abstract: "Move a consumer forward or back.",
             discussion: """
                 The consumer forgets its deliveries, and continues at the new position. The \

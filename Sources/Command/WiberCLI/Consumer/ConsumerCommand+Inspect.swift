@@ -3,6 +3,7 @@ import WiberAdminClient
 import WiberConsumer
 import WiberJSON
 import WiberJetStream
+import WiberTerminal
 
 extension ConsumerCommand {
     struct List: AsyncParsableCommand {
@@ -59,6 +60,7 @@ extension ConsumerCommand {
 
     struct Info: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "info",
             abstract: "Show a consumer's settings and state.",
             discussion: """
                 Examples:
@@ -83,6 +85,7 @@ extension ConsumerCommand {
 
     struct Explain: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "explain",
             abstract: "Say why a consumer is or is not delivering.",
             discussion: """
                 Examples:

@@ -3,6 +3,7 @@ import WiberAdminClient
 import WiberBase
 import WiberClient
 import WiberConsumer
+import WiberTerminal
 
 extension ConsumerCommand {
     struct Next: AsyncParsableCommand {
@@ -21,6 +22,7 @@ extension ConsumerCommand {
         }
 
         static let configuration = CommandConfiguration(
+            commandName: "next",
             abstract: "Fetch, print and acknowledge a pull consumer's next messages.",
             discussion: """
                 Each message is printed first and acknowledged afterwards. The command waits until \

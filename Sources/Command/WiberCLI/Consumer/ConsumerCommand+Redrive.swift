@@ -1,6 +1,7 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberJetStream
+import WiberTerminal
 
 extension ConsumerCommand {
     struct SendBack: AsyncParsableCommand {

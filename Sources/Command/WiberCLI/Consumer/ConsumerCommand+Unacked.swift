@@ -2,10 +2,12 @@ import ArgumentParser
 import WiberAdminClient
 import WiberConsumer
 import WiberJetStream
+import WiberTerminal
 
 extension ConsumerCommand {
     struct Unacked: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "unacked",
             abstract: "List a consumer's unacknowledged messages.",
             discussion: """
                 AGE is the time since the first delivery. A message is marked as blocking if others \
@@ -85,6 +87,7 @@ extension ConsumerCommand {
 
     struct Retry: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "retry",
             abstract: "Deliver an unacknowledged message again now.",
             discussion: """
                 This ends the message's ack wait, backoff or delay. A worker that still has the \
@@ -109,6 +112,7 @@ extension ConsumerCommand {
 
     struct Terminate: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "terminate",
             abstract: "Give up on an unacknowledged message.",
             discussion: """
                 The consumer never delivers the message again, as if a worker had terminated it. A \

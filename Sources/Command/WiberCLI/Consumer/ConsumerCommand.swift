@@ -3,6 +3,7 @@ import WiberAdminClient
 import WiberBase
 import WiberConsumer
 import WiberJetStream
+import WiberTerminal
 
 /// The command `wiber consumer`.
 struct ConsumerCommand: ParsableCommand {
@@ -67,6 +68,7 @@ struct ConsumerCommand: ParsableCommand {
 
     struct Pause: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "pause",
             abstract: "Stop a consumer's deliveries for a while.",
             discussion: """
                 The topic continues to store messages, and workers can still acknowledge the ones \
@@ -106,6 +108,7 @@ struct ConsumerCommand: ParsableCommand {
 
     struct Resume: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "resume",
             abstract: "End a consumer's pause.",
             discussion: """
                 Examples:
@@ -125,6 +128,7 @@ struct ConsumerCommand: ParsableCommand {
 
     struct Unpin: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "unpin",
             abstract: "Let another worker take over a consumer with a pinned worker.",
             discussion: """
                 Examples:

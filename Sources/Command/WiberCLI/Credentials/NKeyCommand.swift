@@ -4,6 +4,7 @@ import Glibc
 import WiberAuth
 import WiberBase
 import WiberCredentials
+import WiberTerminal
 
 /// The command `wiber nkey`.
 struct NKeyCommand: ParsableCommand {
@@ -15,6 +16,7 @@ struct NKeyCommand: ParsableCommand {
 
     struct Generate: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "generate",
             abstract: "Write a new seed to a file, and print its public key.",
             discussion: """
                 Give the file to the client, and put the public key into a user's `nkey` under \
@@ -46,6 +48,7 @@ struct NKeyCommand: ParsableCommand {
 
     struct Show: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "show",
             abstract: "Print the public key of a seed file.",
             discussion: """
                 Examples:

@@ -3,6 +3,7 @@ import Foundation
 import Glibc
 import WiberAuth
 import WiberCredentials
+import WiberTerminal
 
 /// The command `wiber passwd`.
 struct PasswordCommand: ParsableCommand {

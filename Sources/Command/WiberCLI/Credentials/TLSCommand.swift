@@ -2,6 +2,7 @@ import ArgumentParser
 import WiberConfig
 import WiberCredentials
 import WiberShardContext
+import WiberTerminal
 
 /// The command `wiber tls`.
 struct TLSCommand: ParsableCommand {
@@ -13,6 +14,7 @@ struct TLSCommand: ParsableCommand {
 
     struct Generate: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "generate",
             abstract: "Create a certificate authority, and certificates for nodes and clients.",
             discussion: """
                 Run the command again to add nodes or clients. It reuses the authority in the \

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import Glibc
+import WiberTerminal
 
 /// The command `wiber demo`.
 struct DemoCommand: AsyncParsableCommand {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberTerminal
 
 /// The command `wiber demo failover`.
 struct FailoverDemo: AsyncParsableCommand {

@@ -3,6 +3,7 @@ import CWiber
 import WiberAdminClient
 import WiberBase
 import WiberConfig
+import WiberTerminal
 
 /// The command `wiber demo time`.
 struct TimeDemo: AsyncParsableCommand {

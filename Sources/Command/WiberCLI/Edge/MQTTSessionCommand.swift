@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import WiberAdminClient
+import WiberTerminal
 
 /// The command `wiber mqtt`.
 struct MQTTSessionCommand: ParsableCommand {
@@ -20,6 +21,7 @@ struct MQTTSessionCommand: ParsableCommand {
 
     struct Sessions: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "sessions",
             abstract: "List the MQTT sessions of the cluster, with or without a connection.",
             discussion: """
                 To see how many messages wait for a session, pass its consumer to \
@@ -75,6 +77,7 @@ struct MQTTSessionCommand: ParsableCommand {
 
     struct Remove: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "remove",
             abstract: "Remove an MQTT session, with its subscriptions and its queued messages.",
             discussion: """
                 A connected client is disconnected, and may connect again with a new session. If the \

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import WiberConsole
+import WiberTerminal
 
 /// The command `wiber guide`.
 struct GuideCommand: AsyncParsableCommand {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import Glibc
+import WiberTerminal
 
 /// The `--yes` flag of a destructive command, and the question that is asked without it.
 struct Confirmation: ParsableArguments {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import WiberConfig
+import WiberTerminal
 
 /// A word that is not a subcommand of `parent`.
 struct UnknownCommand: Error, CustomStringConvertible {

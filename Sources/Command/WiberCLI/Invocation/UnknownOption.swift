@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import WiberConfig
+import WiberTerminal
 
 /// An option that a command does not have.
 ///

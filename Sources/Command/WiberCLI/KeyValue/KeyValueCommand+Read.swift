@@ -1,6 +1,7 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberClient
+import WiberTerminal
 
 extension KeyValueCommand {
     struct List: AsyncParsableCommand {
@@ -47,6 +48,7 @@ extension KeyValueCommand {
 
     struct Get: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "get",
             abstract: "Print a key's value.",
             discussion: """
                 The first line of the output has the revision and the time of the write.
@@ -80,6 +82,7 @@ extension KeyValueCommand {
 
     struct History: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "history",
             abstract: "List the revisions of a key.",
             discussion: """
                 A bucket keeps as many revisions of each key as its history allows. The table shows \
@@ -114,6 +117,7 @@ extension KeyValueCommand {
 
     struct Watch: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "watch",
             abstract: "Print the latest revision of each key, and then every change.",
             discussion: """
                 Each line has the revision, the time, the operation, the key and the value. The \

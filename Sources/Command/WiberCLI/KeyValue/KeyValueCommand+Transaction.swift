@@ -1,5 +1,6 @@
 import ArgumentParser
 import WiberClient
+import WiberTerminal
 
 extension KeyValueCommand {
     struct Transaction: AsyncParsableCommand {

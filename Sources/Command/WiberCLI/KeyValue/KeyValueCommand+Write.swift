@@ -2,10 +2,12 @@ import ArgumentParser
 import Glibc
 import WiberAdminClient
 import WiberClient
+import WiberTerminal
 
 extension KeyValueCommand {
     struct Put: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "put",
             abstract: "Set a key's value.",
             discussion: """
                 Examples:
@@ -26,6 +28,7 @@ extension KeyValueCommand {
 
     struct Create: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "create",
             abstract: "Set a key's value, unless the key exists.",
             discussion: """
                 Of several clients that create the same key, exactly one succeeds.
@@ -54,6 +57,7 @@ extension KeyValueCommand {
 
     struct Update: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "update",
             abstract: "Set a key's value, unless the key has changed since a revision.",
             discussion: """
                 This is a compare-and-set. `wiber kv get` prints a key's latest revision.
@@ -76,6 +80,7 @@ extension KeyValueCommand {
 
     struct Revert: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "revert",
             abstract: "Set a key to the value of an earlier revision.",
             discussion: """
                 The value gets a new revision. `wiber kv history` lists the earlier ones.
@@ -135,6 +140,7 @@ extension KeyValueCommand {
 
     struct Purge: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "purge",
             abstract: "Delete a key and its history.",
             discussion: """
                 Only a marker stays, which tells watchers that the key is gone.
@@ -163,6 +169,7 @@ extension KeyValueCommand {
 
     struct Compact: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "compact",
             abstract: "Remove the history and the markers of all deleted keys.",
             discussion: """
                 Recent delete markers stay, so that a watcher that is behind still sees them.

@@ -27,6 +27,7 @@ struct KeyValueCommand: ParsableCommand {
 
     struct Add: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "add",
             abstract: "Create a bucket.",
             discussion: """
                 Repeating the command with the same settings changes nothing.
@@ -51,6 +52,7 @@ struct KeyValueCommand: ParsableCommand {
 
     struct Edit: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "edit",
             abstract: "Change a bucket's settings.",
             discussion: """
                 Settings that you do not pass keep their values. A lower history, TTL or bucket \
@@ -74,6 +76,7 @@ struct KeyValueCommand: ParsableCommand {
 
     struct Info: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "info",
             abstract: "Show a bucket's settings and state.",
             discussion: """
                 Examples:

@@ -1,6 +1,7 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberClient
+import WiberTerminal
 
 /// The command `wiber delayed`.
 struct DelayedCommand: ParsableCommand {
@@ -76,6 +77,7 @@ struct DelayedCommand: ParsableCommand {
 
     struct Cancel: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "cancel",
             abstract: "Delete a delayed message before it is due.",
             discussion: """
                 If the command succeeds, the message is never delivered. It exits with status 1 if \
@@ -98,6 +100,7 @@ struct DelayedCommand: ParsableCommand {
 
     struct Reschedule: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "reschedule",
             abstract: "Give a delayed message another due time.",
             discussion: """
                 A duration counts from now. The message gets a new ID.

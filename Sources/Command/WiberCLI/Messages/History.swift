@@ -1,6 +1,7 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberConfig
+import WiberTerminal
 
 /// The command `wiber history`.
 struct History: ParsableCommand {
@@ -17,6 +18,7 @@ struct History: ParsableCommand {
           wiber history orders --from 1 --limit 10 --json
         """
     static let configuration = CommandConfiguration(
+        commandName: "history",
         abstract: "Show stored messages.",
         discussion: discussion
     )

@@ -1,4 +1,5 @@
 import WiberClient
+import WiberTerminal
 
 /// A core NATS subscription that reports on standard error where it has missed messages.
 ///

@@ -1,6 +1,7 @@
 import Foundation
 import WiberAdminClient
 import WiberClient
+import WiberTerminal
 
 /// Prints stored and live messages as text, as JSON, or as bare payloads.
 enum MessagePrinter {

@@ -3,10 +3,12 @@ import Foundation
 import WiberAdminClient
 import WiberClient
 import WiberConfig
+import WiberTerminal
 
 /// The command `wiber pub`.
 struct Pub: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "pub",
         abstract: "Publish messages.",
         discussion: """
             If a topic has this name or captures this subject, the message is stored, and the \

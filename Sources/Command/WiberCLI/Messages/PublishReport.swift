@@ -1,4 +1,5 @@
 import WiberConfig
+import WiberTerminal
 
 /// Prints the result of `wiber pub`, and reports once if the topic was created.
 struct PublishReport {

@@ -4,6 +4,7 @@ import WiberAdminClient
 import WiberBase
 import WiberClient
 import WiberConfig
+import WiberTerminal
 
 /// The start position, filter and output options that `sub` and `history` share.
 struct ReadOptions: ParsableArguments {

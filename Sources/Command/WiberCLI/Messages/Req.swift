@@ -2,10 +2,12 @@ import ArgumentParser
 import WiberAdminClient
 import WiberClient
 import WiberConfig
+import WiberTerminal
 
 /// The command `wiber req`.
 struct Req: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "req",
         abstract: "Send a request and show the replies.",
         discussion: """
             Works with any NATS server. Without a payload, all of standard input is the request.
@@ -86,6 +88,7 @@ struct Req: AsyncParsableCommand {
 /// The command `wiber reply`.
 struct Reply: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "reply",
         abstract: "Reply to requests.",
         discussion: """
             Works with any NATS server, and runs until Ctrl-C or --count. Several instances share \

@@ -1,10 +1,12 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberClient
+import WiberTerminal
 
 /// The command `wiber sub`.
 struct Sub: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "sub",
         abstract: "Subscribe to a topic or a subject.",
         discussion: """
             With a topic, shows each message once it is stored: its sequence, time (UTC), subject, \

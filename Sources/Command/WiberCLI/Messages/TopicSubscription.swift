@@ -1,5 +1,6 @@
 import Foundation
 import WiberAdminClient
+import WiberTerminal
 import WiberTime
 
 /// A subscription to a topic that resumes on another node when its connection is lost.

@@ -27,6 +27,7 @@ struct MigrateCommand: ParsableCommand {
 
     struct Plan: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "plan",
             abstract: "Show what would move, and what cannot be carried over.",
             discussion: """
                 This changes nothing. It exits with status 1 if a stream cannot move.
@@ -46,6 +47,7 @@ struct MigrateCommand: ParsableCommand {
 
     struct Copy: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "copy",
             abstract: "Start a mirror of each stream, and verify it.",
             discussion: """
                 The command ends once every mirror has caught up and matches its origin. The \
@@ -72,6 +74,7 @@ struct MigrateCommand: ParsableCommand {
 
     struct Finish: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "finish",
             abstract: "Cut over: move the consumers, and turn the mirrors into ordinary topics.",
             discussion: """
                 Stop the origin's publishers and consumers first. The command copies the last \

@@ -1,6 +1,7 @@
 import WiberAdminClient
 import WiberClient
 import WiberRemote
+import WiberTerminal
 
 /// Moves the streams of a remote into this cluster (decision 66).
 ///

@@ -1,4 +1,5 @@
 import Foundation
+import WiberTerminal
 
 /// Prints the steps of a migration, as text or as one JSON object on each line.
 struct MigrationReport {

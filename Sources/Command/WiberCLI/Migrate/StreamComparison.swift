@@ -2,6 +2,7 @@ import WiberAdminClient
 import WiberBase
 import WiberClient
 import WiberRemote
+import WiberTerminal
 
 /// Compares a mirror with its origin, and deletes the messages that the origin no longer has.
 ///

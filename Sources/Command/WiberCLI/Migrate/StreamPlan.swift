@@ -1,6 +1,7 @@
 import WiberAdminClient
 import WiberBase
 import WiberJetStream
+import WiberTerminal
 
 /// The way in which one stream moves: first as a mirror, and then with its own settings.
 struct StreamPlan {

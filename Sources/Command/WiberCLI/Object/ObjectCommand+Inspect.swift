@@ -1,6 +1,7 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberClient
+import WiberTerminal
 
 extension ObjectCommand {
     struct List: AsyncParsableCommand {
@@ -43,6 +44,7 @@ extension ObjectCommand {
 
     struct Info: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "info",
             abstract: "Describe an object, or a bucket.",
             discussion: """
                 Examples:
@@ -80,6 +82,7 @@ extension ObjectCommand {
 
     struct Watch: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "watch",
             abstract: "Print each object of a bucket, and then every change.",
             discussion: """
                 Examples:

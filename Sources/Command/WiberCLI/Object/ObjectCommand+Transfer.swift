@@ -1,10 +1,12 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberClient
+import WiberTerminal
 
 extension ObjectCommand {
     struct Put: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "put",
             abstract: "Store a file as an object.",
             discussion: """
                 Readers see the object once all of it is stored. If the upload fails or you press \
@@ -75,6 +77,7 @@ extension ObjectCommand {
 
     struct Get: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "get",
             abstract: "Write an object to a file, and verify its digest.",
             discussion: """
                 The file gets its name only after it is complete and verified. Standard output \

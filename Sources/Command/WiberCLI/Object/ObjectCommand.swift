@@ -1,6 +1,7 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberClient
+import WiberTerminal
 
 /// The command `wiber object`.
 struct ObjectCommand: ParsableCommand {
@@ -26,6 +27,7 @@ struct ObjectCommand: ParsableCommand {
 
     struct Add: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "add",
             abstract: "Create a bucket.",
             discussion: """
                 Repeating the command with the same settings changes nothing.
@@ -50,6 +52,7 @@ struct ObjectCommand: ParsableCommand {
 
     struct Edit: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "edit",
             abstract: "Change a bucket's settings.",
             discussion: """
                 Settings that you do not pass keep their values. A lower TTL or bucket size can \
@@ -103,6 +106,7 @@ struct ObjectCommand: ParsableCommand {
 
     struct Seal: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "seal",
             abstract: "Make a bucket read-only for good.",
             discussion: """
                 Nobody can add, replace or delete objects afterwards, and none expires. You can \

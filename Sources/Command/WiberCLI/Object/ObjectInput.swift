@@ -1,6 +1,7 @@
 import Glibc
 import NIOPosix
 import WiberAdminClient
+import WiberTerminal
 
 /// The file or standard input that `wiber object put` reads, with a progress line.
 final class ObjectInput: AsyncSequence, AsyncIteratorProtocol {

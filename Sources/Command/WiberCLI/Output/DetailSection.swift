@@ -1,3 +1,5 @@
+import WiberTerminal
+
 /// A titled group of labels and values, as the `info` commands print it.
 enum DetailSection {
     /// A label and its value, which is `nil` for a row that is left out.

@@ -1,4 +1,5 @@
 import ArgumentParser
+import WiberTerminal
 
 extension OutputFormat {
     /// Prints an error in this format, and returns the exit status for the caller to throw.

@@ -1,10 +1,12 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberConfig
+import WiberTerminal
 
 extension ClusterCommand {
     struct Balance: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "balance",
             abstract: "Add missing replicas, and spread replicas and leaders evenly.",
             discussion: """
                 Run this after you add nodes or end a drain. Topics that were created while too few \

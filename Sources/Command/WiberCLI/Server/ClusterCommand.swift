@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import WiberConfig
 import WiberShardContext
+import WiberTerminal
 
 /// The command `wiber cluster`.
 struct ClusterCommand: AsyncParsableCommand {
@@ -16,6 +17,7 @@ struct ClusterCommand: AsyncParsableCommand {
 
     struct Up: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "up",
             abstract: "Run all nodes of a cluster on this machine.",
             discussion: """
                 Each node is a child process. Ctrl-C stops them all. Without --config, the nodes \

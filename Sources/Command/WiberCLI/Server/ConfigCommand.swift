@@ -3,6 +3,7 @@ import Foundation
 import WiberBase
 import WiberConfig
 import WiberShardContext
+import WiberTerminal
 
 /// The command `wiber config`.
 struct ConfigCommand: ParsableCommand {
@@ -14,6 +15,7 @@ struct ConfigCommand: ParsableCommand {
 
     struct Check: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "check",
             abstract: "List all errors in a configuration file.",
             discussion: """
                 Each error has its line and column. The command exits with status 1 if there is an \

@@ -1,10 +1,12 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberConfig
+import WiberTerminal
 
 extension ClusterCommand {
     struct Drain: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "drain",
             abstract: "Move all replicas and leaders off a node.",
             discussion: """
                 Use this before maintenance. Other nodes take over the node's leaders. They also \

@@ -1,6 +1,7 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberConfig
+import WiberTerminal
 
 /// The options that give a node's address.
 struct NodeOptions: ParsableArguments {

@@ -2,11 +2,13 @@ import ArgumentParser
 import WiberAdminClient
 import WiberConfig
 import WiberShardContext
+import WiberTerminal
 
 // Commands for orchestrators. Each of them can be repeated safely.
 extension ClusterCommand {
     struct Join: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "join",
             abstract: "Add a new node to the cluster if necessary, and move replicas to it.",
             discussion: """
                 Run this next to `wiber serve`, with the same file and node. If the node is empty, \
@@ -93,6 +95,7 @@ extension ClusterCommand {
 
     struct Shrink: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "shrink",
             abstract: "Remove all nodes except the given ones, one at a time.",
             discussion: """
                 Each node's replicas move to other nodes first, as with remove-node. The command \
@@ -138,6 +141,7 @@ extension ClusterCommand {
 
     struct Ready: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "ready",
             abstract: "Check that one node is ready, and that its replicas have caught up.",
             discussion: """
                 The command exits with status 1 unless the node that it connects to has caught up. \

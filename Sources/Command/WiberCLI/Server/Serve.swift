@@ -5,10 +5,12 @@ import WiberBase
 import WiberConfig
 import WiberServer
 import WiberShardContext
+import WiberTerminal
 
 /// The command `wiber serve`.
 struct Serve: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "serve",
         abstract: "Run one node in the foreground.",
         discussion: """
             Without --config, a single node listens on 127.0.0.1, with client port 4222 and HTTP \

@@ -1,9 +1,11 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberTerminal
 
 extension ClusterCommand {
     struct Status: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "status",
             abstract: "Show the health of the nodes and the topics.",
             discussion: """
                 The last line is the verdict of `wiber doctor`: Healthy, Degraded or No quorum. \

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import WiberAdminClient
+import WiberTerminal
 
 /// The command `wiber time`.
 struct TimeCommand: AsyncParsableCommand {

@@ -1,9 +1,11 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberTerminal
 
 extension ClusterCommand {
     struct Transfer: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "transfer",
             abstract: "Transfer a topic's leadership to another replica.",
             discussion: """
                 Publishes wait until the new leader has caught up. That usually takes a few \

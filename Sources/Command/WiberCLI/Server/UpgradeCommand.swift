@@ -2,6 +2,7 @@ import ArgumentParser
 import WiberAdminClient
 import WiberBase
 import WiberConfig
+import WiberTerminal
 
 /// The command `wiber upgrade`.
 struct UpgradeCommand: ParsableCommand {
@@ -13,6 +14,7 @@ struct UpgradeCommand: ParsableCommand {
 
     struct Check: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "check",
             abstract: "Check that a running cluster can switch to this binary.",
             discussion: """
                 All nodes must be up, no node may be leaving, and no topic may be moving or \

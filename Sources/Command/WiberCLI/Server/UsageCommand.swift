@@ -1,9 +1,11 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberTerminal
 
 extension ClusterCommand {
     struct Usage: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "usage",
             abstract: "Show the disk space and the budgets of each node.",
             discussion: """
                 DATA is the size of the node's own files. A budget is a resource that all topics \

@@ -1,4 +1,5 @@
 import WiberConsumer
+import WiberTerminal
 
 /// Describes a consumer's recent activity.
 struct ActivityText {

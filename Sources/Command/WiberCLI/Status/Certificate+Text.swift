@@ -1,4 +1,5 @@
 import WiberAdminClient
+import WiberTerminal
 
 extension ClusterReport.Certificate {
     var isExpired: Bool { state == "expired" }

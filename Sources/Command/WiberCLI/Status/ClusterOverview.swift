@@ -1,6 +1,7 @@
 import WiberAdminClient
 import WiberBase
 import WiberLog
+import WiberTerminal
 
 /// The nodes, the topics and the verdict that `cluster status` prints.
 struct ClusterOverview {

@@ -2,6 +2,7 @@ import WiberAdminClient
 import WiberBase
 import WiberConsumer
 import WiberJetStream
+import WiberTerminal
 
 /// The grouped description of one consumer that `consumer info` prints.
 struct ConsumerDetails {

@@ -1,6 +1,7 @@
 import WiberAdminClient
 import WiberBase
 import WiberConsumer
+import WiberTerminal
 
 /// The list that `consumer ls` prints.
 enum ConsumerTable {

@@ -1,4 +1,5 @@
 import WiberAdminClient
+import WiberTerminal
 
 /// The findings that `doctor` and `cluster status` print.
 enum FindingTable {

@@ -1,5 +1,6 @@
 import Foundation
 import WiberAdminClient
+import WiberTerminal
 
 /// The list of nodes that `cluster status` prints.
 enum NodeTable {

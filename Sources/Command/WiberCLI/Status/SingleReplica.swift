@@ -1,3 +1,5 @@
+import WiberTerminal
+
 /// The warning about topics and buckets that have one replica in a cluster of several nodes.
 enum SingleReplica {
     static let risk = "The messages are lost if that node's disk fails."

@@ -1,4 +1,5 @@
 import WiberAdminClient
+import WiberTerminal
 
 /// Cluster time and the clocks of all nodes, read from `/timez`.
 struct TimeOverview: JSONReply {

@@ -1,4 +1,5 @@
 import WiberAdminClient
+import WiberTerminal
 
 /// The grouped description of one topic that `topic info` prints.
 struct TopicDetails {

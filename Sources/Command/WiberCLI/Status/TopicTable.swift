@@ -1,5 +1,6 @@
 import WiberAdminClient
 import WiberBase
+import WiberTerminal
 
 /// The list of topics that `topic ls`, `stats` and `cluster status` print.
 enum TopicTable {

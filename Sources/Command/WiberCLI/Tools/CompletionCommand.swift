@@ -1,4 +1,5 @@
 import ArgumentParser
+import WiberTerminal
 
 /// The command `wiber completion`.
 struct CompletionCommand: ParsableCommand {

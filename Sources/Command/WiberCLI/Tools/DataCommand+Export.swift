@@ -4,10 +4,12 @@ import Glibc
 import WiberAdminClient
 import WiberNode
 import WiberServer
+import WiberTerminal
 
 extension DataCommand {
     struct Export: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "export",
             abstract: "Write a stopped node's topics to a backup.",
             discussion: """
                 The command needs no other node, and never changes the data directory. It exports \

@@ -4,10 +4,12 @@ import WiberLog
 import WiberNIO
 import WiberNode
 import WiberServer
+import WiberTerminal
 
 extension DataCommand {
     struct Recover: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "recover",
             abstract: "Turn a stopped node into a new one-node cluster.",
             discussion: """
                 Use this command only if a majority of the nodes is lost permanently, or if a \

@@ -1,10 +1,12 @@
 import ArgumentParser
 import Foundation
 import WiberLog
+import WiberTerminal
 
 extension DataCommand {
     struct Repair: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "repair",
             abstract: "Repair a stopped node's data directory, without other replicas.",
             discussion: """
                 Rewrites the damaged headers, footers and record copies that can be derived from \

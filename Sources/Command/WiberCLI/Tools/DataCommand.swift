@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import WiberConfig
 import WiberLog
+import WiberTerminal
 
 /// The command `wiber data`.
 struct DataCommand: ParsableCommand {
@@ -13,6 +14,7 @@ struct DataCommand: ParsableCommand {
 
     struct Check: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "check",
             abstract: "Verify every checksum in a stopped node's data directory.",
             discussion: """
                 The command changes nothing. If it finds damage, it lists each problem and exits \

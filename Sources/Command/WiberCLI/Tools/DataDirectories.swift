@@ -5,6 +5,7 @@ import Glibc
 import WiberLog
 import WiberNIO
 import WiberServer
+import WiberTerminal
 
 /// Finds and locks the directories for the `wiber data` commands.
 enum DataDirectories {

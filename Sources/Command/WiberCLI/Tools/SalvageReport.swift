@@ -1,6 +1,7 @@
 import WiberBackup
 import WiberBase
 import WiberNode
+import WiberTerminal
 
 /// The topics and the damage that `data export` and `data recover` found.
 struct SalvageReport {

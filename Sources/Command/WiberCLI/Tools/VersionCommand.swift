@@ -1,5 +1,6 @@
 import ArgumentParser
 import WiberConfig
+import WiberTerminal
 
 /// The command `wiber version`.
 struct VersionCommand: ParsableCommand {

@@ -1,10 +1,12 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberBase
+import WiberTerminal
 
 extension TopicCommand {
     struct Get: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "get",
             abstract: "Read one message.",
             discussion: """
                 Select the message by sequence, by subject or by time. The read sees every message \

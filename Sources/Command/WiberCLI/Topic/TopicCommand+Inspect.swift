@@ -1,5 +1,6 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberTerminal
 
 extension TopicCommand {
     struct List: AsyncParsableCommand {
@@ -24,6 +25,7 @@ extension TopicCommand {
 
     struct Info: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "info",
             abstract: "Show a topic's configuration, state and replicas.",
             discussion: """
                 Examples:
@@ -40,6 +42,7 @@ extension TopicCommand {
 
     struct View: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "view",
             abstract: "Read stored messages. Same as `wiber history`.",
             discussion: History.discussion
         )

@@ -1,9 +1,11 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberTerminal
 
 extension TopicCommand {
     struct Move: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "move",
             abstract: "Move a topic's replicas to other nodes.",
             discussion: """
                 The new nodes copy the topic first, and then replace the old nodes as voters. \
@@ -33,6 +35,7 @@ extension TopicCommand {
 
     struct Replicas: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "replicas",
             abstract: "Change a topic's number of replicas.",
             discussion: """
                 The cluster chooses the nodes. It prefers nodes that already have a replica, and \

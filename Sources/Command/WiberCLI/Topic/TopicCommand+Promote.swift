@@ -1,10 +1,12 @@
 import ArgumentParser
 import WiberAdminClient
 import WiberClient
+import WiberTerminal
 
 extension TopicCommand {
     struct Promote: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "promote",
             abstract: "Turn a mirror into an ordinary topic.",
             discussion: """
                 The topic keeps its messages, stops copying and accepts publishes. This cannot be \

@@ -4,6 +4,7 @@ import Foundation
 extension TopicCommand {
     struct Purge: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "purge",
             abstract: "Delete a topic's messages, but keep the topic.",
             discussion: """
                 Without --before, --keep or --subject, all messages are deleted. This cannot be \

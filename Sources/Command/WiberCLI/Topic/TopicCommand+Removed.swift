@@ -1,9 +1,11 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberTerminal
 
 extension TopicCommand {
     struct Removed: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "removed",
             abstract: "List the sequences deleted from the middle of a topic.",
             discussion: """
                 Prints one range of sequences per line. Such gaps come from `wiber topic rmm`, \

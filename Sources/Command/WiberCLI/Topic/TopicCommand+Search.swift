@@ -3,10 +3,12 @@ import Foundation
 import WiberAdminClient
 import WiberBase
 import WiberConfig
+import WiberTerminal
 
 extension TopicCommand {
     struct Search: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "search",
             abstract: "Find the messages that contain a text.",
             discussion: """
                 Searches the payloads and the headers, also of archived messages. Each line has \

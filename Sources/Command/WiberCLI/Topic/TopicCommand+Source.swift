@@ -4,6 +4,7 @@ import WiberAdminClient
 extension TopicCommand {
     struct Source: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "source",
             abstract: "Add, change and remove the sources of a topic.",
             discussion: """
                 A topic appends the messages of its sources. `wiber topic info` lists them.

@@ -1,5 +1,6 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberTerminal
 
 /// The command `wiber topic`.
 struct TopicCommand: ParsableCommand {

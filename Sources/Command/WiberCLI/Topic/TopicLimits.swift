@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import WiberAdminClient
+import WiberTerminal
 
 /// The settings that `topic add` and `topic edit` share.
 struct TopicLimits: ParsableArguments {

@@ -1,6 +1,6 @@
 import WiberBase
 import WiberRaft
-import WiberSim
+import WiberRaftReference
 
 /// The Raft driver, which performs effects, stores the log and sends messages.
 extension RaftWorld {

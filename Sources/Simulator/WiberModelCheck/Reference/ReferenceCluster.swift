@@ -1,6 +1,6 @@
 import WiberBase
 import WiberRaft
-import WiberSim
+import WiberRaftReference
 
 /// One ``ReferenceRaft`` for each node of a ``RaftWorld``.
 struct ReferenceCluster: Sendable {

@@ -1,6 +1,6 @@
 import WiberBase
 import WiberRaft
-package import WiberSim
+package import WiberRaftReference
 
 /// A random walk of a ``RaftWorld`` in which the reference implementation validates every step.
 ///
@@ -87,10 +87,14 @@ package struct ReferenceWalk {
 
     /// Performs one random action.
     ///
+    private mutating func pick<Element>(_ elements: [Element]) -> Element? {
+        elements.isEmpty ? nil : elements[Int(random.next() % UInt64(elements.count))]
+    }
+
     /// Actions that make progress are the most likely.
     private mutating func act() {
-        let kind = ActionKind(random.draw(0...999))
-        let nodeIndex = random.index(below: world.replicas.count)
+        let kind = ActionKind(random.next() % 1_000)
+        let nodeIndex = Int(random.next() % UInt64(world.replicas.count))
         switch kind {
         case .transfer: world.step(nodeIndex, .transfer(to: nil))
         case .read: world.step(nodeIndex, .readIndex(context: random.next()))
@@ -98,8 +102,9 @@ package struct ReferenceWalk {
         case .deliver, .write, .propose, .timeout, .retry, .lose, .crash, .resign, .restart:
             let actions = world.actions
             let wanted = actions.filter { kind == ActionKind($0) }
-            guard let action = random.pick(wanted) else {
-                guard let envelope = random.pick(actions.filter { ActionKind($0) == .deliver })
+            guard let action = pick(wanted) else {
+                let deliveries = actions.filter { ActionKind($0) == .deliver }
+                guard let envelope = pick(deliveries)
                 else {
                     return
                 }
@@ -110,7 +115,7 @@ package struct ReferenceWalk {
     }
 
     private mutating func changeConfiguration(_ nodeIndex: Int) {
-        let voters = world.replicas.map(\.value.id).filter { _ in random.chance(perMille: 700) }
+        let voters = world.replicas.map(\.value.id).filter { _ in random.next() % 1_000 < 700 }
         let target = Configuration.Target(voters: voters)
         guard !world.bounds.isMembershipFixed,
             world.replicas[nodeIndex].value.raft?.refusal(of: target) == nil

@@ -1,4 +1,5 @@
 import WiberBase
+package import WiberRaftReference
 
 /// The options for running a seed.
 package struct SimulationOptions: Sendable {

@@ -2,6 +2,7 @@ import WiberBase
 import WiberDedup
 import WiberLog
 import WiberNode
+import WiberRaftReference
 import WiberReplica
 import WiberShardContext
 import WiberTopic

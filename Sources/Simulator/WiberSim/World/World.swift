@@ -1,6 +1,7 @@
 import WiberBase
 import WiberNode
 import WiberRaft
+import WiberRaftReference
 import WiberShardContext
 
 /// A cluster that runs in one thread on simulated time.

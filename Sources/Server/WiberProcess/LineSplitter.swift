@@ -1,19 +1,20 @@
 import Synchronization
 
 /// Splits the output of a pipe into lines.
-final class LineSplitter: Sendable {
-    static let lengthMax = 64 << 10
+package final class LineSplitter: Sendable {
+    /// The default limit on the length of a line, in bytes.
+    package static let lengthMax = 64 << 10
 
     private let lengthMax: Int
     private let rest = Mutex<[UInt8]>([])
 
     /// An incomplete line is emitted once it exceeds `lengthMax` bytes.
-    init(lengthMax: Int = LineSplitter.lengthMax) { self.lengthMax = lengthMax }
+    package init(lengthMax: Int = LineSplitter.lengthMax) { self.lengthMax = lengthMax }
 
     /// The lines that `bytes` completes.
     ///
     /// An incomplete last line stays buffered.
-    func lines(in bytes: some Sequence<UInt8>) -> [String] {
+    package func lines(in bytes: some Sequence<UInt8>) -> [String] {
         rest.withLock { rest in
             rest += bytes
             var lines: [String] = []
@@ -32,7 +33,7 @@ final class LineSplitter: Sendable {
     }
 
     /// Takes the buffered incomplete line; `nil` if there is none.
-    func last() -> String? {
+    package func last() -> String? {
         rest.withLock { rest in
             defer { rest.removeAll() }
             return rest.isEmpty ? nil : String(decoding: rest, as: UTF8.self)

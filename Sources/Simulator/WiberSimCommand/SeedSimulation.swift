@@ -1,5 +1,5 @@
-import Foundation
 import WiberSim
+import WiberTerminal
 
 /// The worker's side of ``SeedPool``, which runs seeds in this process and prints their outcomes.
 enum SeedSimulation {
@@ -31,13 +31,10 @@ enum SeedSimulation {
 
     /// Runs `seeds` and writes a line for each to standard output.
     static func work(_ seeds: Range<UInt64>, _ scenario: Scenario) throws {
-        let encoder = JSONEncoder()
-        encoder.outputFormatting = .sortedKeys
         for seed in seeds {
-            FileHandle.standardOutput.write(Data("\(begin)\(seed)\n".utf8))
+            Terminal.say("\(begin)\(seed)")
             let report = Simulation.run(seed: seed, SimulationOptions(scenario))
-            let line = try encoder.encode(outcome(report))
-            FileHandle.standardOutput.write(line + Data("\n".utf8))
+            try Terminal.printJSON(encoding: outcome(report))
         }
     }
 }

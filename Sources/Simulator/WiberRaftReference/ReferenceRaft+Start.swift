@@ -1,5 +1,5 @@
 import WiberBase
-import WiberRaft
+package import WiberRaft
 
 /// Support for validating a real node, whose log may start after index 1.
 extension ReferenceRaft {
@@ -7,7 +7,7 @@ extension ReferenceRaft {
     ///
     /// Its claims about the disk are trusted, because other checks compare them with the disk. From
     /// then on, its inputs determine what counts as durable.
-    init(_ raft: Raft) {
+    package init(_ raft: Raft) {
         let history = raft.log.history
         self.init(
             id: raft.id,

@@ -1,3 +1,4 @@
+import TestDisk
 import Testing
 import WiberFuzz
 
@@ -5,9 +6,9 @@ import WiberFuzz
 
 @Suite("The fuzzer's properties of peer frames")
 struct FrameProbeTests {
-    @Test(arguments: FrameSamples.all.indices)
-    func `GHSA-qrcv: a frame round-trips, also when cut or overwritten`(index: Int) {
-        let sample = FrameSamples.bytes([FrameSamples.all[index]])
+    @Test(arguments: try Recording.samples(of: "frame"))
+    func `GHSA-qrcv: a frame round-trips, also when cut or overwritten`(_: String, sample: [UInt8])
+    {
         sample.withUnsafeBytes(PeerFrameProbe.check)
         let input = [sample[4]] + Array(sample[FrameHeader.size...])
         let words: [[UInt8]] = [[0], [13, 10], [UInt8](repeating: 255, count: 8)]

@@ -1,28 +1,29 @@
 import Foundation
 import Glibc
-import WiberAdminClient
 
 /// Writes to standard output and standard error.
-enum Terminal {
+package enum Terminal {
     /// The name of this binary in example commands.
-    static var program: String {
+    package static var program: String {
         let typed = CommandLine.arguments.first ?? "wiber"
         return typed.contains("/") ? typed : "wiber"
     }
 
-    static var isInteractive: Bool { isatty(STDERR_FILENO) == 1 }
+    /// Whether standard error is a terminal.
+    package static var isInteractive: Bool { isatty(STDERR_FILENO) == 1 }
 
-    static func printError(_ text: String) {
+    /// Writes a line to standard error.
+    package static func printError(_ text: String) {
         try? FileHandle.standardError.write(contentsOf: Data((text + "\n").utf8))
     }
 
     /// Writes text to standard error, without a newline.
-    static func write(_ text: String) {
+    package static func write(_ text: String) {
         try? FileHandle.standardError.write(contentsOf: Data(text.utf8))
     }
 
     /// Escapes control characters as `\xHH`, so that untrusted text cannot control the terminal.
-    static func safe(_ text: String) -> String {
+    package static func safe(_ text: String) -> String {
         guard text.unicodeScalars.contains(where: isControl) else { return text }
         var safe = ""
         for scalar in text.unicodeScalars {
@@ -40,13 +41,13 @@ enum Terminal {
     }
 
     /// Writes a line to standard output without buffering, and exits if that fails.
-    static func say(_ text: String) { output(Array((text + "\n").utf8)) }
+    package static func say(_ text: String) { output(Array((text + "\n").utf8)) }
 
     /// Writes bytes to standard output without buffering, and exits if that fails.
     ///
     /// A closed pipe ends the process silently, as in `wiber sub orders | head`. Any other failure
     /// exits with status 1.
-    static func output(_ bytes: [UInt8]) {
+    package static func output(_ bytes: [UInt8]) {
         var rest = bytes[...]
         while !rest.isEmpty {
             let count = rest.withUnsafeBytes {
@@ -64,12 +65,8 @@ enum Terminal {
         }
     }
 
-    static func printJSON(_ value: [String: Any]) { say(encodeJSON(value)) }
-
-    static func printJSON(list: [Any]) { say(encodeJSON(list)) }
-
     /// Prints rows of text as a ``Table``.
-    static func table(_ rows: [[String]]) {
+    package static func table(_ rows: [[String]]) {
         let count = rows.map(\.count).max() ?? 0
         Table(columns: Array(repeating: .text, count: count), rows: rows).print()
     }

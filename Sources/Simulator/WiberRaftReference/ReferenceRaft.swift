@@ -21,7 +21,7 @@ package struct ReferenceRaft: Sendable {
     /// The entry that precedes the first one in the log.
     var base = EntryID.zero
     /// Whether each term is reserved for one voter, so that a candidate may skip terms.
-    var areTermsDivided = false
+    package var areTermsDivided = false
     /// The durable index that the driver has reported, or `nil` if ``durableLog`` is tracked
     /// instead.
     var reportedDurable: LogIndex?

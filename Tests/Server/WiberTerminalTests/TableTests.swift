@@ -1,6 +1,5 @@
 import Testing
-
-@testable import WiberCLI
+import WiberTerminal
 
 @Suite struct TableTests {
     @Test func `a narrow column does not break an address within its port`() {

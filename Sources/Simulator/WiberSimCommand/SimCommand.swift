@@ -1,10 +1,12 @@
-import ArgumentParser
+package import ArgumentParser
 import Foundation
 import WiberSim
+import WiberTerminal
 
 /// The command `wiber sim`.
-struct SimCommand: ParsableCommand {
-    static let configuration = CommandConfiguration(
+package struct SimCommand: ParsableCommand {
+    /// The name, the help and the subcommands.
+    package static let configuration = CommandConfiguration(
         commandName: "sim",
         abstract: "Test clusters in a deterministic simulator that injects faults.",
         discussion: """
@@ -18,6 +20,9 @@ struct SimCommand: ParsableCommand {
             """,
         subcommands: [Run.self, Many.self, ShrinkSeed.self, Worker.self]
     )
+
+    /// Creates the command for the parser.
+    package init() {}
 
     /// The options that select a seed and the faults to skip.
     struct SeedOptions: ParsableArguments {
@@ -50,6 +55,7 @@ struct SimCommand: ParsableCommand {
 
     struct Run: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "run",
             abstract: "Run one seed.",
             discussion: """
                 The trace has one JSON object per line, in the format of a node's JSON log.
@@ -75,19 +81,10 @@ struct SimCommand: ParsableCommand {
                     TraceRecorder { line in file.write(Data((line + "\n").utf8)) }
                 } ?? TraceRecorder()
             )
-            let outcome = SeedSimulation.outcome(report)
             switch output {
             // If the trace goes to standard output, the report goes to standard error.
             case .text: SimText.show(report, trace == "-" ? Terminal.printError : Terminal.say)
-            case .json:
-                var fields: [String: Any] = [
-                    "seed": outcome.seed, "trace_hash": outcome.traceHash,
-                    "violations": outcome.violations,
-                ]
-                if let violation = report.violation {
-                    fields["violated_at"] = Double(violation.at) / 1e9
-                }
-                Terminal.printJSON(fields)
+            case .json: try Terminal.printJSON(encoding: SeedReport(report))
             }
             if report.violation != nil { throw ExitCode(1) }
         }
@@ -147,6 +144,7 @@ struct SimCommand: ParsableCommand {
 
     struct Worker: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "worker",
             abstract: "Run seeds for another process, and print one line of JSON per seed.",
             shouldDisplay: false
         )

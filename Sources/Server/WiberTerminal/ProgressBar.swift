@@ -1,7 +1,7 @@
 import Foundation
 
 /// A progress line on standard error, shown only on a terminal.
-struct ProgressBar {
+package struct ProgressBar {
     /// The label of the count; `nil` if it counts bytes.
     private let what: String?
     private let goal: Int?
@@ -12,19 +12,19 @@ struct ProgressBar {
     /// `what` labels the count.
     ///
     /// With a goal, the line also has a bar and the remaining time.
-    init(what: String, goal: Int? = nil) {
+    package init(what: String, goal: Int? = nil) {
         self.what = what
         self.goal = goal
     }
 
     /// Counts bytes up to a goal, if that is known.
-    init(bytes goal: Int?) {
+    package init(bytes goal: Int?) {
         what = nil
         self.goal = goal
     }
 
     /// Shows a count, at most ten times a second.
-    mutating func show(_ count: Int) {
+    package mutating func show(_ count: Int) {
         let now = ContinuousClock.now
         guard now - shownAt > .milliseconds(100), Terminal.isInteractive else { return }
         shownAt = now
@@ -47,7 +47,7 @@ struct ProgressBar {
     }
 
     /// Removes the line.
-    mutating func finish() {
+    package mutating func finish() {
         if isShown { Terminal.write("\r\u{1B}[K") }
         isShown = false
     }

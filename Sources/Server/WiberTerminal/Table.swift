@@ -1,9 +1,9 @@
 /// Aligned columns that fit 100 characters.
 ///
 /// A cell that is too long continues on the following lines, so nothing is cut off.
-struct Table {
+package struct Table {
     /// How a column is aligned, and whether it may be narrowed.
-    enum Column {
+    package enum Column {
         /// Left-aligned, and wrapped if the table is too wide.
         case text
         /// Left-aligned and never wrapped.
@@ -16,12 +16,20 @@ struct Table {
     private static let gap = "  "
     private static let wrappedWidthMin = 4
 
-    let columns: [Column]
-    var rows: [[String]] = []
-    /// The number of spaces before each line.
-    var indent = 0
+    private let columns: [Column]
+    /// The rows, which may have fewer cells than the table has columns.
+    package var rows: [[String]]
+    private let indent: Int
 
-    var lines: [String] {
+    /// Creates a table with `indent` spaces before each line.
+    package init(columns: [Column], rows: [[String]] = [], indent: Int = 0) {
+        self.columns = columns
+        self.rows = rows
+        self.indent = indent
+    }
+
+    /// The aligned text, without line feeds.
+    package var lines: [String] {
         let cells = rows.map { row in
             columns.indices.map { $0 < row.count ? Terminal.safe(row[$0]) : "" }
         }
@@ -29,7 +37,8 @@ struct Table {
         return cells.flatMap { lines(of: $0, widths: widths) }
     }
 
-    func print() {
+    /// Writes the table to standard output, unless it has no rows.
+    package func print() {
         if !rows.isEmpty { Terminal.say(lines.joined(separator: "\n")) }
     }
 

@@ -2,10 +2,12 @@ import ArgumentParser
 import Foundation
 import Synchronization
 import WiberSim
+import WiberTerminal
 
 extension SimCommand {
     struct Many: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "many",
             abstract: "Run many seeds on all cores.",
             discussion: """
                 For each seed that fails, the command prints how to replay it.
@@ -60,11 +62,11 @@ extension SimCommand {
             }
             let outcomes = try pool.run()
             bar.withLock { $0.finish() }
-            show(outcomes, (ContinuousClock.now - start) / .seconds(1))
+            try show(outcomes, (ContinuousClock.now - start) / .seconds(1))
             if outcomes.contains(where: { !$0.violations.isEmpty }) { throw ExitCode(1) }
         }
 
-        private func show(_ outcomes: [SeedOutcome], _ seconds: Double) {
+        private func show(_ outcomes: [SeedOutcome], _ seconds: Double) throws {
             let simulated = outcomes.reduce(0) { $0 + Double($1.simulated) / 1e9 }
             let failed = outcomes.filter { !$0.violations.isEmpty }
             let medians = [
@@ -93,20 +95,43 @@ extension SimCommand {
                     """
                 )
             case .json:
-                Terminal.printJSON([
-                    "seeds": outcomes.count, "simulated_seconds": simulated, "seconds": seconds,
-                    "violations": failed.map { outcome in
-                        ["seed": outcome.seed, "what": outcome.violations.first ?? ""]
-                            as [String: Any]
+                let summary = Summary(
+                    seeds: outcomes.count,
+                    simulatedSeconds: simulated,
+                    seconds: seconds,
+                    violations: failed.map {
+                        .init(seed: $0.seed, what: $0.violations.first ?? "")
                     },
-                    "medians": medians,
-                    "membership_changes": outcomes.reduce(0) { $0 + $1.membershipChanges },
-                ])
+                    medians: medians,
+                    membershipChanges: outcomes.reduce(0) { $0 + $1.membershipChanges }
+                )
+                try Terminal.printJSON(encoding: summary)
             }
         }
 
         private static func median(_ values: [Int]) -> Int {
             values.isEmpty ? 0 : values.sorted()[values.count / 2]
         }
+    }
+}
+
+/// The output of `wiber sim many --output json`.
+private struct Summary: Encodable {
+    struct Violation: Encodable {
+        let seed: UInt64
+        let what: String
+    }
+
+    let seeds: Int
+    let simulatedSeconds: Double
+    let seconds: Double
+    let violations: [Violation]
+    let medians: [String: Int]
+    let membershipChanges: Int
+
+    enum CodingKeys: String, CodingKey {
+        case seeds, seconds, violations, medians
+        case simulatedSeconds = "simulated_seconds"
+        case membershipChanges = "membership_changes"
     }
 }

@@ -1,16 +1,10 @@
+import Foundation
 import Glibc
-import WiberAdminClient
 import WiberProcess
 import WiberSim
 
 /// Runs one seed in a child process, so that a trap in the code under test counts as a failure.
 enum SeedProcess {
-    private struct Report: JSONReply {
-        let violations: [String]
-        /// In seconds.
-        let violatedAt: Double?
-    }
-
     /// Runs the seed and returns its failure; `nil` if it passes.
     ///
     /// - Throws: `ChildProcess.Failure` if the process cannot be started.
@@ -24,7 +18,11 @@ enum SeedProcess {
             environment: ChildProcess.withoutBacktraces
         )
         defer { child.wait() }
-        guard let report = try? Report(json: child.readAll())
+        guard
+            let report = try? JSONDecoder().decode(
+                SeedReport.self,
+                from: Data(child.readAll().utf8)
+            )
         else { return Shrink.Failure(check: "trap", at: nil) }
         guard let violation = report.violations.first else { return nil }
         return Shrink.Failure(

@@ -1,9 +1,9 @@
 import Foundation
 
 /// Formats numbers, sizes and durations for display.
-enum Units {
+package enum Units {
     /// A number with thousands separators: `1,234,567`.
-    static func count(_ number: some BinaryInteger) -> String {
+    package static func count(_ number: some BinaryInteger) -> String {
         let digits = Array(String(number.magnitude))
         var text = number < 0 ? "-" : ""
         for (index, digit) in digits.enumerated() {
@@ -14,12 +14,12 @@ enum Units {
     }
 
     /// A number of things: `1 message`, `1,234 messages`.
-    static func count(_ number: some BinaryInteger, _ noun: String) -> String {
+    package static func count(_ number: some BinaryInteger, _ noun: String) -> String {
         "\(count(number)) \(noun)\(number == 1 ? "" : "s")"
     }
 
     /// A size in binary units, with at most one decimal: `512 B`, `1.5 KiB`, `1 GiB`.
-    static func bytes(_ bytes: some BinaryInteger) -> String {
+    package static func bytes(_ bytes: some BinaryInteger) -> String {
         let units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"]
         var value = Double(bytes)
         var index = 0
@@ -32,7 +32,7 @@ enum Units {
     }
 
     /// A rate, with one decimal if it is small: `0.3`, `12,500`.
-    static func rate(_ perSecond: Double) -> String {
+    package static func rate(_ perSecond: Double) -> String {
         guard perSecond >= 100, let whole = UInt64(exactly: perSecond.rounded()) else {
             return decimal(perSecond)
         }
@@ -40,7 +40,7 @@ enum Units {
     }
 
     /// An exact duration in the form that options accept: `500ms`, `1h30m`, `24h`, `7d`.
-    static func duration(milliseconds: UInt64) -> String {
+    package static func duration(milliseconds: UInt64) -> String {
         let day: UInt64 = 86_400_000
         var units: [(String, UInt64)] = [("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)]
         if milliseconds >= 2 * day { units.insert(("d", day), at: 0) }
@@ -54,14 +54,14 @@ enum Units {
     }
 
     /// An age, rounded down to its largest unit: `12s`, `5m`, `3d`.
-    static func age(seconds: UInt64) -> String {
+    package static func age(seconds: UInt64) -> String {
         let units: [(String, UInt64)] = [("d", 86_400), ("h", 3_600), ("m", 60)]
         let (name, length) = units.first { seconds >= $0.1 } ?? ("s", 1)
         return "\(seconds / length)\(name)"
     }
 
     /// A measured duration, without its sign: `0.142 ms`, `2.000 s`, `60.0 d`.
-    static func measured(milliseconds: Double) -> String {
+    package static func measured(milliseconds: Double) -> String {
         let size = abs(milliseconds)
         let units: [(String, Double)] = [("d", 86_400_000), ("h", 3_600_000), ("min", 60_000)]
         if let (name, length) = units.first(where: { size >= 2 * $0.1 }) {
@@ -71,7 +71,7 @@ enum Units {
     }
 
     /// The difference between two clocks: `+4.012 ms`, `-2.000 s`.
-    static func offset(milliseconds: Double) -> String {
+    package static func offset(milliseconds: Double) -> String {
         (milliseconds < 0 ? "-" : "+") + measured(milliseconds: milliseconds)
     }
 
@@ -81,7 +81,7 @@ enum Units {
     }
 
     /// The seconds from now to an RFC 3339 time in UTC; 0 if the text is invalid.
-    static func secondsUntil(_ time: String) -> Double {
+    package static func secondsUntil(_ time: String) -> Double {
         (try? Date("\(time.prefix(19))Z", strategy: .iso8601))?.timeIntervalSinceNow ?? 0
     }
 }

@@ -1,6 +1,7 @@
 import WiberBase
 import WiberNode
 import WiberRaft
+import WiberRaftReference
 import WiberReplica
 
 /// One ``ReferenceRaft`` for each Raft group on each node of a ``World``.

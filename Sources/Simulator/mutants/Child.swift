@@ -8,9 +8,12 @@ struct Child {
     struct Outcome {
         /// The check that detected the mutant, or `nil` if none did.
         var caughtBy: String?
-        var seeds: UInt64
+        /// The last seed that the process started, or 0.
+        var seed: UInt64
         /// The message of that check.
         var text: String?
+        /// Whether the process has run all of its seeds, or stopped at a violation.
+        var isComplete: Bool
     }
 
     /// `nil` for the control run, which has no mutant.
@@ -21,10 +24,12 @@ struct Child {
     private var output: [UInt8] = []
 
     /// Starts the process, or returns `nil` if that fails.
-    init?(_ mutant: Mutant?, _ testbed: MutantTrial.Testbed, seeds: UInt64) {
+    ///
+    /// It runs the seed `first`, and then the seeds from 1 to `last`.
+    init?(_ mutant: Mutant?, _ testbed: MutantTrial.Testbed, first: UInt64, last: UInt64) {
         let name = mutant?.rawValue ?? MutantTrial.control
         let process = try? ChildProcess(
-            [MutantTrial.flag, name, testbed.name, "\(seeds)"],
+            [MutantTrial.flag, name, testbed.name, "\(first)", "\(last)"],
             streams: [STDOUT_FILENO, STDERR_FILENO],
             environment: ChildProcess.withoutBacktraces
         )
@@ -53,7 +58,8 @@ struct Child {
         let lines = String(decoding: output, as: UTF8.self).split(separator: "\n")
         let seed = lines.last { $0.hasPrefix(MutantTrial.seedPrefix) }
         var outcome = Outcome(
-            seeds: seed.flatMap { UInt64($0.dropFirst(MutantTrial.seedPrefix.count)) } ?? 0
+            seed: seed.flatMap { UInt64($0.dropFirst(MutantTrial.seedPrefix.count)) } ?? 0,
+            isComplete: exit == .status(0)
         )
         if let caught = lines.last(where: { $0.hasPrefix(MutantTrial.caughtPrefix) }) {
             let text = caught.dropFirst(MutantTrial.caughtPrefix.count)

@@ -62,19 +62,26 @@ enum MutantTrial {
 
     /// Runs the child.
     ///
-    /// `arguments` are the mutant's name, the testbed's name and the number of seeds.
+    /// `arguments` are the mutant's name, the testbed's name, the seed to try first, and the last of
+    /// the seeds from 1 to try after it.
     static func run(_ arguments: [String]) {
-        guard arguments.count == 3, let testbed = Testbed(arguments[1]),
-            let seeds = UInt64(arguments[2])
+        guard arguments.count == 4, let testbed = Testbed(arguments[1]),
+            let first = UInt64(arguments[2]), let last = UInt64(arguments[3])
         else { return }
         #if Mutants
         Mutant.active = Mutant(rawValue: arguments[0])
         #endif
-        for seed in 0..<seeds {
-            Mutants.say("\(seedPrefix)\(seed + 1)\n")
-            guard let problem = testbed.run(seed + 1) else { continue }
-            return Mutants.say("\(caughtPrefix)\(problem)\n")
+        guard !fails(first, in: testbed) else { return }
+        for seed in stride(from: 1, through: last, by: 1) where seed != first {
+            if fails(seed, in: testbed) { return }
         }
+    }
+
+    private static func fails(_ seed: UInt64, in testbed: Testbed) -> Bool {
+        Mutants.say("\(seedPrefix)\(seed)\n")
+        guard let problem = testbed.run(seed) else { return false }
+        Mutants.say("\(caughtPrefix)\(problem)\n")
+        return true
     }
 }
 

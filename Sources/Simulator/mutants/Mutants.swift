@@ -1,14 +1,14 @@
 import Glibc
 import WiberBase
 
-/// The tool behind `./dev mutants`, which reports the check that detects each mutant and the number
-/// of seeds that it took.
+/// The tool behind `./dev mutants`, which reports the check and the seed that detect each mutant.
 ///
 ///     mutants [--jobs N] [--seeds N] [--minutes N] [NAME ...]
 ///
 /// Each mutant runs in its own process, because a failed assertion terminates the process. The tool
-/// prints a Markdown table. It exits with status 1 if a mutant goes undetected, or if the control
-/// run without mutants fails.
+/// tries the mutant's recorded seed first. If that passes, it searches from seed 1 and records the
+/// result. It prints a Markdown table, and exits with status 1 if a mutant goes undetected, or if a
+/// detecting seed also fails without the mutant.
 @main
 enum Mutants {
     static func main() {
@@ -24,7 +24,11 @@ enum Mutants {
             say("mutants [--jobs N] [--seeds N] [--minutes N] [NAME ...]\n", to: 2)
             exit(2)
         }
-        var runner = MutantRunner(options)
+        guard let seeds = try? RecordedSeeds() else {
+            say("Cannot read \(RecordedSeeds.path). Run this tool with `./dev mutants`.\n", to: 2)
+            exit(2)
+        }
+        var runner = MutantRunner(options, seeds: seeds)
         runner.run()
         exit(runner.hasFailed ? 1 : 0)
     }

@@ -49,7 +49,8 @@ extension EndToEnd {
                 let percent = (share * 100).rounded() / 100
                 print("Idle \(node.id): \(percent) % of a core, \(Int(megabytes)) MB resident")
                 #expect(share < (Settings.isBench ? 1 : 10))
-                #expect(megabytes < (Settings.isBench ? 40 : 80))
+                #expect(try node.megabytes(isPrivate: true) < 25)
+                if Settings.isBench { #expect(megabytes < 40) }
             }
         }
 

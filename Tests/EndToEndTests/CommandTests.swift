@@ -101,6 +101,17 @@ extension EndToEnd {
             #expect(beyond.errors.contains("--from must be at most \(UInt64.max - 3)"))
         }
 
+        @Test func `a seed gives the same trace in the binary as in the tests`() throws {
+            let file = "Tests/Simulator/WiberSimTests/World/golden-traces.txt"
+            let golden = try String(
+                contentsOf: Settings.projectRoot.appending(path: file),
+                encoding: .utf8
+            )
+            let (_, seed, hash) = try #require(golden.firstMatch(of: /swarm (\d+) (\w+)/)).output
+            let run = try Command.wiber(["sim", "run", "--seed", String(seed), "--output", "json"])
+            #expect(run.output.contains(hash), "\(run.output)\(run.errors)")
+        }
+
         @Test func `every command has help with an example`() throws {
             for command in [
                 ["serve"], ["cluster", "up"], ["cluster", "status"], ["ping"], ["pub"], ["sub"],

@@ -43,8 +43,7 @@ private final class GuideReader {
     init() throws {
         port = try obtain("a client port with free peer and HTTP ports") {
             let port = try FreePorts.take(1)[0]
-            return port < 28_000 && [1_000, 4_000].allSatisfy { FreePorts.isFree(port + $0) }
-                ? port : nil
+            return [1_000, 4_000].allSatisfy { FreePorts.isFree(port + $0) } ? port : nil
         }
         for number in 1...4 {
             try FileManager.default.createDirectory(

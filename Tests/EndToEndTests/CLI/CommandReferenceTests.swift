@@ -18,8 +18,7 @@ extension EndToEnd {
 
             This page is the output of `--help` for every command. Do not edit it. To update it, \
             change the help text and run
-            `WIBER_REWRITE=1 swift test --filter CommandReferenceTests`, with `WIBER_BINARY` set \
-            to the new binary.
+            `WIBER_REWRITE=1 ./dev test CommandReferenceTests`.
             """
 
         @Test func `the reference is the current help, and every command has an example`() throws {

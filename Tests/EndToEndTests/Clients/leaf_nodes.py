@@ -13,12 +13,12 @@ import pathlib
 import sys
 import tempfile
 
-from console.harness import free_ports, request
+from console.harness import request
+from ports import free_port
 from tokens import Key, Server, admitted, eventually, expect
 
 REFERENCE = str(pathlib.Path(sys.executable).with_name("nats-server"))
 BINARY = os.path.abspath(os.environ["WIBER_BINARY"])
-PORTS = iter(free_ports(60))
 NUMBERS = itertools.count()
 SERVERS = []
 
@@ -28,7 +28,7 @@ class Site:
 
     def __init__(self, kind, name, hubs=(), settings="", leaves="", remote="", domain=None, login=""):
         self.is_wiber, self.servers = kind.startswith("wiber"), []
-        ports = [[next(PORTS) for _ in range(4)] for _ in range(3 if kind.endswith("3") else 1)]
+        ports = [[free_port() for _ in range(4)] for _ in range(3 if kind.endswith("3") else 1)]
         routes = ", ".join(f"nats://127.0.0.1:{own[3]}" for own in ports)
         for index, (port, http, leaf, route) in enumerate(ports):
             urls = [hub.servers[(index + 1) % len(hub.servers)].leaf_port for hub in hubs]

@@ -15,7 +15,8 @@ import sys
 import tempfile
 import threading
 
-from console.harness import free_ports, until
+from console.harness import until
+from ports import free_ports
 from tokens import Client, Key, key_text
 
 BINARY = os.environ["WIBER_BINARY"]

@@ -5,7 +5,6 @@ import ctypes
 import os
 import pathlib
 import queue
-import random
 import signal
 import socket
 import subprocess
@@ -15,23 +14,11 @@ import paho.mqtt.client as paho
 from paho.mqtt.packettypes import PacketTypes
 from paho.mqtt.properties import Properties
 
+from ports import free_ports
 from tokens import PATIENCE, eventually, expect
 
 BINARY = os.environ["WIBER_BINARY"]
 VERSIONS = V311, V5 = paho.MQTTv311, paho.MQTTv5
-
-
-def free_ports(count):
-    """Returns unused ports below the ephemeral range, from the share of this test process."""
-    part = int(os.environ.get("WIBER_TEST_PART", 0))
-    first, size = (20_000 - 4_000 * part, 4_000) if part else (20_000, 12_000)
-    ports = []
-    for port in random.sample(range(first, first + size), 500):
-        with contextlib.suppress(OSError):
-            socket.create_server(("127.0.0.1", port)).close()
-            ports.append(port)
-        if len(ports) == count:
-            return ports
 
 
 def spawn(*command, **options):

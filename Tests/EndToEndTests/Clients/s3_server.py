@@ -26,6 +26,8 @@ import urllib.parse
 os.environ["INITIAL_NO_AUTH_ACTION_COUNT"] = "0"
 # Small pages make every long listing use continuation tokens.
 os.environ["MOTO_S3_DEFAULT_MAX_KEYS"] = "20"
+# Keep objects in memory. Otherwise moto reads the whole file for each request of a range.
+os.environ["MOTO_S3_DEFAULT_KEY_BUFFER_SIZE"] = str(1 << 30)
 
 from moto.core import DEFAULT_ACCOUNT_ID
 from moto.iam import access_control

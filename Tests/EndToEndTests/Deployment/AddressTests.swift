@@ -50,7 +50,7 @@ extension EndToEnd {
         @Test func `a node without a configuration listens on all addresses`() throws {
             let port = try obtain("a port with a free HTTP port") { () throws -> Int? in
                 let port = try FreePorts.take(1)[0]
-                return port <= 61_535 && FreePorts.isFree(port + 4_000) ? port : nil
+                return FreePorts.isFree(port + 4_000) ? port : nil
             }
             let node = try BackgroundCommand([
                 "serve", "--listen", "0.0.0.0", "--port", "\(port)", "--allowed-host", "broker",

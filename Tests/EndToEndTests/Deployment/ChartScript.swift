@@ -13,8 +13,9 @@ enum ChartScript {
             .appending(path: "Tests/EndToEndTests/Clients/kubernetes/\(name)").path
         let result = try Command.run(
             [python, "-B", script, try Settings.binary(), folder.path] + arguments,
-            within: .seconds(1_800)
+            within: .seconds(1_200)
         )
-        #expect(result.isSuccess, "\(result.output.suffix(20_000))\(result.errors.suffix(4_000))")
+        print(result.output.suffix(20_000))
+        #expect(result.isSuccess, "\(result.errors.suffix(4_000))")
     }
 }

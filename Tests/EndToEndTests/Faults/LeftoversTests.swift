@@ -6,13 +6,13 @@ extension EndToEnd {
     struct LeftoversTests {
         @Test func `only the leftovers of ended runs are removed`() throws {
             let temporary = FileManager.default.temporaryDirectory
+            // This stands for a test run. While it lives, other suites leave its files alone.
             let ended = try ChildProcess(
-                ["/usr/bin/true"],
+                ["/usr/bin/tail", "-f", "/dev/null"],
                 folder: temporary,
                 output: URL(filePath: "/dev/null"),
                 errors: URL(filePath: "/dev/null")
             )
-            _ = try ended.wait(within: .seconds(5))
             let own = Leftovers.newFolder()
             let dead = temporary.appending(path: "wiber-run-\(ended.pid)-0badcafe")
             let volume = try Volume("n1", in: dead, megabytes: 16)
@@ -24,6 +24,7 @@ extension EndToEnd {
             }
             try FileManager.default.createDirectory(at: own, withIntermediateDirectories: true)
             try Tool.run(["ip", "netns", "add", network])
+            try ended.end(SIGKILL)
             Leftovers.remove()
             #expect(FileManager.default.fileExists(atPath: own.path))
             #expect(!FileManager.default.fileExists(atPath: dead.path))

@@ -151,8 +151,8 @@ final class Cluster {
 
 /// The parent of all end-to-end suites.
 ///
-/// They run serially, so that a benchmark has the machine to itself. `./dev check` divides them
-/// between two processes.
+/// They run serially, so that a benchmark has the machine to itself. `./dev check` gives each
+/// suite a process of its own (`scripts/run-tests`).
 @Suite("End to end", .serialized)
 enum EndToEnd {}
 

@@ -12,7 +12,8 @@ struct DeadlineMissed: Error, CustomStringConvertible {
 
 /// Polls `probe` until it returns a value.
 ///
-/// End-to-end tests wait only through this function.
+/// End-to-end tests wait only through this function. The pause between two tries grows with the
+/// time that has passed, because constant polling would take a core from the nodes.
 ///
 /// - Throws: ``DeadlineMissed``, with the last error that `probe` threw.
 @discardableResult
@@ -21,7 +22,7 @@ func obtain<Value>(
     within limit: Duration = .seconds(45),
     _ probe: () throws -> Value?
 ) throws -> Value {
-    let end = ContinuousClock.now + limit
+    let start = ContinuousClock.now
     var lastError: String?
     while true {
         do {
@@ -29,10 +30,13 @@ func obtain<Value>(
         } catch {
             lastError = "\(error)"
         }
-        guard ContinuousClock.now < end else {
+        let elapsed = ContinuousClock.now - start
+        guard elapsed < limit else {
             throw DeadlineMissed(what: what, limit: limit, lastError: lastError)
         }
-        usleep(2_000)
+        // Runs that measure times need the precision.
+        let pauseMax = Settings.isStrict || Settings.isBench ? 0.002 : 0.1
+        usleep(UInt32(min(max(0.002, elapsed.seconds / 5), pauseMax) * 1e6))
     }
 }
 

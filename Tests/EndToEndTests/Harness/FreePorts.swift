@@ -1,28 +1,27 @@
 import Glibc
+import Synchronization
 
-/// Finds unused ports.
+/// Hands out unused ports, in turn.
 ///
-/// The ports are below the kernel's ephemeral range. Otherwise an outgoing connection could take a
-/// node's port while that node is down.
+/// A port of a node that is down looks unused, so three rules keep others from taking it:
+///
+/// 1. The ports are below the kernel's range for outgoing connections.
+/// 2. Each test process has a slot from 0 to 9, which is the last digit of its ports. The peer and
+///    HTTP ports that a node derives from its client port have the same last digit.
+/// 3. Scripts use the ports from 21,000 on (`Clients/ports.py`).
 enum FreePorts {
-    /// `./dev check` runs these tests in several processes, which must not choose the same port.
-    private static let range: Range<Int> = {
-        let part = getenv("WIBER_TEST_PART").flatMap { Int(String(cString: $0)) } ?? 0
-        return part == 0 ? 20_000..<32_000 : 20_000 - 4_000 * part..<24_000 - 4_000 * part
-    }()
+    private static let slot = getenv("WIBER_TEST_SLOT").flatMap { Int(String(cString: $0)) } ?? 0
+    private static let share = Array(stride(from: 10_000 + slot, to: 21_000, by: 10))
+    private static let position = Atomic(Int.random(in: share.indices))
 
     static func take(_ count: Int) throws -> [Int] {
-        var ports: [Int] = []
-        var tries = 0
-        while ports.count < count {
-            tries += 1
-            guard tries < 10_000 else {
-                throw SystemError(call: "find free ports", number: EADDRINUSE)
+        try (0..<count).map { _ in
+            for _ in share {
+                let port = share[position.add(1, ordering: .relaxed).newValue % share.count]
+                if isFree(port) { return port }
             }
-            let port = Int.random(in: range)
-            if !ports.contains(port), isFree(port) { ports.append(port) }
+            throw SystemError(call: "find a free port", number: EADDRINUSE)
         }
-        return ports
     }
 
     static func isFree(_ port: Int) -> Bool {

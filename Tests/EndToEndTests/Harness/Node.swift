@@ -110,10 +110,14 @@ final class Node {
     }
 
     /// The resident memory of the process.
-    func megabytes() throws -> Double {
+    ///
+    /// `isPrivate` leaves out the pages of the binary. How many of those the kernel maps depends on
+    /// its page cache.
+    func megabytes(isPrivate: Bool = false) throws -> Double {
         let path = "/proc/\(process?.pid ?? 0)/status"
         let text = try String(contentsOfFile: path, encoding: .utf8)
-        let line = text.split(separator: "\n").first { $0.hasPrefix("VmRSS:") }
+        let field = isPrivate ? "RssAnon:" : "VmRSS:"
+        let line = text.split(separator: "\n").first { $0.hasPrefix(field) }
         let digits = line?.filter(\.isNumber) ?? ""
         guard let kilobytes = Double(digits) else {
             throw UnexpectedReply(request: path, reply: text)

@@ -14,20 +14,40 @@ extension EndToEnd {
             return String(decoding: bytes, as: UTF8.self)
         }
 
-        /// Publishes as a client does, because a busy machine can cause an election meanwhile.
+        /// Returns the reply to a publish, or `nil` if there is none.
         private func publish(
             _ payload: String,
             id: Int,
             on connection: NATSConnection
-        ) throws -> String {
-            var reply = "no reply"
-            for _ in 1...3 where !reply.contains(#""seq":\#(id + 1)"#) {
-                let inbox = try connection.ask("s.a", payload, headers: ["Nats-Msg-Id: \(id)"])
-                do {
-                    reply = try connection.next(inbox, within: .seconds(20)).payload
-                } catch Socket.Failure.timedOut {}
+        ) throws -> String? {
+            let inbox = try connection.ask("s.a", payload, headers: ["Nats-Msg-Id: \(id)"])
+            do {
+                return try connection.next(inbox, within: .seconds(30)).payload
+            } catch Socket.Failure.timedOut {
+                return nil
             }
-            return reply
+        }
+
+        /// Publishes a message once, unless it has 64 MiB and an election has interrupted it.
+        ///
+        /// Copying that much blocks the leader's event loop for up to 300 ms of processor time. With
+        /// less than a core, that exceeds the election timeout (decision 58).
+        private func store(
+            _ payload: String,
+            id: Int,
+            in cluster: Cluster,
+            on connection: NATSConnection
+        ) throws {
+            func term() throws -> Int { try cluster.streamLeader().topic("S").term }
+            for _ in 1...3 {
+                let before = try term()
+                let reply = try publish(payload, id: id, on: connection) ?? "no reply"
+                if reply.contains(#""seq":\#(id + 1)"#) { return }
+                let after = try term()
+                try #require(payload.utf8.count > 8 << 20 && after > before, "\(reply)")
+                print("An election from term \(before) to \(after) interrupted a publish: \(reply)")
+            }
+            Issue.record("Every publish of 64 MiB caused an election.\n\(cluster.logTails)")
         }
 
         /// Reads the stream with a new consumer, through a node that does not lead it.
@@ -49,8 +69,7 @@ extension EndToEnd {
             let connection = try NATSConnection(port: follower.port)
             let payloads = [payload(mebibytes: 8), payload(mebibytes: 64), "small"]
             for (index, payload) in payloads.enumerated() {
-                let reply = try publish(payload, id: index, on: connection)
-                #expect(reply.contains(#""seq":\#(index + 1)"#), "\(reply)")
+                try store(payload, id: index, in: cluster, on: connection)
             }
             try expect(payloads, in: cluster, consumer: "first")
 

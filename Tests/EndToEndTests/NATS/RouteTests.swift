@@ -35,6 +35,12 @@ extension EndToEnd {
             try servers.start(0, 2, 1)
             try servers.awaitCluster(of: 0, 1, 2)
             try servers.createStream(through: 1)
+            // The acknowledgement proves only that a majority has the data.
+            try eventually("s2 has the data") {
+                let path = "/api/topics/orders"
+                let topic = try HTTP.json(TopicReport.self, path, port: servers.httpPort(2))
+                return topic.lastSequence == 1 && topic.replicas.count { $0.current == true } == 3
+            }
 
             try servers.kill(0, 1, 2)
             try servers.wipe(0, 1)
@@ -43,7 +49,11 @@ extension EndToEnd {
             try servers.start(2)
             for server in [0, 1] {
                 try eventually("s\(server) waits for s2, or is refused") {
-                    try servers.log(of: server).contains(#/exists on s2|different data directory/#)
+                    let log = try servers.log(of: server)
+                    if log.contains(#/exists on (s\d, )?s2|different data directory/#) {
+                        return true
+                    }
+                    throw UnexpectedReply(request: "the log of s\(server)", reply: log)
                 }
                 #expect(try !servers.log(of: server).contains("cluster formed"))
             }

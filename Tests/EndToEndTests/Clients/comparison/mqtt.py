@@ -15,7 +15,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from servers import ROOT, Cluster, Failure, free_ports, retry, run
+from servers import ROOT, Cluster, Failure, free_port, retry, run
 
 SERVERS = ("wiber", "nats", "mosquitto")
 # The number of publishers, and the unacknowledged messages of each.
@@ -29,7 +29,7 @@ class Mosquitto(Cluster):
 
     def __init__(self, directory):
         self.folder, self.processes = Path(tempfile.mkdtemp(prefix="mosquitto-", dir=directory)), []
-        self.mqtt_ports = {"n1": next(free_ports())}
+        self.mqtt_ports = {"n1": free_port()}
         settings = {"listener": f"{self.mqtt_ports['n1']} 127.0.0.1", "allow_anonymous": "true"}
         settings |= {"user": getpass.getuser(), "persistence": "true", "set_tcp_nodelay": "true"}
         settings |= {"max_queued_messages": 0, "max_inflight_messages": 1_024, "connection_messages": "false"}

@@ -12,9 +12,13 @@ import signal
 import socket
 import ssl
 import subprocess
+import sys
 import tempfile
 import time
 from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from ports import free_port
 
 ROOT = Path(__file__).resolve().parents[4]
 WIBER = os.path.abspath(os.environ.get("WIBER_BINARY", ROOT / ".build/release/wiber"))
@@ -55,14 +59,6 @@ def retry(action):
             if time.monotonic() > deadline:
                 raise
             time.sleep(0.02)
-
-
-def free_ports():
-    """Yields ports below those of outgoing connections and of the end-to-end tests."""
-    for port in random.sample(range(10_000, 12_000), 2_000):
-        with contextlib.suppress(OSError):
-            socket.create_server(("127.0.0.1", port)).close()
-            yield port
 
 
 class Connection(contextlib.AbstractContextManager):
@@ -120,10 +116,9 @@ class Cluster(contextlib.AbstractContextManager):
         self.folder = Path(tempfile.mkdtemp(prefix=f"{server}-", dir=directory))
         self.numbers = itertools.count()
         self.processes = []
-        ports = free_ports()
-        self.ports = {f"n{index + 1}": next(ports) for index in range(nodes)}
+        self.ports = {f"n{index + 1}": free_port() for index in range(nodes)}
         self.port = self.ports["n1"]
-        self.mqtt_ports = {name: next(ports) for name in self.ports} if has_mqtt else {}
+        self.mqtt_ports = {name: free_port() for name in self.ports} if has_mqtt else {}
         try:
             shared = self.secure_settings() if is_secure else {}
             if max_payload:
@@ -131,9 +126,9 @@ class Cluster(contextlib.AbstractContextManager):
             if accounts:
                 shared |= self.account_settings(server, accounts)
             if server == "wiber":
-                self.start_wiber(ports, shared)
+                self.start_wiber(shared)
             else:
-                self.start_nats(ports, shared, syncs=server == "nats-sync")
+                self.start_nats(shared, syncs=server == "nats-sync")
             retry(self.probe)
         except BaseException:
             self.__exit__()
@@ -169,11 +164,11 @@ class Cluster(contextlib.AbstractContextManager):
             "authorization": {"users": [user | {"account": name} for name, user in users.items()]},
         }
 
-    def start_wiber(self, ports, settings):
+    def start_wiber(self, settings):
         if self.is_secure:
             settings["tls"] |= {"peers": False, "http": False}
         nodes = [
-            {"id": name, "host": "127.0.0.1", "port": port, "rpc_port": next(ports), "http_port": next(ports)}
+            {"id": name, "host": "127.0.0.1", "port": port, "rpc_port": free_port(), "http_port": free_port()}
             | ({"mqtt_port": self.mqtt_ports[name]} if self.mqtt_ports else {})
             for name, port in self.ports.items()
         ]
@@ -181,8 +176,8 @@ class Cluster(contextlib.AbstractContextManager):
         for name in self.ports:
             self.spawn(WIBER, "serve", "--config", "wiber.yaml", "--node", name)
 
-    def start_nats(self, ports, shared, syncs):
-        peers = {name: f"127.0.0.1:{next(ports)}" for name in self.ports}
+    def start_nats(self, shared, syncs):
+        peers = {name: f"127.0.0.1:{free_port()}" for name in self.ports}
         for name, port in self.ports.items():
             settings = {"server_name": name, "listen": f"127.0.0.1:{port}", "jetstream": {"store_dir": name}}
             if self.mqtt_ports:

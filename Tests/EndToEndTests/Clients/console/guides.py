@@ -51,8 +51,7 @@ def status_of(url, body):
 def walk_story(page, base, guide):
     page.goto(f"{base}#/guides/{guide}")
     caption = page.locator(f".guide-viewer.{guide} .guide-caption")
-    # The simulator runs at the lowest priority, so it waits for all other tests.
-    expect(caption).to_contain_text("Step 1 of", timeout=90_000)
+    expect(caption).to_contain_text("Step 1 of")
     count = int(re.search(r"Step 1 of (\d+)", caption.inner_text())[1])
     assert count >= 7, f"{guide} has only {count} steps"
     for step in range(2, count + 1):
@@ -107,7 +106,7 @@ def test_a_new_leader_replaces_one_that_crashed(browser, server, url):
 
 def test_a_terminated_message_becomes_a_dead_letter(browser, server, url):
     page = browser.open(url + "/#/guides/consumers/sandbox")
-    page.get_by_label("Speed").select_option("4", timeout=90_000)
+    page.get_by_label("Speed").select_option("4")
     page.get_by_role("button", name="Order from ann").click()
     # A worker keeps its message until it answers, so this also works after the ack wait has ended.
     page.locator("button:enabled", has_text="Terminate").first.click()

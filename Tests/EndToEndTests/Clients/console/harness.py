@@ -14,11 +14,10 @@ import contextlib
 import json
 import os
 import pathlib
-import random
 import re
 import signal
-import socket
 import subprocess
+import sys
 import tempfile
 import time
 import urllib.error
@@ -26,6 +25,9 @@ import urllib.parse
 import urllib.request
 
 from playwright.sync_api import expect, sync_playwright
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from ports import free_ports
 
 DEADLINE_SECONDS = 45
 DESKTOP = {"width": 1280, "height": 800}
@@ -42,18 +44,6 @@ def until(condition, description):
             raise AssertionError(f"Timed out waiting for {description}")
         time.sleep(0.05)
     return value
-
-
-def free_ports(count):
-    """Returns unused ports below the ephemeral range, where no outgoing connection takes them."""
-    ports = []
-    while len(ports) < count:
-        port = random.randrange(20000, 32000)
-        with socket.socket() as probe, contextlib.suppress(OSError):
-            probe.bind(("127.0.0.1", port))
-            if port not in ports:
-                ports.append(port)
-    return ports
 
 
 def request(method, url, body=None):
@@ -173,7 +163,8 @@ class Browser:
         self._playwright = sync_playwright().start()
         self._chromium = self._playwright.chromium.launch(
             executable_path=os.environ.get("WIBER_CHROMIUM", "/usr/bin/chromium"),
-            args=["--no-sandbox"],
+            # Without a GPU, Chromium would emulate one on the processor.
+            args=["--no-sandbox", "--disable-gpu", "--disable-software-rasterizer"],
         )
         return self
 

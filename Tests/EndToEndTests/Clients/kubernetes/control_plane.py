@@ -4,6 +4,7 @@ The controller follows Kubernetes' rules for `podManagementPolicy: Parallel` and
 """
 import copy
 import os
+import re
 import shlex
 import shutil
 import threading
@@ -12,6 +13,11 @@ import time
 from helm import NAMESPACE, render
 from kubelet import Pod, run
 from container import eventually
+
+# Pods stop and start all the time here, so a command can meet an election or a node that catches up.
+# Only these failures are repeated, and each one is printed.
+UNSETTLED = re.compile(
+    r"leader|quorum|not up to date|is moving|UNKNOWN|timed out|in time|[Tt]ry again|Problem: Node \S+ is ")
 
 
 class Cluster:
@@ -37,7 +43,7 @@ class Cluster:
         self.apply(render(values))
 
     def upgrade(self, hooks=True, **changes):
-        """Changes values. On a busy machine, the hook can rightly refuse the first attempts."""
+        """Changes values, once the hook accepts them."""
         resources = render({**self.values, **changes})
         if hooks:
             self.repeat_hook(resources, lambda refusal: refusal is None)
@@ -51,6 +57,9 @@ class Cluster:
         for _ in range(5):
             if is_expected(refusal := self.run_hook(resources)):
                 return
+            if not UNSETTLED.search(refusal or ""):
+                break
+            print(f"Repeating the hook after: {refusal}", flush=True)
         raise AssertionError(f"unexpected result of the hook: {refusal}")
 
     def run_hook(self, resources):
@@ -200,7 +209,7 @@ class Cluster:
         return output
 
     def execute(self, target, words):
-        """Repeats a command until it succeeds, because an election can interrupt it."""
+        """Runs a command in a pod, and repeats it while the cluster is unsettled."""
         end = time.monotonic() + 120
         while True:
             is_service = target == "service/wiber"
@@ -208,7 +217,8 @@ class Cluster:
             result = pod.container.exec(*words)
             if result.returncode == 0 or "is already leaving" in result.stdout:
                 return result.stdout
-            assert time.monotonic() < end, f"{words}: {result.stdout}"
+            assert UNSETTLED.search(result.stdout) and time.monotonic() < end, f"{words}: {result.stdout}"
+            print(f"Repeating {words} after: {result.stdout}", flush=True)
             time.sleep(0.5)
 
     def uninstall(self):

@@ -92,16 +92,6 @@ class Load(threading.Thread):
         print(f"{len(expected)} acknowledged messages are stored exactly once", flush=True)
 
 
-def patiently(request, *arguments):
-    """Repeats a request whose handshake times out on a busy machine."""
-    for _ in range(5):
-        try:
-            return request(*arguments)
-        except OSError:
-            pass
-    return request(*arguments)
-
-
 def wiber(cluster, command):
     return cluster.kubectl(f"exec service/wiber -c wiber -- wiber {command}")
 
@@ -186,7 +176,7 @@ def renew(cluster, load):
         cluster.secrets["users"]["guest"] = "second\n"
     new = cluster.secrets["wiber-1-tls"]["tls.crt"]
     logged(cluster, "wiber-1", "certificates reloaded")
-    eventually("the new certificate", lambda: patiently(ssl.get_server_certificate, (pod.address, 8222)) == new)
+    eventually("the new certificate", lambda: ssl.get_server_certificate((pod.address, 8222)) == new)
     logged(cluster, "wiber-1", "configuration reloaded changed=users")
     login = "exec wiber-1 -c wiber -- env -u WIBER_TOKEN wiber ping --user guest --password second"
     cluster.kubectl(login)
@@ -197,8 +187,8 @@ def renew(cluster, load):
     context = ssl.create_default_context(cadata=authority)
     request = ((pod.address, pod.port(endpoint["port"])), endpoint["path"], context)
     name = endpoint["tlsConfig"]["serverName"]
-    assert "wiber_peer_up" in patiently(get, *request, {"Authorization": f"Bearer {token}"}, name)[1]
-    assert patiently(get, *request, {}, name)[0] == 401
+    assert "wiber_peer_up" in get(*request, {"Authorization": f"Bearer {token}"}, name)[1]
+    assert get(*request, {}, name)[0] == 401
 
 
 def lose_one_volume(cluster, load):

@@ -92,17 +92,15 @@ final class ServerProcess: Sendable {
     }
 }
 
-/// Hands out unused ports, and none of them twice.
-///
-/// They are below the kernel's ephemeral range, so no outgoing connection takes the port of a killed
-/// node, and below the ranges of the end-to-end tests.
+/// Hands out unused ports, by the rules of `FreePorts` in the end-to-end tests.
 enum Ports {
-    private static let range = 10_000..<12_000
-    private static let last = Atomic(Int.random(in: 0..<range.count))
+    private static let slot = getenv("WIBER_TEST_SLOT").flatMap { Int(String(cString: $0)) } ?? 0
+    private static let share = Array(stride(from: 10_000 + slot, to: 32_000, by: 10))
+    private static let position = Atomic(Int.random(in: share.indices))
 
     static func take() throws -> Int {
-        for _ in range {
-            let port = range.lowerBound + last.add(1, ordering: .relaxed).newValue % range.count
+        for _ in share {
+            let port = share[position.add(1, ordering: .relaxed).newValue % share.count]
             if isFree(port) { return port }
         }
         throw POSIXError(.EADDRINUSE)

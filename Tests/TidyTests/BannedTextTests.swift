@@ -34,8 +34,11 @@ struct BannedTextTests {
 
     @Test func `code is free of banned text`() throws {
         for folder in ["Sources", "Tests"] {
-            let bans = Self.bans.filter { $0.folders.contains(folder) }
             for file in try Project.swiftFiles(under: folder) {
+                let bans = Self.bans.filter {
+                    $0.folders.contains(folder) && file.mentions($0.text)
+                }
+                guard !bans.isEmpty else { continue }
                 for (index, line) in SwiftCode(file.text).lines.enumerated() {
                     for ban in bans
                     where !ban.except.contains(file.name) && Self.contains(line, ban.text) {
@@ -50,7 +53,7 @@ struct BannedTextTests {
 
     @Test func `a to-do comment names its issue`() throws {
         let mark = "TO" + "DO"
-        for file in try Project.textFiles() {
+        for file in try Project.textFiles() where file.mentions(mark, "FIX" + "ME", "XX" + "X:") {
             for (index, line) in file.lines.enumerated() {
                 for word in ["FIX" + "ME", "XX" + "X:"] where line.contains(word) {
                     Issue.record("\(file):\(index + 1): \(word) is banned; open an issue")
@@ -64,7 +67,7 @@ struct BannedTextTests {
 
     @Test func `every unchecked concurrency annotation has a SAFETY comment`() throws {
         let files = try Project.swiftFiles(under: "Sources") + Project.swiftFiles(under: "Tests")
-        for file in files {
+        for file in files where file.mentions("@unchecked Sendable", "nonisolated(unsafe)") {
             let lines = file.lines
             for (index, line) in SwiftCode(file.text).lines.enumerated()
             where line.contains("@unchecked Sendable") || line.contains("nonisolated(unsafe)") {
@@ -80,8 +83,8 @@ struct BannedTextTests {
     @Test func `no file contains a machine-specific path`() throws {
         let paths = ["wo" + "rk", "ro" + "ot", "ho" + "me", "opt/sw" + "ift"].map { "/\($0)/" }
         for file in try Project.textFiles() {
-            for (index, line) in file.lines.enumerated() {
-                for path in paths where Self.isAbsolute(path, in: line) {
+            for path in paths where file.mentions(path) {
+                for (index, line) in file.lines.enumerated() where Self.isAbsolute(path, in: line) {
                     Issue.record("\(file):\(index + 1): \(path) exists on one machine only")
                 }
             }
@@ -92,7 +95,8 @@ struct BannedTextTests {
         for file in try Project.textFiles() where file.name != "LICENSE" && !file.text.isEmpty {
             #expect(file.text.hasSuffix("\n"), "\(file): ends without a newline")
             #expect(!file.text.hasSuffix("\n\n"), "\(file): ends with an empty line")
-            #expect(!file.text.utf8.contains(UInt8(ascii: "\r")), "\(file): has carriage returns")
+            #expect(!file.mentions("\r"), "\(file): has carriage returns")
+            guard file.mentions(" \n") else { continue }
             for (index, line) in file.lines.enumerated() where line.hasSuffix(" ") {
                 Issue.record("\(file):\(index + 1): trailing blanks")
             }

@@ -3,7 +3,8 @@ import Testing
 @Suite("Tidy: comments")
 struct CommentTests {
     @Test func `no comment starts with Who or What`() throws {
-        for file in try Project.swiftFiles(under: "Sources") + Project.swiftFiles(under: "Tests") {
+        for file in try Project.swiftFiles(under: "Sources") + Project.swiftFiles(under: "Tests")
+        where file.mentions("Who", "What") {
             for line in Self.commentsWithoutSubject(in: file.text) {
                 Issue.record("\(file):\(line): name the subject, such as the leader or the client")
             }

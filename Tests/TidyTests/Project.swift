@@ -7,10 +7,22 @@ struct TextFile: CustomStringConvertible {
     let text: String
 
     var description: String { path }
-    var lines: [Substring] { text.split(separator: "\n", omittingEmptySubsequences: false) }
+    var lines: [Substring] { text.lines }
     /// The number of lines, as `wc -l` counts them.
     var lineCount: Int { text.utf8.count { $0 == UInt8(ascii: "\n") } }
     var name: String { path.split(separator: "/").last.map(String.init) ?? path }
+
+    /// Whether the text has one of these strings, which is much faster than a search of its lines.
+    func mentions(_ strings: String...) -> Bool { strings.contains { strstr(text, $0) != nil } }
+}
+
+extension String {
+    /// The parts between line feeds, including empty ones.
+    var lines: [Substring] {
+        utf8.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).map(
+            Substring.init
+        )
+    }
 }
 
 /// The project's files on disk, without build products and local data.

@@ -43,12 +43,7 @@ struct SwiftCode {
     }
 
     /// The lines of the file, without comments and literals.
-    var lines: [Substring] {
-        String(decoding: bytes, as: UTF8.self).split(
-            separator: "\n",
-            omittingEmptySubsequences: false
-        )
-    }
+    var lines: [Substring] { String(decoding: bytes, as: UTF8.self).lines }
 
     static func isWord(_ byte: UInt8) -> Bool {
         switch byte {

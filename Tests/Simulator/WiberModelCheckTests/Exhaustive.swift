@@ -1,4 +1,4 @@
 import Foundation
 
 /// Whether explorations visit every state, as in `./dev soak`, or only the first few thousand.
-let isExhaustive = ProcessInfo.processInfo.environment["WIBER_EVERY_STATE"] != nil
+let isExhaustive = ProcessInfo.processInfo.environment["WIBER_SOAK"] != nil

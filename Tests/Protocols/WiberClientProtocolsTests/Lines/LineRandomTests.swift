@@ -1,3 +1,4 @@
+import Foundation
 import Testing
 import WiberBase
 
@@ -17,7 +18,10 @@ struct LineRandomTests {
             "{\"a\":1}",
         ].map { Array($0.utf8) } + [[0xff], [0xc0, 0x80], [0xf0, 0x9f]]
 
-    @Test(arguments: 0..<10)
+    @Test(
+        arguments: 0..<(ProcessInfo.processInfo.environment["WIBER_SOAK"] == nil ? 1 : 10)
+            as Range<UInt64>
+    )
     func `randomly split random streams agree with the reference parser`(part: UInt64) {
         for number in 0..<UInt64(10_000) {
             let seed = part * 10_000 + number

@@ -59,7 +59,7 @@ struct OptionTableTests {
         | Refused | The server does not start, unless the value is empty or turns the feature off. Ignoring the key would weaken security or durability, or lose messages. |
 
         The page is generated from the table in the code. To update it, run
-        `WIBER_REWRITE=1 swift test --filter OptionTableTests`.
+        `WIBER_REWRITE=1 ./dev test OptionTableTests`.
 
         """
 

@@ -45,7 +45,8 @@ struct Worker {
     }
 
     func waitForMessages(_ count: Int, within span: Instant.Span = .seconds(5)) -> Bool {
-        harness.run(within: span) { ackSubjects.count >= count }
+        // The harness asks after every step, and the first comparison is much cheaper.
+        harness.run(within: span) { client.deliveries.count >= count && ackSubjects.count >= count }
     }
 }
 

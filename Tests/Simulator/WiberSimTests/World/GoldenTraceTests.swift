@@ -26,7 +26,7 @@ struct GoldenTraceTests {
             .symmetricDifference(expected.split(separator: "\n")).sorted()
         #expect(
             changed == [],
-            "After an intended change, run: WIBER_REWRITE=1 ./dev check --filter GoldenTraceTests"
+            "After an intended change, run: WIBER_REWRITE=1 ./dev test GoldenTraceTests"
         )
     }
 }

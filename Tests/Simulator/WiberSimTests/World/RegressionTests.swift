@@ -1,3 +1,4 @@
+import Foundation
 import Testing
 import WiberSim
 
@@ -13,6 +14,7 @@ struct RegressionTests {
         var testDescription: String { "\(scenario.rawValue) \(seed): \(name)" }
     }
 
+    /// The newest come first.
     static let all = [
         Regression(
             seed: 3,
@@ -477,7 +479,11 @@ struct RegressionTests {
         Regression(seed: 1_798_203_859_694, name: "a dial outlasted the probes of a quorum"),
     ]
 
-    @Test(arguments: all)
+    /// Most older seeds no longer produce the run that failed, so only `./dev soak` repeats them.
+    static let selected =
+        ProcessInfo.processInfo.environment["WIBER_SOAK"] == nil ? all.prefix(15) : all[...]
+
+    @Test(arguments: selected)
     func `a seed that once failed now passes`(regression: Regression) {
         let report = Simulation.run(
             seed: regression.seed,

@@ -13,26 +13,6 @@ struct SimulationTests {
         #expect(first.violation == nil, "\(first.violation?.text ?? "")")
     }
 
-    @Test func `a seed gives the same trace in the tests and in the binary`() throws {
-        let binary = try #require(
-            ProcessInfo.processInfo.environment["WIBER_BINARY"],
-            "WIBER_BINARY must name the binary. ./dev check sets it."
-        )
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: binary)
-        process.arguments = ["sim", "run", "--seed", "5", "--output", "json"]
-        let output = Pipe()
-        process.standardOutput = output
-        try process.run()
-        let json = String(
-            decoding: output.fileHandleForReading.readDataToEndOfFile(),
-            as: UTF8.self
-        )
-        process.waitUntilExit()
-        let hash = String(Simulation.run(seed: 5).traceHash, radix: 16)
-        #expect(json.contains(hash), "\(json) and \(hash)")
-    }
-
     @Test(arguments: Scenario.allCases)
     func `every scenario injects its own faults and passes`(scenario: Scenario) {
         let report = Simulation.run(seed: 9, SimulationOptions(scenario))

@@ -5,7 +5,7 @@ struct Sweep {
     /// Whether to test every zero byte too, with a 64 KiB write-ahead log.
     ///
     /// This takes minutes in a release build.
-    static let isFull = ProcessInfo.processInfo.environment["WIBER_EVERY_BIT"] != nil
+    static let isFull = ProcessInfo.processInfo.environment["WIBER_SOAK"] != nil
     private static let isShowing = ProcessInfo.processInfo.environment["WIBER_SHOW"] != nil
     /// In a sampled run, the distance between the zero bytes and the lengths that are tested.
     private static let stride = 64

@@ -54,7 +54,7 @@ jobs:
       - name: Build the artifacts
         run: ./dev package
       - name: Install and run the artifacts
-        run: WIBER_PACKAGES=$PWD/.build/package ./dev check --filter EndToEnd/Package
+        run: WIBER_PACKAGES=$PWD/.build/package ./dev test 'PackageTests|PackageInstallTests'
       - uses: actions/upload-artifact@v7
         with:
           name: package-${{ matrix.architecture }}

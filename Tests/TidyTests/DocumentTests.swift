@@ -4,7 +4,8 @@ import Testing
 @Suite("Tidy: documents")
 struct DocumentTests {
     @Test func `no Markdown link is dead`() throws {
-        for file in try Project.markdownFiles() {
+        let files = try Project.markdownFiles()
+        for file in files {
             for link in Self.links(in: file.text) where !link.contains("://") {
                 let parts = link.split(
                     separator: "#",
@@ -17,7 +18,7 @@ struct DocumentTests {
                     continue
                 }
                 guard parts.count == 2, target.hasSuffix(".md") else { continue }
-                let text = try Project.markdownFiles().first { $0.path == target }?.text ?? ""
+                let text = files.first { $0.path == target }?.text ?? ""
                 #expect(
                     Self.anchors(in: text).contains(String(parts[1])),
                     "\(file): \(link) names a heading that does not exist"
@@ -26,8 +27,14 @@ struct DocumentTests {
         }
     }
 
-    @Test func `decisions are numbered from 1 without gaps and have their four parts`() throws {
-        let files = try Project.markdownFiles().filter { $0.path.hasPrefix("docs/decisions/") }
+    @Test
+    func `decisions are numbered from 1 without gaps, are indexed, and have their four parts`()
+        throws
+    {
+        let files = try Project.markdownFiles().filter { $0.path.hasPrefix("docs/decisions/0") }
+        let indexFile = Project.root.appending(path: "docs/decisions/README.md")
+        let listed = Self.links(in: try String(contentsOf: indexFile, encoding: .utf8))
+        #expect(files.map(\.name).filter { !listed.contains($0) } == [], "not in the index")
         for (index, file) in files.enumerated() {
             let number = String(repeating: "0", count: 4 - "\(index + 1)".count) + "\(index + 1)"
             #expect(file.name.hasPrefix(number + "-"), "\(file): expected number \(number)")

@@ -19,9 +19,9 @@ struct MutantHookTests {
     ///
     /// Do not add one.
     static let awaitingSeed: Set<Substring> = [
-        "configurationKept", "doneInTransfer", "eraseForgottenAtStart", "exhaustedNotNeeded",
+        "configurationKept", "doneInTransfer", "exhaustedNotNeeded",
         "hardStateSyncedOnce", "idsTrimmed", "nodeNumberReused", "progressNotLogged",
-        "removalsNotUndone", "snapshotTakenAnyway", "termsShared", "unformedVotes",
+        "snapshotTakenAnyway", "termsShared", "unformedVotes",
     ]
 
     @Test func `every other mutant has a recorded seed`() throws {

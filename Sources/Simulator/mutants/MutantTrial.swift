@@ -109,10 +109,11 @@ extension Mutant {
             .nodes(.leaders)
         case .requestsNumberedAnew, .forwardSentTwice:
             .nodes(.restarts)
-        case .removalsForgotten, .relocationEndIgnored, .relocationGapsIgnored, .relocatedNotErased:
+        case .removalsForgotten, .relocationEndIgnored, .relocationGapsIgnored, .relocatedNotErased,
+            .removalsNotUndone, .eraseForgottenAtStart:
             .nodes(.relocations)
-        case .removalsNotUndone, .removedCounts, .rewriteNotSynced,
-            .rewriteErasesLive, .eraseForgottenAtStart, .deadlinesForgotten,
+        case .removedCounts, .rewriteNotSynced,
+            .rewriteErasesLive, .deadlinesForgotten,
             .floorIgnored, .quotaIgnored, .archiveEntriesTrimmed, .archiveGapsIgnored,
             .archivedNotErased:
             .nodes(.removals)

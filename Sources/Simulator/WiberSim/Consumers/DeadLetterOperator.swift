@@ -29,7 +29,7 @@ final class DeadLetterOperator {
         let sizeMax = isCreated && !isLast && random.chance(perMille: 300) ? 1 : -1
         let settings =
             #"{"name":"\#(name)","num_replicas":\#(world.settings.nodes == 1 ? 1 : 3),"#
-            + #""duplicate_window":3600000000000,"max_msg_size":\#(sizeMax)}"#
+            + #""duplicate_window":\#(DeadLetterChecker.window),"max_msg_size":\#(sizeMax)}"#
         let subject = "$JS.API.STREAM.\(isCreated ? "UPDATE" : "CREATE").\(name)"
         session.request(subject, Array(settings.utf8), world) { [unowned self] reply, _ in
             guard reply.status == nil, APIError(response: reply.payload) == nil else { return }

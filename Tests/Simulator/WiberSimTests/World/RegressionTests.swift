@@ -17,6 +17,11 @@ struct RegressionTests {
     /// The newest come first.
     static let all = [
         Regression(
+            seed: 1_798_611_833_002,
+            scenario: .queues,
+            name: "the checker expected one dead letter even after the deduplication window"
+        ),
+        Regression(
             seed: 3,
             scenario: .relocations,
             name: "a restart after a snapshot left an erased message in the WAL"

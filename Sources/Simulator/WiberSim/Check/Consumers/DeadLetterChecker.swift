@@ -7,6 +7,8 @@ import WiberConsumer
 final class DeadLetterChecker {
     /// The dead-letter topic of all simulated consumers.
     static let topic = "dead"
+    /// Its deduplication window in nanoseconds, which a large step of the clocks can end early.
+    static let window: UInt64 = 3_600_000_000_000
 
     private static let check = "dead letters"
 
@@ -19,7 +21,8 @@ final class DeadLetterChecker {
     /// The messages that were ever dead in a committed state, with their consumer.
     private var deaths: [Origin: PlannedConsumer] = [:]
     private var copied: Set<Origin> = []
-    private var ids: Set<[UInt8]> = []
+    /// The time of the last copy with each ID.
+    private var copyTimes: [[UInt8]: Timestamp] = [:]
     /// The payloads in the dead-letter topic, by sequence.
     private(set) var texts: [UInt64: [UInt8]] = [:]
 
@@ -59,12 +62,14 @@ final class DeadLetterChecker {
                 sequence: UInt64(header("Wiber-Dead-Sequence")) ?? 0
             )
             let text = Array(letter.body.payload)
+            let id = letter.body.internalID.map(Array.init) ?? []
+            let earlier = copyTimes.updateValue(letter.time, forKey: id)
             let problem: String? =
                 if deaths[origin] == nil {
                     "was copied before its death was committed"
                 } else if text != world.history.topics[origin.topic]?.texts[origin.sequence] {
                     "has a copy with another payload"
-                } else if !ids.insert(letter.body.internalID.map(Array.init) ?? []).inserted {
+                } else if let earlier, letter.time.rawValue - earlier.rawValue <= Self.window {
                     "was copied twice"
                 } else {
                     nil

@@ -295,6 +295,32 @@ targets += folder(
             ]
         ),
         pure(
+            "WiberTextService",
+            [
+                "WiberAuth", "WiberBase", "WiberBroker", "WiberClientProtocols", "WiberCluster",
+                "WiberFrontend", "WiberJSON", "WiberJetStreamService", "WiberLog", "WiberMeta",
+                "WiberPeerProtocol", "WiberRaft", "WiberRepair", "WiberReplica",
+                "WiberShardContext", "WiberStorage", "WiberSubject", "WiberTime", "WiberTopic",
+                "WiberTransport",
+            ]
+        ),
+        pure(
+            "WiberLeafService",
+            [
+                "WiberAuth", "WiberBase", "WiberClientProtocols", "WiberFrontend", "WiberJSON",
+                "WiberJetStream", "WiberPeerProtocol", "WiberShardContext", "WiberSubject",
+                "WiberTopic", "WiberTransport",
+            ]
+        ),
+        pure(
+            "WiberMonitoring",
+            [
+                "WiberAuth", "WiberBase", "WiberClientProtocols", "WiberCluster", "WiberFrontend",
+                "WiberJSON", "WiberJetStream", "WiberLeafService", "WiberMeta", "WiberPeerProtocol",
+                "WiberRaft", "WiberReplica", "WiberShardContext", "WiberSubject", "WiberTransport",
+            ]
+        ),
+        pure(
             "WiberMQTTService",
             [
                 "WiberAuth", "WiberBase", "WiberBroker", "WiberClientProtocols", "WiberCluster",
@@ -308,25 +334,25 @@ targets += folder(
             [
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker", "WiberClientProtocols",
                 "WiberCluster", "WiberConsumer", "WiberDedup", "WiberDelivery", "WiberFrontend",
-                "WiberJSON", "WiberJetStreamService", "WiberLog", "WiberMQTTService", "WiberMeta",
-                "WiberPeerProtocol",
+                "WiberJSON", "WiberJetStreamService", "WiberLeafService", "WiberLog",
+                "WiberMQTTService", "WiberMeta", "WiberMonitoring", "WiberPeerProtocol",
                 "WiberRaft", "WiberRepair", "WiberReplica", "WiberShardContext", "WiberStorage",
-                "WiberTime", "WiberTopic", "WiberTransport",
+                "WiberTextService", "WiberTime", "WiberTopic", "WiberTransport",
             ]
         ),
         tests("WiberShardContextTests", ["WiberBase", "WiberJSON", "WiberShardContext"]),
         tests("WiberReplicaTests", ["WiberBase", "WiberReplica", "WiberShardContext"]),
         tests("WiberRepairTests", ["WiberBase", "WiberRepair"]),
-        tests("WiberFrontendTests", ["WiberBase", "WiberFrontend"]),
+        tests("WiberMonitoringTests", ["WiberBase", "WiberMonitoring"]),
         tests(
             "WiberNodeTests",
             [
                 "TestDisk", "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker",
                 "WiberClientProtocols", "WiberCluster", "WiberConsumer", "WiberDedup",
-                "WiberFrontend", "WiberJetStream", "WiberLog", "WiberMeta", "WiberNode",
-                "WiberPeerProtocol", "WiberRaft", "WiberRepair", "WiberReplica",
-                "WiberShardContext", "WiberSim", "WiberStorage", "WiberSubject", "WiberTime",
-                "WiberTopic", "WiberTransport",
+                "WiberFrontend", "WiberJetStream", "WiberLog", "WiberMQTT", "WiberMQTTService",
+                "WiberMeta", "WiberMonitoring", "WiberNode", "WiberPeerProtocol", "WiberRaft",
+                "WiberRepair", "WiberReplica", "WiberShardContext", "WiberSim", "WiberStorage",
+                "WiberSubject", "WiberTextService", "WiberTime", "WiberTopic", "WiberTransport",
             ]
         ),
     ]
@@ -364,7 +390,8 @@ targets += folder(
             "WiberNIO",
             [
                 "CWiber", "WiberAuth", "WiberBackup", "WiberBase", "WiberCredentials", "WiberDedup",
-                "WiberFrontend", "WiberJSON", "WiberLog", "WiberMeta", "WiberNode",
+                "WiberFrontend", "WiberJSON", "WiberLog", "WiberMeta", "WiberMonitoring",
+                "WiberNode",
                 "WiberPeerProtocol", "WiberShardContext", "WiberSubject", "WiberTopic", "Crypto",
                 "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
                 "NIOTLS", "NIOWebSocket",
@@ -373,7 +400,7 @@ targets += folder(
         library(
             "WiberConfig",
             [
-                "WiberAuth", "WiberBase", "WiberNATSProtocol", "WiberPeerProtocol",
+                "WiberAuth", "WiberBase", "WiberJSON", "WiberNATSProtocol", "WiberPeerProtocol",
                 "WiberShardContext", "WiberSubject", "WiberTime", "Yams",
             ]
         ),
@@ -397,7 +424,8 @@ targets += folder(
             "WiberHTTP",
             [
                 "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
-                "WiberClient", "WiberConfig", "WiberConsumer", "WiberCredentials", "WiberFrontend",
+                "WiberClient", "WiberConfig", "WiberConsumer", "WiberCredentials",
+                "WiberMonitoring",
                 "WiberJSON", "WiberJetStream", "WiberNIO", "WiberNode", "WiberShardContext",
                 "WiberClientProtocols", "WiberLog", "WiberPeerProtocol", "WiberRemote",
                 "WiberSeries",
@@ -418,7 +446,7 @@ targets += folder(
             [
                 "CWiber", "WiberAdminClient", "WiberArchiveStore", "WiberAuth", "WiberBackup",
                 "WiberBase",
-                "WiberConfig", "WiberCredentials", "WiberDedup", "WiberFrontend", "WiberHTTP",
+                "WiberConfig", "WiberCredentials", "WiberDedup", "WiberMonitoring", "WiberHTTP",
                 "WiberJSON",
                 "WiberLog", "WiberNIO", "WiberNode", "WiberRemote", "WiberSeries",
                 "WiberShardContext",
@@ -474,7 +502,7 @@ targets += folder(
         tests(
             "WiberHTTPTests",
             [
-                "WiberAdminClient", "WiberAuth", "WiberBase", "WiberFrontend", "WiberHTTP",
+                "WiberAdminClient", "WiberAuth", "WiberBase", "WiberMonitoring", "WiberHTTP",
                 "WiberClientProtocols", "WiberPeerProtocol", "WiberTime",
                 "WiberJetStream", "WiberNode", "WiberShardContext", "Hummingbird", "NIOCore",
                 "NIOEmbedded",

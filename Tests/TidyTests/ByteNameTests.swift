@@ -7,6 +7,7 @@ struct ByteNameTests {
         "WiberBase", "WiberSubject", "WiberAuth", "WiberTopic", "WiberMeta", "WiberBackup",
         "WiberConsumer", "WiberJetStream", "WiberCluster", "WiberBroker", "WiberDelivery",
         "WiberJetStreamService", "WiberFrontend", "WiberSnapshot", "WiberMQTT", "WiberMQTTService",
+        "WiberLeafService", "WiberMonitoring", "WiberTextService",
     ]
 
     /// The files whose strings are ASCII: node IDs, tags, hosts, file names and constants.

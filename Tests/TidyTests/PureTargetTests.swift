@@ -76,7 +76,7 @@ struct PureTargetTests {
     static let shardLayers = [
         "WiberShardContext", "WiberStorage", "WiberTransport", "WiberReplica", "WiberRepair",
         "WiberCluster", "WiberBroker", "WiberDelivery", "WiberJetStreamService", "WiberFrontend",
-        "WiberMQTTService", "WiberNode",
+        "WiberTextService", "WiberLeafService", "WiberMonitoring", "WiberMQTTService", "WiberNode",
     ]
 
     static let targets =

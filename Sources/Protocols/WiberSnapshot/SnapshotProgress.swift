@@ -91,6 +91,7 @@ extension SnapshotProgress {
                 try json.object { (key, json) throws(JSONError) in
                     let sequence = Sequence(try Self.sequence(key, json))
                     redeliveries[sequence] = try json.unsigned()
+                    try Self.check(count: redeliveries.count, json)
                 }
             case _: try json.skip()
             }
@@ -110,6 +111,12 @@ extension SnapshotProgress {
             }
         }
         addPending(sequence, firstDelivery: firstDelivery ?? 0, time: time ?? 0)
+        try Self.check(count: progress.pending.count, json)
+    }
+
+    private static func check(count: Int, _ json: JSONReader) throws(JSONError) {
+        guard count > entriesMax else { return }
+        throw json.error("at most \(entriesMax) unacknowledged messages")
     }
 
     private static func sequence(_ key: String, _ json: JSONReader) throws(JSONError) -> UInt64 {

@@ -1,17 +1,11 @@
 package import WiberAuth
 package import WiberBase
-package import WiberBroker
 import WiberClientProtocols
-package import WiberCluster
 package import WiberDelivery
-package import WiberJetStreamService
 import WiberPeerProtocol
-package import WiberRepair
-package import WiberReplica
 package import WiberShardContext
-package import WiberStorage
 package import WiberSubject
-package import WiberTransport
+import WiberTransport
 
 /// The components that translate client protocols into calls to the broker.
 ///
@@ -20,30 +14,18 @@ package import WiberTransport
 package final class Frontend {
     private let shard: ShardContext
     private let clients: ClientTable
-    private let groups: GroupTable
     private let consumers: ConsumerService
 
     package let sessions: SessionTable
     package let router: NATSRouter
     package let announcer: InfoAnnouncer
-    package let subscriptions: TopicSubscriptions
-    package let proxy: ReadProxy
-    package let listing: TopicListing
-    package let monitor: NATSMonitor
-    package let jetStreamMonitor: JetStreamMonitor
     package let quotas: ClientQuotas
-    package let system: SystemService
     package let routing: SubjectRouting
-    /// `nil` unless the node accepts leaves or is one.
-    package let leaves: LeafService?
+    package let inspector: RouterInspector
     package let domains: DomainRelay
     private let nats: NATSFrontend
     private let outlet: NATSOutlet
     private let bridge: AccountBridge
-    private let meter: SessionMeter
-    private let history: HistoryReader
-
-    private let lines: LineFrontend
     private let gate: Gatekeeper
     private let review: AccessReview
     private let callouts: CalloutRelay
@@ -52,31 +34,9 @@ package final class Frontend {
     private var nextSweep = Instant.zero
 
     /// Builds the components on top of the lower layers; `seed` seeds the subject table.
-    package init(
-        _ shard: ShardContext,
-        _ storage: Storage,
-        _ transport: Transport,
-        _ replicas: Replicas,
-        _ repair: Repair,
-        _ cluster: Cluster,
-        _ broker: Broker,
-        _ consumers: ConsumerService,
-        _ jetStream: JetStreamService,
-        seed: UInt64
-    ) {
-        let lower = FrontendDependencies(
-            shard: shard,
-            storage: storage,
-            transport: transport,
-            replicas: replicas,
-            repair: repair,
-            cluster: cluster,
-            broker: broker,
-            jetStream: jetStream
-        )
-        self.shard = shard
-        clients = transport.clients
-        groups = replicas.groups
+    package init(_ lower: FrontendDependencies, _ consumers: ConsumerService, seed: UInt64) {
+        shard = lower.shard
+        clients = lower.transport.clients
         self.consumers = consumers
         sessions = SessionTable(lower, seed: seed)
         router = NATSRouter(lower, sessions)
@@ -87,29 +47,10 @@ package final class Frontend {
         domains = DomainRelay(lower, router, outlet)
         announcer = InfoAnnouncer(lower, router)
         nats = NATSFrontend(lower, sessions, router, announcer)
-        subscriptions = TopicSubscriptions(lower, sessions, router)
-        proxy = ReadProxy(lower, sessions, router, subscriptions)
-        meter = SessionMeter(lower, sessions, subscriptions, proxy)
-        history = HistoryReader(lower, sessions, proxy, meter)
-        listing = TopicListing(lower, subscriptions)
-        let requests = LineRequests(lower, sessions, router, subscriptions, proxy, history, listing)
-        lines = LineFrontend(
-            lower,
-            sessions,
-            nats,
-            meter,
-            requests,
-            (subscriptions, proxy, history)
-        )
         routing = SubjectRouting(nats)
-        (sessions.adapters.nats, sessions.adapters.text) = (nats, lines)
-        leaves = shard.configuration.leaves.map { [routing] in LeafService($0, routing) }
-        (sessions.adapters.leaf, router.leaves) = (leaves, leaves)
-        jetStreamMonitor = JetStreamMonitor(lower)
-        monitor = NATSMonitor(lower, sessions, router, announcer, jetStreamMonitor)
-        system = SystemService(lower, router, announcer, monitor)
-        router.system = system
-        quotas = ClientQuotas(lower, router, announcer, subscriptions)
+        inspector = RouterInspector(router)
+        sessions.adapters.nats = nats
+        quotas = ClientQuotas(lower, router, announcer)
         (callouts, resolver) = (CalloutRelay(lower, router), ResolverRelay(lower, router))
         gate = Gatekeeper(lower, sessions, quotas, callouts)
         review = AccessReview(lower, router, gate)
@@ -129,7 +70,6 @@ package final class Frontend {
         quotas.expel = gate.expel
         callouts.reload(sessions.policy)
         resolver.reload(sessions.policy)
-        bridge.store = { [unowned nats] in nats.store($0, in: $1, from: $2) }
         bridge.reach = { [unowned outlet] in outlet.reach(of: $0, $1, in: $2, followsLinks: false) }
         bridge.reload()
     }
@@ -138,6 +78,27 @@ package final class Frontend {
 
     /// Adds MQTT, before any event.
     package func install(mqtt adapter: any ClientAdapter) { sessions.adapters.mqtt = adapter }
+
+    /// Adds the text protocol, before any event.
+    package func install(text adapter: any ClientAdapter) { sessions.adapters.text = adapter }
+
+    /// Adds leaf node connections, before any event.
+    package func install(leaf adapter: any ClientAdapter) { sessions.adapters.leaf = adapter }
+
+    /// Adds the system account, before any event.
+    package func install(system: any SystemAPI) { router.system = system }
+
+    /// Adds the session of a connection that the node has dialed, which needs no login.
+    package func openDialed(
+        _ connection: ConnectionID,
+        _ address: String,
+        in account: AccountName,
+        for adapter: any ClientAdapter
+    ) -> Session {
+        let session = sessions.open(connection, address: address, port: .leaf)
+        (session.adapter, session.account) = (adapter, account)
+        return session
+    }
 
     /// Accepts a client connection and greets it, or refuses it at `max_connections`.
     package func openSession(
@@ -167,11 +128,6 @@ package final class Frontend {
         return true
     }
 
-    /// Handles bytes from a replica that serves a proxied read.
-    package func receiveProxied(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) {
-        if let session = proxy.receive(bytes, on: connection) { meter.charge(session) }
-    }
-
     /// Pauses or resumes delivery when a client's socket becomes full or writable again.
     package func writable(_ connection: ConnectionID, _ isWritable: Bool) {
         guard let session = sessions[connection] else { return }
@@ -196,16 +152,34 @@ package final class Frontend {
         sessions.adapters[session]?.close(session, CloseNotice(.lameDuck))
     }
 
+    /// Tells a client why it is disconnected, and closes its connection.
+    package func close(_ session: Session, _ notice: CloseNotice) {
+        sessions.adapters[session]?.close(session, notice)
+    }
+
+    /// Closes a connection that may not go on, and ignores its further input.
+    package func expel(_ session: Session, _ notice: CloseNotice) { review.close(session, notice) }
+
     /// Releases the state of a connection that has closed.
     ///
-    /// - Returns: `false` if the connection belongs neither to a client nor to the read proxy.
+    /// - Returns: `false` if the connection does not belong to a client.
     package func closed(_ connection: ConnectionID) -> Bool {
-        if sessions[connection] != nil {
-            closeSession(connection)
-            return true
-        }
-        guard proxy.owns(connection) else { return false }
-        proxy.connectionEnded(connection)
+        guard sessions[connection] != nil else { return false }
+        closeSession(connection)
+        return true
+    }
+
+    /// Tells a NATS client that the node is in lame duck mode, so that it moves to another.
+    ///
+    /// - Returns: `nil` if there is no such client, and `false` if it accepts no INFO updates.
+    package func askToMove(_ connection: ConnectionID) -> Bool? {
+        guard let client = router.hub.clients[connection], !client.isClosing else { return nil }
+        guard client.options.protocolVersion >= 1, client.ping.hasSentPong else { return false }
+        var info = announcer.info(client.connection, client.address, on: client.session.port)
+        info.isLameDuck = true
+        info.payloadMax = client.session.limits.payloadMax(within: shard.limits.clients)
+        info.write(into: &client.output.tail)
+        router.hub.touch(client)
         return true
     }
 
@@ -219,14 +193,13 @@ package final class Frontend {
 
     private func closeSession(_ connection: ConnectionID, _ reason: CloseReason? = nil) {
         guard let session = sessions[connection] else { return }
-        let report = monitor.rememberClosed(session, reason)
-        let wasAnnounced = router.hub.clients[connection]?.hasConnected == true
+        let announce = router.system?.willClose(session, reason)
         quotas.leave(session)
         sessions.clientMemory.close(session.ledger)
         gate.closed(connection)
         sessions.remove(connection)
         sessions.adapters[session]?.closed(session)
-        system.events.closed(report, wasAnnounced: wasAnnounced)
+        announce?()
     }
 
     // MARK: Turns
@@ -235,9 +208,9 @@ package final class Frontend {
     package func resumeLeftovers() {
         if outlet.sendPostponed() { consumers.connectionBecameWritable() }
         router.deliverWaiting()
-        leaves?.resume()
+        sessions.adapters.leaf?.resume()
         if router.hub.hasStale { shard.work.perform(.cleanup) { router.hub.removeStale() } }
-        history.resumeYielded()
+        sessions.adapters.text?.resume()
         sessions.input.resumeWaiting { session in
             if sessions[session.connection] != nil { flush(session) }
         }
@@ -247,8 +220,9 @@ package final class Frontend {
     /// at once.
     package var hasLeftovers: Bool {
         router.hub.hasWaiting || router.hub.hasStale || router.hub.hasPostponedOutput
-            || !router.postponed.isEmpty || sessions.input.hasWaiting || history.hasYielded
-            || leaves?.hasLeftovers == true
+            || !router.postponed.isEmpty || sessions.input.hasWaiting
+            || sessions.adapters.text?.hasLeftovers == true
+            || sessions.adapters.leaf?.hasLeftovers == true
     }
 
     /// The time at which a client that waits for a rate limit can continue.
@@ -275,9 +249,9 @@ package final class Frontend {
 
     /// Sends the turn's output to NATS clients and other nodes, and enforces `client_memory`.
     package func endTurn() {
-        system.resume()
+        router.system?.resume()
         resolver.reportFreshness()
-        leaves?.flush()
+        sessions.adapters.leaf?.endTurn()
         nats.flush()
         shedClients()
         sessions.large.admitWaiting { session in
@@ -294,7 +268,7 @@ package final class Frontend {
     /// Checks all clients for timeouts, about once a second.
     package func sweepSessions() {
         gate.sweep()
-        leaves?.advance()
+        sessions.adapters.leaf?.advance()
         domains.sweep()
         guard nextSweep <= shard.now else { return }
         nextSweep = shard.now + shard.limits.clients.sweepInterval
@@ -306,8 +280,7 @@ package final class Frontend {
         review.sweep()
         for adapter in sessions.adapters.all { adapter.sweep() }
         bridge.sweep()
-        system.events.sweep()
-        proxy.sweep()
+        router.system?.sweep()
     }
 
     // MARK: Users
@@ -340,17 +313,14 @@ package final class Frontend {
         resolver.reload(policy)
         review.reload(policy)
         quotas.reload()
-        leaves?.reload()
+        sessions.adapters.leaf?.reload()
     }
 
     /// Replaces the subject mappings of the global account.
     package func reload(_ mappings: [SubjectMapping]) {
         sessions.spaces.global.mapper.reload(mappings)
-        leaves?.reload()
+        sessions.adapters.leaf?.reload()
     }
-
-    /// Ends the text subscriptions that a change of a topic's subjects makes forbidden.
-    package func topicsChanged() { review.topicsChanged() }
 
     // MARK: Limits
 
@@ -380,60 +350,6 @@ package final class Frontend {
         closeSession(session.connection, .clientMemory)
     }
 
-    // MARK: Topics
-
-    /// Starts the subscriptions that waited for a topic to be created.
-    package func startWaitingSubscriptions(_ slot: GroupSlot) {
-        for (connection, options) in subscriptions.waiting.take(groups[slot].qualifiedName) {
-            sessions[connection]?.subscribedTopics.insert(groups[slot].id)
-            var start = options
-            start.from = options.from ?? Sequence(1)
-            if groups[slot].proxiesReads {
-                proxy.resumeSubscription(slot, start, for: connection)
-            } else {
-                subscriptions.subscribe(connection, slot, start)
-            }
-        }
-        review.topicsChanged()
-    }
-
-    /// Moves all reads of a topic to another node, because the local replica is being removed.
-    package func proxyReads(_ slot: GroupSlot) {
-        let id = groups[slot].id
-        for connection in subscriptions.subscribers(slot) {
-            let current = sessions[connection]?.subscriptions.first { $0.group == id }
-            _ = subscriptions.unsubscribe(connection, slot)
-            let options = current?.resumption() ?? SubscribeOptions(from: nil, format: .text)
-            proxy.resumeSubscription(slot, options, for: connection)
-        }
-        history.proxyAll(slot)
-    }
-
-    /// Ends all reads of a deleted topic, and stops capturing its subjects.
-    ///
-    /// Unanswered requests fail with `text`.
-    package func topicDeleted(_ slot: GroupSlot, _ text: String) {
-        let (id, name) = (groups[slot].id, groups[slot].configuration.name)
-        history.failAll(of: id, text)
-        for connection in subscriptions.subscribers(slot) {
-            _ = subscriptions.unsubscribe(connection, slot)
-            subscriptions.announceEnd(of: name, to: connection)
-        }
-        proxy.topicDeleted(id, named: name, text)
-        for session in sessions.values { session.subscribedTopics.remove(id) }
-        router.endCapture(id)
-    }
-
-    /// The topic that stores the publishes to a literal subject, after any mapping.
-    ///
-    /// - Returns: `nil` unless the same topic captures every destination.
-    package func topicName(storing subject: String, in account: AccountName) -> ByteString? {
-        let subjects =
-            sessions.spaces.existing(account)?.mapper.destinations(of: subject) ?? [subject]
-        let names = Set(subjects.map { listing.topicName(capturing: $0, in: account) })
-        return names.count == 1 ? names.first ?? nil : nil
-    }
-
     // MARK: Status
 
     /// A client's address and name, for the log; `nil` if the connection is not a client's.
@@ -446,9 +362,6 @@ package final class Frontend {
 
     /// The metrics of all components.
     package var metrics: [Metric] {
-        [
-            sessions.metrics, router.metrics, subscriptions.metrics, proxy.metrics, history.metrics,
-            bridge.metrics, quotas.metrics, monitor.accounts.metrics, leaves?.metrics ?? [],
-        ].flatMap { $0 }
+        sessions.metrics + router.metrics + bridge.metrics + quotas.metrics
     }
 }

@@ -3,12 +3,15 @@ import WiberCluster
 import WiberDelivery
 import WiberFrontend
 import WiberJetStreamService
+import WiberLeafService
 import WiberLog
 import WiberMQTTService
+import WiberMonitoring
 import WiberRepair
 import WiberReplica
 import WiberShardContext
 import WiberStorage
+import WiberTextService
 import WiberTransport
 
 /// The lower layers, from which each component takes the parts that it uses.
@@ -25,6 +28,9 @@ struct NodeDependencies {
     let copies: CopyService
     let jetStream: JetStreamService
     let frontend: Frontend
+    let text: TextService
+    let leaves: LeafService?
+    let monitoring: Monitoring
     let mqtt: MQTTService?
 
     /// A measurement of every budget, from the components that enforce them.

@@ -116,6 +116,7 @@ package final class ShardContext {
         self.time = time
         now = time.now
         clock.read(time)
+        work.resume()
     }
 
     /// Records an input after which the host must end the turn.

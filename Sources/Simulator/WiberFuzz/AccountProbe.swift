@@ -7,11 +7,11 @@ import WiberReplica
 import WiberShardContext
 import WiberSim
 
-/// Sends any input of four clients to a node on which the account `victim` has a secret.
+/// Sends any input of six connections to a node on which the account `victim` has a secret.
 ///
 /// An input is a list of steps, separated by `|`. A step's first byte selects the client: a NATS
-/// client of the account `intruder`, one of the global account, a text client of `intruder`, or a
-/// connection that has not logged in. The rest is an operation, without its line endings: a line,
+/// client of the account `intruder`, one of the global account, a text client of `intruder`, a
+/// connection that has not logged in, a leaf of `intruder`, or one that claims to be a hub. The rest is an operation, without its line endings: a line,
 /// and optionally a line feed and a body. In the line, `#` stands for the size of the body, and `^`
 /// for that of its headers.
 ///
@@ -19,11 +19,13 @@ import WiberSim
 ///
 /// 2. The victim's topics and consumers do not change.
 ///
-/// 3. The victim receives nothing but the requests to the service that it exports.
+/// 3. The victim receives nothing but the requests to the service that it exports. Each names the
+/// intruder's account, and the service's replies reach no API of the victim.
 ///
 /// 4. Afterwards, the victim's next message is stored and delivered as if nothing had happened.
 final class AccountProbe {
     private static let stepsMax = 32
+    private static let clientCount: UInt8 = 6
     private static let victimConnection = ConnectionID(rawValue: 10)
     private static let victim = account("victim")
 
@@ -31,18 +33,21 @@ final class AccountProbe {
     /// It depends on the input, so that no input can contain it.
     private let secret: String
     private var outputs: [ConnectionID: [UInt8]] = [:]
+    /// The subjects on which the victim's service has replied, and which its wildcard also matches.
+    private var answered: Set<String> = []
 
     static func check(_ bytes: UnsafeRawBufferPointer) {
         let secret = "secret_" + String(1 << 32 | UInt64(CRC32C.checksum(bytes)), radix: 16)
-        guard let node = try? FuzzedNode(access: policy(password: secret)) else {
+        var leaves = LeafSettings()
+        leaves.port = LeafSettings.defaultPort
+        guard let node = try? FuzzedNode(access: policy(password: secret), leaves: leaves) else {
             return invariant(false, "an empty disk opens")
         }
         let probe = AccountProbe(node, secret: secret)
         probe.prepareVictim()
         let before = probe.victimState
         probe.intrude(bytes)
-        let received = probe.takeVictimMessages().filter { !$0.subject.hasPrefix("open.") }
-        invariant(received.isEmpty, "the victim receives nothing, but got \(received)")
+        probe.answerRequests()
         invariant(probe.victimState == before, "the victim's topics and consumers do not change")
         probe.checkVictimWorks()
         probe.checkSecret()
@@ -60,17 +65,17 @@ final class AccountProbe {
         return account
     }
 
-    /// The intruder exports and imports everything, but the victim agrees to only one service.
+    /// The intruder exports and imports everything, but the victim agrees to only one service and one stream.
     private static func policy(password: String) -> AccessPolicy {
         var (own, other) = (
             Account(victim, hasJetStream: true), Account(account("intruder"), hasJetStream: true)
         )
-        own.exports = [Export(.service, "open.*")]
+        own.exports = [Export(.service, "open.*"), Export(.stream, "news")]
         other.exports = [Export(.stream, ">"), Export(.service, ">")]
         other.imports = [
             Import(.service, "open.*", from: victim), Import(.stream, ">", from: victim, as: "v.>"),
             Import(.service, "$JS.API.>", from: victim, as: "v.API.>"),
-            Import(.stream, "open.*", from: victim),
+            Import(.stream, "open.*", from: victim), Import(.stream, "news", from: victim),
         ]
         var policy = AccessPolicy(users: [
             User(name: "owner", proof: .password(Secret(password)), account: victim),
@@ -147,13 +152,34 @@ final class AccountProbe {
             }
     }
 
+    /// Checks what the victim has received, and replies to each request as a service would.
+    private func answerRequests() {
+        for message in takeVictimMessages() {
+            let claims = message.headers.lowercased().split(separator: "\r\n").filter {
+                $0.hasPrefix("nats-request-info")
+            }
+            invariant(
+                message.subject.hasPrefix("open.") && claims.count == 1
+                    && claims[0].hasPrefix(#"nats-request-info: {"acc":"intruder""#),
+                "the victim receives only the intruder's requests, but got \(message)"
+            )
+            guard let reply = message.reply else { continue }
+            answered.insert(String(decoding: reply, as: UTF8.self))
+            node.send("PUB ".utf8 + reply + " 0\r\n\r\n".utf8, on: Self.victimConnection)
+        }
+        node.run(turns: 6, pause: .milliseconds(100))
+    }
+
     private func checkVictimWorks() {
         node.send(Self.operation(Array(publish.utf8)), on: Self.victimConnection)
         // The intruder may have left work that takes its share of each turn.
         var messages: [Message] = []
         for _ in 0..<100 where messages.count < 6 {
             node.run(turns: 6)
-            messages += takeVictimMessages().filter { !$0.subject.hasPrefix("open.") }
+            messages += takeVictimMessages().filter {
+                !$0.subject.hasPrefix("open.")
+                    && !(answered.contains($0.subject) && $0.payload == "")
+            }
         }
         let expected = [
             "all _INBOX.r {\"stream\":\"S\",\"seq\":2}", "all s.key \(payload)",
@@ -164,7 +190,15 @@ final class AccountProbe {
         invariant(found == expected, "the victim's next message is stored and delivered: \(found)")
     }
 
-    private typealias Message = (sid: String, subject: String, payload: String, isDelivery: Bool)
+    private struct Message {
+        let sid: String
+        let subject: String
+        let reply: [UInt8]?
+        let headers: String
+        let payload: String
+
+        var isDelivery: Bool { reply?.starts(with: "$JS.ACK.".utf8) == true }
+    }
 
     private func takeVictimMessages() -> [Message] {
         func text(_ bytes: UnsafeRawBufferPointer) -> String {
@@ -177,9 +211,14 @@ final class AccountProbe {
             ) {
                 offset += length
                 guard case .message(let message) = operation else { continue }
-                let isDelivery = message.reply?.starts(with: "$JS.ACK.".utf8) == true
                 messages.append(
-                    (text(message.sid), text(message.subject), text(message.payload), isDelivery)
+                    Message(
+                        sid: text(message.sid),
+                        subject: text(message.subject),
+                        reply: message.reply.map(Array.init),
+                        headers: message.headers.map(text) ?? "",
+                        payload: text(message.payload)
+                    )
                 )
             }
             invariant(offset == bytes.count, "the victim's input is well-formed")
@@ -190,7 +229,7 @@ final class AccountProbe {
     // MARK: The intruders
 
     private static func connection(_ client: UInt8) -> ConnectionID {
-        ConnectionID(rawValue: 2 + 2 * UInt64(client % 4))
+        ConnectionID(rawValue: 12 + 2 * UInt64(client % clientCount))
     }
 
     private static func connect(
@@ -202,15 +241,20 @@ final class AccountProbe {
     }
 
     private func intrude(_ bytes: UnsafeRawBufferPointer) {
-        for client: UInt8 in 0..<4 { node.open(Self.connection(client)) }
+        for client: UInt8 in 0..<Self.clientCount {
+            node.open(Self.connection(client), port: client < 4 ? .standard : .leaf)
+        }
+        func leaf(_ fields: String) -> String {
+            #"CONNECT {"headers":true,"user":"eve","pass":"pw",\#(fields)}\#r\#nLS+ >"#
+        }
         let greetings = [
             Self.connect("eve") + "\r\nSUB > 0", Self.connect("guest") + "\r\nSUB > 0",
-            "AUTH eve pw",
+            "AUTH eve pw", nil, leaf(#""name":"edge""#), leaf(#""name":"hub","is_hub":true"#),
         ]
-        for (client, text) in zip(UInt8(0)..., greetings) {
+        for case (let client, let text?) in zip(UInt8(0)..., greetings) {
             node.send(Array((text + "\r\n").utf8), on: Self.connection(client))
         }
-        node.run(turns: 2)
+        node.run(turns: 4, pause: .milliseconds(100))
         for step in bytes.split(separator: UInt8(ascii: "|")).prefix(Self.stepsMax) {
             node.send(
                 Self.operation(Array(step.dropFirst())),
@@ -243,7 +287,7 @@ final class AccountProbe {
             json.object { $0.field("a", base64: bytes) }
         }
         let encoded = Array(json.bytes.dropFirst(#"{"a":""#.utf8.count).dropLast(2))
-        for client: UInt8 in 0..<4 {
+        for client: UInt8 in 0..<Self.clientCount {
             let output = outputs[Self.connection(client)] ?? []
             let isHidden = [Array(secret.utf8), encoded].allSatisfy {
                 PatternSearch.ranges(of: $0, in: output).isEmpty

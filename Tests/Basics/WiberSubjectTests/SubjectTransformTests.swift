@@ -22,6 +22,13 @@ struct SubjectTransformTests {
         return result.map { String(decoding: $0, as: UTF8.self) }
     }
 
+    @Test func `a destination cannot make the node read a subject very often`() {
+        let repeated = "{{partition(2" + String(repeating: ",1", count: 100) + ")}}"
+        for destination in [repeated, "{{split(1,\(String(repeating: "a", count: 100)))}}"] {
+            #expect(throws: SubjectTransform.Invalid.self) { try apply("*", destination, to: "a") }
+        }
+    }
+
     /// The results are those of nats-server 2.15.
     @Test(arguments: [
         ("$2.$1", "b.12345"), ("$KV.{{ Wildcard( 2 ) }}", "$KV.b"),

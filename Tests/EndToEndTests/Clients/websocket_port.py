@@ -192,6 +192,8 @@ def check_handshake():
         (400, {}, "CONNECT {}"),
         (405, {}, "POST / HTTP/1.1"),
         (404, {}, "GET /leafnode HTTP/1.1"),
+        (431, {f"X-{number}": 1 for number in range(200)}, "GET / HTTP/1.1"),
+        (431, {"Connection": "a," * 1_000 + "Upgrade"}, "GET / HTTP/1.1"),
     ]:
         refused = Client(node.websocket, headers, line)
         assert refused.status == status and b"INFO" not in refused.file.read(), (headers, line)

@@ -193,6 +193,17 @@ struct SnapshotDecoderTests {
         }
     }
 
+    @Test func `a consumer with too many redeliveries is refused`() {
+        let counts = (1...SnapshotProgress.entriesMax + 1).map { #""\#($0)":1"# }
+        let state = #"{"redelivered":{\#(counts.joined(separator: ","))}}"#
+        let bytes = snapshot(
+            state: #"{"consumer_count":1}"#,
+            entry("consumers/a", #"{"config":{"ack_policy":"explicit"},"state":\#(state)}"#)
+        )
+        let error = #expect(throws: SnapshotError.self) { try Restored(bytes) }
+        #expect(error != .incomplete)
+    }
+
     @Test func `highly compressed input is decoded in small steps`() throws {
         let payload = String(repeating: "x", count: 100_000)
         let entries = (1...60).flatMap { entry("s.a", sequence: $0, time: Int64($0), payload) }

@@ -38,6 +38,21 @@ struct HostileYAMLTests {
         #expect(throws: ConfigurationError.self) { try parse(yaml) }
     }
 
+    @Test func `aliases count whatever their names start with`() {
+        let yaml = "a: &-b x\nc: [" + String(repeating: "*-b , ", count: 100) + "]"
+        #expect(YAMLGuard.refusal(of: yaml) != nil)
+    }
+
+    @Test(arguments: ["not valid JSON", "8192 values"])
+    func `a request has no aliases, and not too many values`(words: String) {
+        let many = #"{"name":"t","subjects":[\#(String(repeating: "1,", count: 9_000))1]}"#
+        let body = words.hasSuffix("JSON") ? "name: &a t\ndescription: *a" : many
+        let error = #expect(throws: ConfigurationError.self) {
+            try TopicRequest.topic(Data(body.utf8))
+        }
+        #expect(error?.problems.first?.text.contains(words) == true)
+    }
+
     @Test func `oversized and non-UTF-8 input is refused`() {
         let long = Data(repeating: UInt8(ascii: "#"), count: YAMLGuard.lengthMax + 1)
         #expect(throws: ConfigurationError.self) {

@@ -51,6 +51,21 @@ struct OperatorModeTests {
         if isAdmitted, claims.contains("times") { #expect(user?.token?.expiresAt == now + 3_600) }
     }
 
+    @Test func `the lists of a JWT have limits, which admit 5,000 rules`() throws {
+        func list(_ count: Int, _ entry: String) -> String {
+            "[" + Array(repeating: entry, count: count).joined(separator: ",") + "]"
+        }
+        let world = try started()
+        #expect(try world.logIn(#""pub":{"deny":\#(list(5_000, #""*""#))}"#) != nil)
+        let long = "\"" + String(repeating: "a", count: 5_000) + "\""
+        for claims in [
+            #""pub":{"deny":\#(list(9_000, #""*""#))}"#, #""sub":{"allow":[\#(long)]}"#,
+            #""tags":\#(list(2_000, #""t""#))"#, #""src":\#(list(2_000, #""10.0.0.0/8""#))"#,
+        ] { #expect(try world.logIn(claims) == nil) }
+        let exports = list(5_000, #"{"subject":"a","type":"stream"}"#)
+        #expect(throws: TokenProblem.self) { try started(#""exports":\#(exports)"#) }
+    }
+
     @Test func `expiry and revocation apply, also to a live user (CVE-2020-26892)`() throws {
         var world = try started()
         #expect(try world.logIn(top: #""exp":\#(now)"#) == nil)

@@ -3,8 +3,8 @@ import Synchronization
 import Testing
 import WiberAdminClient
 import WiberBase
-import WiberFrontend
 import WiberJetStream
+import WiberMonitoring
 import WiberShardContext
 
 @testable import WiberHTTP

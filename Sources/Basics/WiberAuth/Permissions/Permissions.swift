@@ -128,6 +128,21 @@ public struct Permissions: Equatable, Sendable {
             || !subscribe.deny.isEmpty && subject.starts(with: Self.mqttPrefix)
     }
 
+    /// The number of rules for subscribing.
+    public var subscribeRuleCount: Int { subscribe.deny.count + (subscribe.allow?.count ?? 0) }
+
+    /// Returns permissions with fewer rules, which decide in the same way about receiving `subject`.
+    public func narrowed(toReceiving subject: UnsafeRawBufferPointer) -> Permissions {
+        var rules = SubjectRules(
+            allow: subscribe.allow?.filter { $0.covers(subject) },
+            deny: subscribe.deny.filter { $0.matches(subject) }
+        )
+        if rules.deny.isEmpty, subject.starts(with: Self.mqttPrefix) {
+            rules.deny = Array(subscribe.deny.prefix(1))
+        }
+        return Permissions(subscribe: rules)
+    }
+
     /// The patterns of the stored messages that the user must not read on any path.
     public var unreadable: [[UInt8]] {
         let denied = subscribe.deny.filter { $0.queue == nil }.map(\.subject)

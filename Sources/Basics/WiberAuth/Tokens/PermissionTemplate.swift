@@ -4,10 +4,13 @@ import WiberBase
 struct PermissionTemplate {
     /// The most rules that all templates of one user may yield, because tags multiply.
     private static let rulesMax = 4_096
+    /// The most bytes that they may copy, because each rule repeats its values.
+    private static let bytesMax = 4 << 20
 
     private let token: UserToken
     private let issuer: AccountIssuer
     private var remaining = rulesMax
+    private var remainingBytes = bytesMax
 
     init(for token: UserToken, of issuer: AccountIssuer) {
         self.token = token
@@ -31,6 +34,9 @@ struct PermissionTemplate {
                 values.allSatisfy({ !$0.isEmpty && $0.allSatisfy { $0 > 0x20 } })
             else { return nil }
             let literal = Array(rest[..<open])
+            let longest = [texts, values].reduce(rest.count) { $0 + ($1.map(\.count).max() ?? 0) }
+            remainingBytes -= texts.count * values.count * longest
+            guard remainingBytes >= 0 else { return nil }
             texts = texts.flatMap { start in values.map { start + literal + $0 } }
             rest = rest[(close + 2)...]
         }

@@ -99,18 +99,26 @@ public enum NATSHeaders {
 
     /// Returns a header block without the lines that `isDropped` selects, and with more fields.
     ///
-    /// The version line of `headers` is kept.
+    /// The version line of `headers` is kept. Text after the last line feed is left out, as in every
+    /// other function here, so a rewrite never adds a header that a check has not seen.
     public static func rewritten(
         _ headers: UnsafeRawBufferPointer?,
         dropping isDropped: (_ line: Slice<UnsafeRawBufferPointer>) -> Bool,
         adding fields: [(name: String, value: [UInt8])]
     ) -> [UInt8] {
         var block: [UInt8] = []
-        for var line in headers?.split(separator: UInt8(ascii: "\n")) ?? [] {
-            if line.last == UInt8(ascii: "\r") { line.removeLast() }
-            guard !line.isEmpty, block.isEmpty || !isDropped(line) else { continue }
-            block += line
-            block.appendLiteral("\r\n")
+        if let headers {
+            block.reserveCapacity(headers.count)
+            var start = 0
+            while let end = ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: headers, from: start)
+            {
+                var line = headers[start..<end]
+                start = end + 1
+                if line.last == UInt8(ascii: "\r") { line.removeLast() }
+                guard !line.isEmpty, block.isEmpty || !isDropped(line) else { continue }
+                block.append(contentsOf: UnsafeRawBufferPointer(rebasing: line))
+                block.appendLiteral("\r\n")
+            }
         }
         if block.isEmpty { block.appendLiteral("NATS/1.0\r\n") }
         for (name, value) in fields {

@@ -139,6 +139,15 @@ enum MappingToken: Sendable {
         }
     }
 
+    /// How often the token can make the node read a whole subject, for a short result.
+    var scanCount: Int {
+        switch self {
+        case .partition(_, let positions): positions.count - Set(positions).count + 1
+        case .split(_, let delimiter): delimiter.count
+        case .literal, .rest, .wildcard, .random, .cut: 0
+        }
+    }
+
     /// Appends the result for a subject that matches the source, and has these tokens.
     func write(
         _ tokens: [Bytes],

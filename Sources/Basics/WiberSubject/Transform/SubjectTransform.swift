@@ -16,6 +16,9 @@ public struct SubjectTransform: Sendable {
     /// The maximum length of a source, a destination and a usable result, in bytes.
     public static let lengthMax = 4_096
 
+    /// How often the functions of a destination may read a subject.
+    private static let scansMax = 64
+
     /// The pattern that a subject must match.
     public let source: [UInt8]
     /// The destination, or nothing if subjects stay as they are.
@@ -43,6 +46,12 @@ public struct SubjectTransform: Sendable {
                 )
             }
             if hasRest { tokens.append(.rest(from: patterns.count - 1)) }
+        }
+        guard tokens.reduce(0, { $0 + $1.scanCount }) <= Self.scansMax else {
+            throw .destination(
+                "invalid mapping destination: use fewer partition and split functions, or shorter"
+                    + " delimiters"
+            )
         }
         self.source = source
         self.tokens = tokens

@@ -114,14 +114,29 @@ public struct PacketWriter: Sendable {
         out.appendWithLength(body)
     }
 
+    /// Returns the properties of a message as PUBLISH has them.
+    public static func encode(_ properties: MessageProperties) -> [UInt8] {
+        var list: [UInt8] = []
+        list.append(properties)
+        return list
+    }
+
     /// Appends PUBLISH up to its payload, for which the caller appends `payloadLength` bytes.
     ///
+    /// `shared` has further properties from ``encode(_:)``, which many subscribers get.
+    ///
     /// - Returns: `false` if the packet would be too large for the client, and nothing was written.
-    public func publishHead(_ publish: Publish, payloadLength: Int, into out: inout [UInt8]) -> Bool
-    {
+    public func publishHead(
+        _ publish: Publish,
+        sharing shared: [UInt8] = [],
+        payloadLength: Int,
+        into out: inout [UInt8]
+    ) -> Bool {
         var list: [UInt8] = []
         if version == .v5 {
+            guard shared.count < sizeMax else { return false }
             list.append(publish.properties)
+            list += shared
             if publish.alias > 0 { list.append(.topicAlias, publish.alias) }
             for id in publish.subscriptionIDs {
                 list.append(PropertyID.subscriptionID.rawValue)

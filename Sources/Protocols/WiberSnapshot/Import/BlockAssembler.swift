@@ -144,6 +144,9 @@ struct BlockAssembler {
         created: Timestamp,
         _ stored: SnapshotProgress
     ) throws(SnapshotError) {
+        guard json.count <= MessageSize.standard else {
+            throw .corrupt("the settings of a consumer exceed 1 MiB")
+        }
         let settings: ConsumerConfiguration?
         do {
             settings = try ConsumerConfiguration.restored(from: json, name: name, topic: topic)

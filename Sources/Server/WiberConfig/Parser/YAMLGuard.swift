@@ -60,7 +60,7 @@ enum YAMLGuard {
             var isLeading = true
             var previous = UInt8(ascii: " ")
             for byte in line {
-                if previous == UInt8(ascii: "*"), Self.isWord(byte), isAlias { aliases += 1 }
+                if isAlias, Self.isWord(byte) || byte == UInt8(ascii: "-") { aliases += 1 }
                 isAlias = byte == UInt8(ascii: "*") && !Self.isWord(previous)
                 switch byte {
                 case UInt8(ascii: "["), UInt8(ascii: "{"):

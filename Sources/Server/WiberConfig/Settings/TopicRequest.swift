@@ -1,10 +1,14 @@
 package import Foundation
 package import WiberBase
+import WiberJSON
 package import WiberShardContext
 import Yams
 
 /// Parses topics from JSON request bodies, which use the keys and values of the configuration.
 package enum TopicRequest {
+    /// The most values in a body, which is enough for a topic with the most subjects and sources.
+    private static let valuesMax = 8_192
+
     /// Parses a new topic.
     ///
     /// - Throws: ``ConfigurationError`` with every error in the body.
@@ -26,6 +30,7 @@ package enum TopicRequest {
     }
 
     private static func root(of body: Data) throws(ConfigurationError) -> Node {
+        try checkCost(of: body)
         // JSON may escape a character as a surrogate pair, which YAML does not accept.
         let hasPairs = ["\\ud", "\\uD"].contains { body.firstRange(of: Data($0.utf8)) != nil }
         let options: JSONSerialization.WritingOptions = [.withoutEscapingSlashes, .sortedKeys]
@@ -33,6 +38,28 @@ package enum TopicRequest {
             let plain = try? JSONSerialization.data(withJSONObject: object, options: options)
         else { return try ClusterConfiguration.root(of: body, path: "body") }
         return try ClusterConfiguration.root(of: plain, path: "body")
+    }
+
+    /// Refuses a body that the YAML library would expand, or would take long to parse.
+    ///
+    /// JSON is YAML without aliases, so its tree is no larger than its text.
+    private static func checkCost(of body: Data) throws(ConfigurationError) {
+        let problem = body.withUnsafeBytes { bytes -> String? in
+            var json = JSONReader(bytes)
+            do {
+                try json.skip()
+                try json.end()
+            } catch {
+                return "The body is not valid JSON: \(error). Send a JSON object."
+            }
+            guard bytes.count(where: { $0 == UInt8(ascii: ",") }) > valuesMax else { return nil }
+            return "The body has more than \(valuesMax) values. Use wildcards to list fewer."
+        }
+        guard let problem else { return }
+        throw ConfigurationError(
+            path: "body",
+            problems: [ConfigurationProblem(line: 1, column: 1, text: problem)]
+        )
     }
 
     private static func result<Value>(

@@ -169,6 +169,17 @@ extension AccountClaims.ImportClaims {
 }
 
 extension AccountClaims {
+    func checkSizes() throws(TokenProblem) {
+        try ClaimLimit.sharing.check(exports?.map(\.subject))
+        try ClaimLimit.sharing.check(imports?.map(\.subject))
+        try ClaimLimit.mappings.check(
+            mappings?.flatMap { $1.isEmpty ? [$0] : $1.map(\.subject) }
+        )
+        try ClaimLimit.keys.check(signingKeys?.map(\.key))
+        try ClaimLimit.keys.check(authorization?.authUsers)
+        try ClaimLimit.keys.check(authorization?.allowedAccounts)
+    }
+
     func subjectMappings() throws(TokenProblem) -> [SubjectMapping] {
         var rules: [SubjectMapping] = []
         for (source, targets) in (mappings ?? [:]).sorted(by: { $0.key < $1.key }) {

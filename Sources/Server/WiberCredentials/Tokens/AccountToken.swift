@@ -33,6 +33,7 @@ struct AccountToken: Sendable {
         }
         account = Account(name)
         let claims = try jwt.body(AccountClaims.self) ?? AccountClaims()
+        try claims.checkSizes()
         let limits = claims.limits ?? AccountClaims.Limits()
         (account.limits, account.jetStream) = (limits.clientLimits, limits.jetStream)
         account.mappings = try claims.subjectMappings()

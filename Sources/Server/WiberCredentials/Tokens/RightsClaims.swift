@@ -47,6 +47,9 @@ struct RightsClaims: Decodable {
 
     /// Converts the claims; `omittedLimit` stands for a limit that they do not state.
     func rights(omittedLimit: Int? = nil) throws(TokenProblem) -> UserRights {
+        try ClaimLimit.rules.check([pub, sub].flatMap { ($0?.allow ?? []) + ($0?.deny ?? []) })
+        try ClaimLimit.conditions.check(src?.all)
+        try ClaimLimit.conditions.check(times?.map(\.start))
         var rights = UserRights()
         rights.publish = UserRights.Rules(allow: pub?.allow ?? [], deny: pub?.deny ?? [])
         rights.subscribe = UserRights.Rules(allow: sub?.allow ?? [], deny: sub?.deny ?? [])

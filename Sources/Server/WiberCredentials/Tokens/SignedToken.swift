@@ -97,6 +97,10 @@ struct SignedToken: Sendable {
         }
         self.claims = claims
         self.json = json
+        try ClaimLimit.tags.check(tags)
+        guard claims.name?.utf8.count ?? 0 <= 4_096 else {
+            throw TokenProblem("the JWT's name exceeds 4096 bytes")
+        }
     }
 
     /// Decodes the claims in `nats`; `nil` if there are none.

@@ -1,7 +1,7 @@
 import HTTPTypes
 import WiberBase
-import WiberFrontend
 import WiberJSON
+import WiberMonitoring
 
 /// One page of consumers, in the order of their topics and their names.
 struct ConsumerListing {

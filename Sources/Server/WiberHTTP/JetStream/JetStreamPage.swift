@@ -2,8 +2,8 @@ import HTTPTypes
 import WiberAdminClient
 import WiberAuth
 import WiberBase
-import WiberFrontend
 import WiberJSON
+import WiberMonitoring
 import WiberNIO
 import WiberShardContext
 

@@ -1,5 +1,5 @@
 import HTTPTypes
-package import WiberFrontend
+package import WiberMonitoring
 package import WiberNIO
 import WiberNode
 
@@ -43,21 +43,21 @@ package struct HostQueryService: Sendable {
         switch query.kind {
         case .varz:
             let facts = ProcessFacts(of: host, requests)
-            return .data(try await host.inspect { $0.varzJSON(facts) })
+            return .data(try await host.inspect { $0.reports.varzJSON(facts) })
         case .statsz:
             let facts = ProcessFacts(of: host, requests)
-            return .data(try await host.inspect { $0.statszJSON(facts) })
+            return .data(try await host.inspect { $0.reports.statszJSON(facts) })
         case .healthz:
             let problem = await Health(of: host).problem(try HealthCheck(query.parameters))
             return .data(HealthReport.json(status: problem == nil ? 200 : 503, problem: problem))
         case .jsz:
             let page = try JetStreamPage(query.parameters)
-            let summary = try await host.inspect { $0.jetStreamSummary() }
+            let summary = try await host.inspect { $0.reports.jetStreamSummary() }
             guard summary.isMetaLeader || !page.isOnlyForLeader else { return .silence }
             return .data(try await page.json(summary, api))
         case .accountJsz:
             let page = try JetStreamPage(query.parameters)
-            let summary = try await host.inspect { $0.jetStreamSummary() }
+            let summary = try await host.inspect { $0.reports.jetStreamSummary() }
             guard let detail = try await page.details(summary, api).first else {
                 return .failure(
                     code: 404,

@@ -1,7 +1,7 @@
 import Foundation
 import WiberAuth
 import WiberCredentials
-import WiberFrontend
+import WiberMonitoring
 import WiberNIO
 
 extension ProcessFacts {

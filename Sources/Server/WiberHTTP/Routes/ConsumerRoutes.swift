@@ -5,9 +5,9 @@ import WiberAdminClient
 import WiberAuth
 import WiberBase
 import WiberConsumer
-import WiberFrontend
 import WiberJSON
 import WiberJetStream
+import WiberMonitoring
 import WiberNIO
 import WiberNode
 import WiberShardContext
@@ -37,7 +37,7 @@ struct ConsumerRoutes: Sendable {
             let search = String(request.uri.queryParameters["search"] ?? "")
             let permissions = Caller.current.user?.permissions ?? Permissions()
             let account = Caller.current.account
-            let topics = try await host.inspect { $0.consumerCounts(in: account) }
+            let topics = try await host.inspect { $0.reports.consumerCounts(in: account) }
                 .filter { permissions.mayPublish(to: "$JS.API.CONSUMER.LIST.\($0.topic)") }
                 .filter { search.isEmpty || $0.topic.utf8.firstRange(of: search.utf8) != nil }
                 .sorted { $0.topic < $1.topic }

@@ -1,5 +1,5 @@
 import Hummingbird
-import WiberFrontend
+import WiberMonitoring
 import WiberNIO
 import WiberNode
 
@@ -19,13 +19,17 @@ struct MonitoringRoutes: Sendable {
         HealthRoutes(host: host, requests: requests).add(to: router)
         page("/varz", router) { _ in
             let facts = ProcessFacts(of: host, requests)
-            return .json(try await host.inspect { $0.varzJSON(facts) })
+            return .json(try await host.inspect { $0.reports.varzJSON(facts) })
         }
-        page("/routez", router) { _ in .json(try await host.inspect { $0.routezJSON() }) }
+        page("/routez", router) { _ in .json(try await host.inspect { $0.reports.routezJSON() }) }
         page("/timez", router) { _ in .json(try await host.inspect { $0.timeJSON() }) }
-        page("/connz", router) { query in .json(try await host.inspect { $0.connzJSON(query) }) }
+        page("/connz", router) { query in
+            .json(try await host.inspect { $0.reports.connzJSON(query) })
+        }
         for path in ["/subsz", "/subscriptionsz"] {
-            page(path, router) { query in .json(try await host.inspect { $0.subszJSON(query) }) }
+            page(path, router) { query in
+                .json(try await host.inspect { $0.reports.subszJSON(query) })
+            }
         }
         addAccountPages(to: router)
         let api = JetStreamPage.calls(to: host)
@@ -33,20 +37,23 @@ struct MonitoringRoutes: Sendable {
             requests.count("/jsz")
             return try await JetStreamFailure.responding {
                 let page = try JetStreamPage(request.parameters)
-                let summary = try await host.inspect { $0.jetStreamSummary() }
+                let summary = try await host.inspect { $0.reports.jetStreamSummary() }
                 return .json(try await page.json(summary, api))
             }
         }
     }
 
     private func addAccountPages(to router: Router<BasicRequestContext>) {
-        page("/gatewayz", router) { _ in .json(try await host.inspect { $0.gatewayzJSON() }) }
-        page("/leafz", router) { query in .json(try await host.inspect { $0.leafzJSON(query) }) }
+        page("/gatewayz", router) { _ in .json(try await host.inspect { $0.reports.gatewayzJSON() })
+        }
+        page("/leafz", router) { query in
+            .json(try await host.inspect { $0.reports.leafzJSON(query) })
+        }
         page("/accstatz", router) { query in
-            .json(try await host.inspect { $0.accstatzJSON(query) })
+            .json(try await host.inspect { $0.reports.accstatzJSON(query) })
         }
         page("/accountz", router) { query in
-            try await host.inspect { $0.accountzJSON(query) }.map { Response.json($0) }
+            try await host.inspect { $0.reports.accountzJSON(query) }.map { Response.json($0) }
                 ?? .error(.badRequest, AccountMonitor.unknownText)
         }
     }

@@ -4,7 +4,7 @@ import WiberAdminClient
 import WiberAuth
 import WiberBase
 import WiberCredentials
-import WiberFrontend
+import WiberMonitoring
 import WiberNIO
 import WiberNode
 import WiberShardContext
@@ -76,7 +76,7 @@ struct UserRoutes: Sendable {
     }
 
     private func local(in account: AccountName?) async throws -> [UserEntry] {
-        try await host.inspect { $0.connectedUsers(in: account) }
+        try await host.inspect { $0.reports.connectedUsers(in: account) }
             .map { UserEntry($0.user, in: $0.account, connections: $0.connections) }
     }
 

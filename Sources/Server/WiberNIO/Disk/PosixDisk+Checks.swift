@@ -1,4 +1,5 @@
 import CWiber
+import CoreFoundation
 import Glibc
 import Synchronization
 import WiberLog

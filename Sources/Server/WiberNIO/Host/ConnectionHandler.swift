@@ -1,5 +1,6 @@
 import NIOCore
 import WiberAuth
+import WiberBase
 import WiberCredentials
 import WiberNode
 import WiberShardContext
@@ -158,6 +159,12 @@ final class ConnectionHandler: ChannelInboundHandler {
         // This fails only on a closed channel.
         channel?.setOption(.autoRead, value: isReading).whenFailure { _ in }
         webSocket?.setReading(isReading)
+    }
+
+    /// Lets the WebSocket expand more input, after other connections have had their turn.
+    func expandLater(_ handler: WebSocketHandler) {
+        host.expanding.append(handler)
+        host.scheduleTurn()
     }
 
     /// Notes output that a handler in the pipeline has added to the latest write.

@@ -1,8 +1,15 @@
 import NIOCore
 import WiberBase
-public import WiberFrontend
+public import WiberMonitoring
 public import WiberNode
 import WiberShardContext
+
+/// The inspections that wait for their turn on the shard's thread.
+struct InspectionQueue {
+    var waiting: [() -> Void] = []
+    /// The earliest start of the next inspection.
+    var nextStart = Instant.zero
+}
 
 /// Gives HTTP handlers read access to the shard.
 extension ShardHost {
@@ -19,8 +26,8 @@ extension ShardHost {
             if self.isEnding {
                 inspection()
             } else {
-                self.inspections.append(inspection)
-                if self.inspections.count == 1 { self.scheduleInspection() }
+                self.inspections.waiting.append(inspection)
+                if self.inspections.waiting.count == 1 { self.scheduleInspection() }
             }
             return promise.futureResult
         }.get()
@@ -36,19 +43,19 @@ extension ShardHost {
     }
 
     private func scheduleInspection() {
-        let pause = nextInspection.since(SystemClock.now).nanoseconds
+        let pause = inspections.nextStart.since(SystemClock.now).nanoseconds
         loop.scheduleTask(in: .nanoseconds(Int64(clamping: pause))) {
-            guard let inspection = self.inspections.first else { return }
+            guard let inspection = self.inspections.waiting.first else { return }
             let start = SystemClock.now
             inspection()
-            self.inspections.removeFirst()
+            self.inspections.waiting.removeFirst()
             let end = SystemClock.now
             var timing = TurnTiming()
             timing.add(.inspection, took: end.since(start))
             self.core.record(timing)
-            self.nextInspection =
+            self.inspections.nextStart =
                 end + max(Instant.Span(nanoseconds: Self.delayMin), end.since(start))
-            if !self.inspections.isEmpty { self.scheduleInspection() }
+            if !self.inspections.waiting.isEmpty { self.scheduleInspection() }
         }
     }
 }

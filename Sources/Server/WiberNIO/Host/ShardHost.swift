@@ -5,8 +5,9 @@ public import WiberAuth
 public import WiberBackup
 import WiberBase
 public import WiberCredentials
-public import WiberFrontend
+import WiberFrontend
 public import WiberLog
+public import WiberMonitoring
 public import WiberNode
 import WiberPeerProtocol
 public import WiberShardContext
@@ -119,10 +120,9 @@ public final class ShardHost: @unchecked Sendable {
     private var isInTurn = false
     /// Whether the host is closing its last connections, and runs no more turns or timers.
     private(set) var isEnding = false
-    /// Inspections that wait to run.
-    var inspections: [() -> Void] = []
-    /// The earliest start of the next inspection.
-    var nextInspection = Instant.zero
+    /// The connections with more input to expand, of which one continues after each poll.
+    var expanding = RingBuffer<WebSocketHandler>()
+    var inspections = InspectionQueue()
     private var timer: (at: Instant, task: Scheduled<Void>)?
 
     /// Takes ownership of a shard, which does not run before ``start(client:peer:isDualStack:)``.
@@ -140,6 +140,7 @@ public final class ShardHost: @unchecked Sendable {
         acceptor = Acceptor(loop: loop, tls: tls, trace: callbacks.trace)
         dialer = Dialer(loop: loop, tls: tls, trace: callbacks.trace)
         self.tls = tls
+        core.limitWork(by: SystemClock.coarseNanoseconds)
         self.core = core
         self.disk = disk
         self.archive = archive.map { ArchiveThreads($0) }
@@ -294,8 +295,8 @@ public final class ShardHost: @unchecked Sendable {
         watchdog.stop()
         abandonCommands()
         timer?.task.cancel()
-        for inspection in inspections { inspection() }
-        inspections = []
+        for inspection in inspections.waiting { inspection() }
+        inspections.waiting = []
         acceptor.stopListening(.client)
         acceptor.stopListening(.peer)
         let handlers = Array(connections.values)
@@ -381,7 +382,8 @@ public final class ShardHost: @unchecked Sendable {
     }
 
     private func armTimer() {
-        let (deadline, now) = (core.nextDeadline, SystemClock.now)
+        let now = SystemClock.now
+        let deadline = expanding.isEmpty ? core.nextDeadline : now
         // A turn's writes cause events. If each event started the next turn, a shard with leftover
         // work would never read its sockets.
         if deadline <= now {
@@ -396,6 +398,7 @@ public final class ShardHost: @unchecked Sendable {
             self.timer = nil
             if self.nextTurn == .afterPoll { self.nextTurn = .unscheduled }
             self.handle(.tick)
+            self.expanding.popFirst()?.continueDecoding()
         }
         timer = (deadline, task)
     }

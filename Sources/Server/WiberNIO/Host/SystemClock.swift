@@ -1,4 +1,6 @@
 import CWiber
+import CoreFoundation
+import Glibc
 import WiberBase
 import WiberNode
 public import WiberShardContext
@@ -16,6 +18,13 @@ public struct SystemClock: Sendable {
 
     /// The monotonic clock alone.
     static var now: Instant { Instant(nanoseconds: wiber_monotonic_nanoseconds()) }
+
+    /// The monotonic clock as of the kernel's last tick, in nanoseconds, which is faster to read.
+    static func coarseNanoseconds() -> UInt64 {
+        var time = timespec()
+        clock_gettime(CLOCK_MONOTONIC_COARSE, &time)
+        return UInt64(time.tv_sec) &* 1_000_000_000 &+ UInt64(time.tv_nsec)
+    }
 
     /// The kernel's maximum error of the wall clock, or `nil` if the clock is not synchronized.
     static var error: Instant.Span? {

@@ -24,8 +24,8 @@ final class WebSocketHandler: ChannelDuplexHandler {
 
     /// The longest request, in bytes.
     private static let requestMax = 32 << 10
-    /// The bytes to expand before other connections have their turn.
-    private static let expansionMax = 256 << 10
+    /// The bytes to expand when input arrives, and in each later turn of the connection.
+    private static let expansionMax = (first: 32 << 10, later: 256 << 10)
     /// Unprocessed input up to this size is not charged to the client, in bytes.
     private static let freeBytes = 1 << 10
 
@@ -46,7 +46,9 @@ final class WebSocketHandler: ChannelDuplexHandler {
     /// Whether compressed input waits for its turn, or for the shard to resume reading.
     private var isWaiting = false
     private var hasSocketInputEnded = false
-    /// The limit of the handshake, and later the next turn to expand input.
+    /// Whether the connection is in the host's line for expanding input.
+    private var isInLine = false
+    /// The time limit of the handshake.
     private var timer: Scheduled<Void>?
 
     /// Adds the handler and its encoder to the end of a channel's pipeline.
@@ -130,15 +132,19 @@ final class WebSocketHandler: ChannelDuplexHandler {
     // MARK: The handshake
 
     private func readRequest(from searched: Int, _ context: ChannelHandlerContext) {
-        let bytes = input.readableBytesView
-        let window = bytes.prefix(Self.requestMax).dropFirst(max(0, searched - 3))
-        guard let end = window.firstRange(of: "\r\n\r\n".utf8)?.upperBound,
-            let head = input.readSlice(length: end - bytes.startIndex)
-        else {
-            state = .handshaking(searched: bytes.count)
-            guard bytes.count >= Self.requestMax else { return }
+        let length = input.withUnsafeReadableBytes { bytes in
+            (searched..<min(bytes.count, Self.requestMax)).first {
+                $0 >= 3 && bytes[$0] == 10 && bytes[($0 - 3)...$0].elementsEqual([13, 10, 13, 10])
+            }.map { $0 + 1 }
+        }
+        guard let head = length.flatMap({ input.readSlice(length: $0) }) else {
+            state = .handshaking(searched: input.readableBytes)
+            guard input.readableBytes >= Self.requestMax else { return }
             let text = "The request is larger than 32 KiB. Send fewer cookies."
             return refuse(.init(status: .requestHeaderFieldsTooLarge, text: text))
+        }
+        guard head.withUnsafeReadableBytes(WebSocketHandshake.hasFewLines) else {
+            return refuse(.tooManyHeaders)
         }
         guard let request = HTTPRequestHead.parse(head, after: context) else {
             return refuse(.malformed)
@@ -187,12 +193,12 @@ final class WebSocketHandler: ChannelDuplexHandler {
     // MARK: Frames
 
     /// Passes the input's payload to the shard, until compressed input must wait.
-    private func decode() {
+    private func decode(most: Int = expansionMax.first) {
         // A failed write reads the socket, which can happen while the shard handles this input.
         guard !isDecoding else { return }
         isDecoding = true
         var output = port.spareBuffer.take() ?? ByteBuffer()
-        var (budget, ping, isOver) = (Self.expansionMax, ByteBuffer?.none, false)
+        var (budget, ping, isOver) = (most, ByteBuffer?.none, false)
         isWaiting = false
         while case .open = state, !isOver {
             isWaiting = reader.isExpanding && (budget <= 0 || !isReading)
@@ -234,13 +240,17 @@ final class WebSocketHandler: ChannelDuplexHandler {
     }
 
     private func scheduleDecoding() {
-        guard isReading, timer == nil, let context else { return }
-        let delay = TimeAmount.nanoseconds(Int64(ShardHost.delayMin))
-        timer = context.eventLoop.assumeIsolated().scheduleTask(in: delay) { [self] in
-            timer = nil
-            decode()
-            if isReading, !isWaiting { self.context?.read() }
-        }
+        guard isReading, !isInLine, let owner else { return }
+        isInLine = true
+        owner.expandLater(self)
+    }
+
+    /// Expands the next part of the input that has waited.
+    func continueDecoding() {
+        isInLine = false
+        guard let context else { return }
+        decode(most: Self.expansionMax.later)
+        if isReading, !isWaiting { context.read() }
     }
 
     private func endInput() {

@@ -18,6 +18,11 @@ struct WebSocketHandshake {
             status: .badRequest,
             text: "This port accepts only WebSocket connections, of version 13."
         )
+        static let tooManyHeaders = Refusal(
+            status: .requestHeaderFieldsTooLarge,
+            text: "The request has more than \(linesMax) lines, or a repeated or very long"
+                + " WebSocket header. Send fewer headers."
+        )
 
         var response: ByteBuffer {
             let headers: HTTPHeaders = [
@@ -31,6 +36,16 @@ struct WebSocketHandshake {
     /// Without context takeover, a connection needs no compression state between messages.
     private static let compressionTerms =
         "permessage-deflate; server_no_context_takeover; client_no_context_takeover"
+
+    /// The most lines of a request.
+    private static let linesMax = 128
+    /// The headers whose values are taken apart, and the most bytes that each may have in all.
+    private static let parsedHeaders = (
+        names: [
+            "Connection", "Host", "Origin", "Upgrade", "Sec-WebSocket-Extensions",
+            "Sec-WebSocket-Protocol", "Sec-WebSocket-Version",
+        ], bytesMax: 1_024
+    )
 
     /// The subprotocols of MQTT, in the order of preference (MQTT 5.0 §6).
     private static let mqttSubprotocols = ["mqtt", "mqttv3.1"]
@@ -53,6 +68,10 @@ struct WebSocketHandshake {
         offering protocols: [ClientPort],
         isSecure: Bool
     ) throws(Refusal) {
+        for name in Self.parsedHeaders.names {
+            let size = request.headers[name].reduce(0) { $0 + 128 + $1.utf8.count }
+            guard size <= Self.parsedHeaders.bytesMax + 128 else { throw .tooManyHeaders }
+        }
         let offers = request.headers[canonicalForm: "Sec-WebSocket-Protocol"]
         let subprotocol = Self.mqttSubprotocols.first { offers.contains($0[...]) }
         port = try Self.select(request, offersMQTT: subprotocol != nil, among: protocols)
@@ -80,6 +99,11 @@ struct WebSocketHandshake {
         cookies.password = cookie(settings.passwordCookie).map { Secret($0) }
         cookies.token = cookie(settings.tokenCookie).map { Secret($0) }
         cookies.jwt = cookie(settings.jwtCookie).map { Secret($0) }
+    }
+
+    /// Whether a request is cheap to parse, because a client without credentials can send it.
+    static func hasFewLines(_ request: UnsafeRawBufferPointer) -> Bool {
+        request.count { $0 == UInt8(ascii: "\n") } <= linesMax
     }
 
     /// The reply that starts the WebSocket.
@@ -157,13 +181,16 @@ struct WebSocketHandshake {
     /// The value of a cookie, without quotes; `nil` if it is missing or empty.
     private func cookie(_ name: String?) -> String? {
         guard let name else { return nil }
-        let pair = request.headers["Cookie"].flatMap { $0.split(separator: ";") }
-            .map { $0.drop(while: \.isWhitespace) }.first { $0.hasPrefix(name + "=") }
-        guard var value = pair?.dropFirst(name.count + 1) else { return nil }
-        if value.count >= 2, value.first == "\"", value.last == "\"" {
+        let start = Array("\(name)=".utf8)
+        let pair = request.headers["Cookie"].lazy
+            .flatMap { Array($0.utf8).split(separator: UInt8(ascii: ";")) }
+            .map { $0.drop { $0 <= 0x20 } }.first { $0.starts(with: start) }
+        guard var value = pair?.dropFirst(start.count) else { return nil }
+        let quote = UInt8(ascii: "\"")
+        if value.count >= 2, value.first == quote, value.last == quote {
             value = value.dropFirst().dropLast()
         }
-        return value.isEmpty ? nil : String(value)
+        return value.isEmpty ? nil : String(decoding: value, as: UTF8.self)
     }
 }
 

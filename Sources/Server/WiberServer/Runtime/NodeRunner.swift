@@ -8,9 +8,9 @@ import WiberBase
 package import WiberConfig
 import WiberCredentials
 import WiberDedup
-import WiberFrontend
 package import WiberHTTP
 package import WiberLog
+import WiberMonitoring
 import WiberNIO
 import WiberNode
 import WiberRemote

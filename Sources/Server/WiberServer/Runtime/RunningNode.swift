@@ -4,8 +4,8 @@ import WiberAuth
 import WiberBase
 import WiberConfig
 import WiberCredentials
-import WiberFrontend
 import WiberHTTP
+import WiberMonitoring
 import WiberNIO
 import WiberRemote
 import WiberSeries

@@ -182,7 +182,7 @@ extension AdmissionRefusal {
         switch self {
         case .subjectsUnknown, .lastIDUnknown, .idsUnavailable: nil
         case .subjectMemoryFull, .deadlineMemoryFull, .wildcardTooCostly: .resources
-        case .quotaOfMessages, .quotaOfBytes, .quotaOfSubject: .full
+        case .quotaOfMessages, .quotaOfBytes, .quotaOfSubject, .accountFull: .full
         case .tooLarge, .fieldTooLong: .tooLarge
         case .kept: .kept
         }

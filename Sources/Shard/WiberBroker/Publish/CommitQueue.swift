@@ -25,6 +25,7 @@ package final class CommitQueue: TopicComponent {
     private let clocks: TopicClocks
     private let consensus: RaftDriver
     private let commands: CommandRouter
+    let unstored: UnstoredMessages
 
     static let outcomeUnknown =
         "The leader changed before it replied, so the message may or may not be stored."
@@ -41,6 +42,7 @@ package final class CommitQueue: TopicComponent {
 
     init(_ lower: BrokerDependencies) {
         shard = lower.shard
+        unstored = UnstoredMessages(shard)
         topics = lower.topics
         log = lower.storage.log
         peers = lower.transport.peers
@@ -158,7 +160,7 @@ package final class CommitQueue: TopicComponent {
                 if Mutant.unknownCalledRefused.isOn { code = .noLeader }
                 clients.fail(connection, ticket, code, Self.outcomeUnknown)
             case .command(let origin): commands.answer(origin, .unknown)
-            case .outcomes(_, .clients(let runs)): fail(runs, .unknown, Self.outcomeUnknown)
+            case .outcomes(_, .clients(let runs)): fail(runs, .unknown, Self.outcomeUnknown, slot)
             case .outcomes(_, .peer(let node, let request)):
                 sendForwardReply(to: node, request, .unknown, Self.outcomeUnknown, [])
             }
@@ -188,14 +190,28 @@ package final class CommitQueue: TopicComponent {
                 }
                 if remaining[remaining.startIndex].count == 0 { remaining.removeFirst() }
             }
+            if connection == .nobody { report(replies, slot) }
             clients.complete(connection, ticket, replies)
         }
     }
 
     /// Sends the same error to every client of a batch.
-    func fail(_ runs: [PublishBatch.Run], _ code: ErrorCode, _ text: String) {
+    func fail(_ runs: [PublishBatch.Run], _ code: ErrorCode, _ text: String, _ slot: GroupSlot?) {
         for run in runs {
+            if run.connection == .nobody, let slot {
+                unstored.report(text, count: run.count, topic: groups[slot].qualifiedName)
+            }
             clients.fail(run.connection, run.ticket, code, text)
+        }
+    }
+
+    private func report(_ replies: [PublishReply], _ slot: GroupSlot) {
+        for reply in replies {
+            switch reply {
+            case .failed(_, let text, let count), .rejected(_, let text, let count):
+                unstored.report(text, count: count, topic: groups[slot].qualifiedName)
+            case .stored, .duplicate, .stamped, .valued: break
+            }
         }
     }
 

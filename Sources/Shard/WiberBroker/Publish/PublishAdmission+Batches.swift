@@ -83,15 +83,13 @@ extension PublishAdmission {
                 )
             }
             if !topics.update(slot, { batch.fits(&$0, wall: now) }) { commits.finishChunk(slot) }
-            context.isAccountFull = false
             switch topics.update(slot, { batch.obstacle(in: &$0, wall: now) }) {
             case nil:
                 let (count, allowance) = (resolved.count, context.allowance)
                 if hasSpace(forMessages: count, length: buffer.count, within: allowance, slot) {
                     break
                 }
-                context.isAccountFull = true
-                return try record(.refused(.quotaOfBytes), wantsStamp: false, context, &outcomes)
+                return try record(.refused(.accountFull), wantsStamp: false, context, &outcomes)
             case .duplicate:
                 return outcomes.recordConflict(PublishRefusal(.atomicDuplicate), last: .zero)
             case let other?: return try record(other, wantsStamp: false, context, &outcomes)

@@ -53,8 +53,6 @@ final class PublishAdmission: TopicComponent {
         var now: Timestamp
         /// The timestamp of the last message that was added.
         var newest: Timestamp?
-        /// Whether the account had no space for the last message.
-        var isAccountFull = false
     }
 
     init(_ lower: BrokerDependencies, _ commits: CommitQueue, _ idle: IdleExpiry) {
@@ -287,7 +285,7 @@ final class PublishAdmission: TopicComponent {
         }
         if let timer = rewrite?.timer { body.timer = timer }
         conditions.replaced = rewrite?.replaced
-        if rewrite?.isStale == true { conditions.lastSequence = .max }
+        conditions.isStale = rewrite?.isStale == true
         if options.hasWiberHeader {
             body.eventTime = try applyTimeHeaders(options, headers, &context)
         }
@@ -313,7 +311,7 @@ final class PublishAdmission: TopicComponent {
         }
         let wantsStamp = options.hasWiberHeader
         guard case .accepted(let sequence, _) = admission else {
-            if case .conflict = admission, rewrite?.isStale == true {
+            if case .conflict = admission, conditions.isStale {
                 return outcomes.recordConflict(PublishRefusal(.notWaiting), last: .zero)
             }
             return try record(admission, wantsStamp: wantsStamp, context, &outcomes)
@@ -339,7 +337,7 @@ final class PublishAdmission: TopicComponent {
         case .otherID(let last):
             let refusal = PublishRefusal(.idConflict, quoting: context.group.topic.lastID.utf8)
             outcomes.recordConflict(refusal, last: last)
-        case .refused where context.isAccountFull:
+        case .refused(.accountFull):
             shard.tenancy.noteRefusal(by: .storage, in: context.group.account)
             throw PublishRefusal(.accountFull)
         case .refused(let reason):
@@ -361,7 +359,6 @@ final class PublishAdmission: TopicComponent {
         _ key: PublishRun.Key,
         _ context: inout Context
     ) -> Admission? {
-        context.isAccountFull = false
         guard case .known(let earlier) = key.older else { return .refused(.idsUnavailable) }
         let (slot, now) = (context.slot, context.now)
         var conditions = wanted
@@ -374,8 +371,7 @@ final class PublishAdmission: TopicComponent {
                 slot
             )
         {
-            // A condition that cannot hold stores nothing, but still lets a retry find its original.
-            (context.isAccountFull, conditions.lastSequence) = (true, .max)
+            conditions.refusal = .accountFull
         }
         let previous =
             context.rules.republishes ? republisher.previousSequence(of: body, slot) : nil
@@ -392,7 +388,6 @@ final class PublishAdmission: TopicComponent {
                 conditions: conditions
             )
         }
-        if context.isAccountFull, case .conflict = admission { return .refused(.quotaOfBytes) }
         guard case .accepted(let sequence, let time) = admission else { return admission }
         context.newest = time
         if context.rules.rewrites || body.timer != nil {
@@ -460,6 +455,7 @@ final class PublishAdmission: TopicComponent {
                 "Publishes that this node rejected as leader because of a topic quota.",
                 counters.refusedQuota
             ),
+            commits.unstored.metric,
         ]
     }
 }
@@ -476,6 +472,7 @@ extension AdmissionRefusal {
         case .quotaOfMessages: .quotaOfMessages
         case .quotaOfBytes: .quotaOfBytes
         case .quotaOfSubject: .quotaOfSubject
+        case .accountFull: .accountFull
         case .wildcardTooCostly: .subjectInvalid
         case .tooLarge, .fieldTooLong: .tooLarge
         }

@@ -33,6 +33,8 @@ struct PublishBatch {
     var wasSent = false
     /// Whether the bodies are JetStream requests instead of publishes.
     var isRequests = false
+    /// The number of publishes that use a feature such as a schedule, which take longer to admit.
+    var featureCount = 0
 
     /// Creates an empty batch for clients of this node.
     init(order: UInt64, since: Instant) {
@@ -45,6 +47,7 @@ struct PublishBatch {
     var isFull: Bool {
         if case .peer = target { return true }
         return wasSent || bodies.count >= 512 << 10 || count >= ChunkHeader.countMax
+            || featureCount >= 256
     }
 
     /// The size of the bodies in bytes, without their length prefixes.

@@ -99,7 +99,7 @@ extension Publisher {
         case .notLeader: retry(forward)
         case .diskFull:
             guard case .clients(let runs) = forward.batch.target else { return }
-            commits.fail(runs, .diskFull, reply.text)
+            commits.fail(runs, .diskFull, reply.text, groups.slotOfGroup[forward.group])
         case .unknown: failUnknown(forward)
         }
     }
@@ -168,7 +168,7 @@ extension Publisher {
         if Mutant.forwardSentTwice.isOn { return retry(forward) }
         counters.unknownOutcomes += UInt64(forward.batch.count)
         guard case .clients(let runs) = forward.batch.target else { return }
-        commits.fail(runs, .unknown, CommitQueue.outcomeUnknown)
+        commits.fail(runs, .unknown, CommitQueue.outcomeUnknown, groups.slotOfGroup[forward.group])
     }
 
     /// Returns a refused batch to its original position in the outbox, with its original deadline.

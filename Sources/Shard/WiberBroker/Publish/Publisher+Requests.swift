@@ -7,11 +7,11 @@ import WiberShardContext
 /// Carries out the JetStream requests that reach a topic's leader through its outbox.
 package protocol RequestHandler: AnyObject {
     /// Performs a request as the leader of the topic at `slot`.
-    func perform(_ request: NATSPublish, _ slot: GroupSlot)
+    func perform(_ request: LeaderRequest, _ slot: GroupSlot)
     /// Tells the client that no leader has received a request, or that the topic was deleted.
-    func refuse(_ request: NATSPublish, in account: AccountName, isTopicDeleted: Bool)
+    func refuse(_ request: LeaderRequest, in account: AccountName, isTopicDeleted: Bool)
     /// Returns what to send again for a request that a leader may or may not have performed.
-    func repetition(of request: NATSPublish) -> NATSPublish?
+    func repetition(of request: LeaderRequest) -> LeaderRequest?
     /// Called before requests leave for another node, which must know the client's subscriptions.
     func willForwardRequests()
 }
@@ -19,16 +19,12 @@ package protocol RequestHandler: AnyObject {
 /// Requests share a topic's outbox with publishes, so that what one connection sends to one topic
 /// takes effect in that order.
 ///
-/// A request is encoded as a message body, with its reply subject in place of the ID. The leader
-/// confirms only its receipt; the response travels as a core message.
+/// The leader confirms only the receipt of a request. The response travels as a core message.
 extension Publisher {
-    /// The connection of publishes that no client waits for.
-    private static let noConnection = ConnectionID(rawValue: .max)
-
     /// Passes a request to the topic's leader.
     ///
     /// It arrives at most once, unless the ``RequestHandler`` has a repetition for it.
-    package func submit(request: NATSPublish, _ slot: GroupSlot) {
+    package func submit(request: LeaderRequest, _ slot: GroupSlot) {
         let state = states[slot]
         if state.outbox.isEmpty, state.outstandingForwards == 0, mayPerformRequests(slot) {
             requestHandler?.perform(request, slot)
@@ -38,17 +34,26 @@ extension Publisher {
     }
 
     /// Adds a request to the topic's outbox, even if this node could perform it now.
-    package func enqueue(request: NATSPublish, _ slot: GroupSlot) {
-        guard !groups[slot].isLost, enqueueUntracked(request.body, isRequest: true, slot) else {
+    package func enqueue(request: LeaderRequest, _ slot: GroupSlot) {
+        guard !groups[slot].isLost, enqueueUntracked(request.encodable, isRequest: true, slot)
+        else {
             requestHandler?.refuse(request, in: groups[slot].account, isTopicDeleted: false)
             return
         }
     }
 
     /// Stores a message of this node at most once, without an acknowledgement.
+    ///
+    /// If the message is not stored, the node logs the reason.
     package func publishUntracked(_ body: MessageBody, _ slot: GroupSlot) {
         counters.publishes += 1
-        _ = enqueueUntracked(body, isRequest: false, slot)
+        guard !enqueueUntracked(body, isRequest: false, slot) else { return }
+        reportUnstored("Too many bytes are waiting for the topic's leader.", slot)
+    }
+
+    /// Logs a message that the topic at `slot` does not get, because no client can be told.
+    package func reportUnstored(_ reason: String, _ slot: GroupSlot) {
+        commits.unstored.report(reason, topic: groups[slot].qualifiedName)
     }
 
     /// Returns whether this node leads the topic, and will not hand over or stop.
@@ -68,7 +73,7 @@ extension Publisher {
         var isFirst = true
         batch.visitRequests { request in
             guard isFirst || rest.count == 0 && !shard.work.isExhausted else {
-                return rest.append(request.body, connection: Self.noConnection, ticket: 0)
+                return rest.append(request.encodable, connection: .nobody, ticket: 0)
             }
             isFirst = false
             shard.work.charge(bytes: request.payload.count + 4 * WorkMeter.step)
@@ -97,7 +102,7 @@ extension Publisher {
         (again.isRequests, again.wasSent) = (true, true)
         batch.visitRequests { request in
             guard let request = requestHandler?.repetition(of: request) else { return }
-            again.append(request.body, connection: Self.noConnection, ticket: 0)
+            again.append(request.encodable, connection: .nobody, ticket: 0)
         }
         return again.count > 0 ? again : nil
     }
@@ -108,38 +113,18 @@ extension Publisher {
         guard state.outboxBytes + shard.limits.outboxCharge(length) <= shard.limits.outboxBytes
         else { return false }
         let newest = openBatch(slot, forRequests: isRequest)
-        state.outbox[newest].append(body, connection: Self.noConnection, ticket: 0)
+        state.outbox[newest].append(body, connection: .nobody, ticket: 0)
         state.outboxBytes += length
         groups.markDirty(slot)
         return true
     }
 }
 
-extension NATSPublish {
-    /// The request in the form in which it waits in an outbox.
-    fileprivate var body: MessageBody {
-        var body = MessageBody(payload: payload)
-        (body.subject, body.id, body.headers) = (subject, reply, headers)
-        return body
-    }
-}
-
 extension PublishBatch {
-    fileprivate func visitRequests(_ visit: (NATSPublish) -> Void) {
+    fileprivate func visitRequests(_ visit: (LeaderRequest) -> Void) {
         bodies.withUnsafeBytes { bytes in
             visitBodies(in: bytes) { encoded in
-                guard let encoded, let body = try? MessageBody.decode(encoded),
-                    let subject = body.subject
-                else { return }
-                let (reply, headers) = (body.id, body.headers)
-                visit(
-                    NATSPublish(
-                        subject: subject,
-                        reply: reply,
-                        headers: headers,
-                        payload: body.payload
-                    )
-                )
+                if let request = encoded.flatMap(LeaderRequest.init) { visit(request) }
             }
         }
     }

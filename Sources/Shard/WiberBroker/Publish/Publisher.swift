@@ -176,6 +176,7 @@ package final class Publisher: TopicComponent {
                 let length = publish.body.encodedLength
                 guard count == 0 || !batch.isFull && byteCount + length <= room else { return }
                 batch.append(publish.body)
+                if publish.options.usesFeature { batch.featureCount += 1 }
                 (count, byteCount) = (count + 1, byteCount + length)
             }
         }
@@ -358,13 +359,13 @@ package final class Publisher: TopicComponent {
             case .clients where batch.isRequests: refuse(requests: batch, slot)
             case .clients(let runs):
                 if idle.needsClaim(slot) {
-                    commits.fail(runs, .noLeader, idle.unclaimedText(slot))
+                    commits.fail(runs, .noLeader, idle.unclaimedText(slot), slot)
                 } else if groups[slot].isLeader, topicSync.mayBeDeleted(slot) {
-                    commits.fail(runs, .noLeader, Self.unconfirmedTopicText)
+                    commits.fail(runs, .noLeader, Self.unconfirmedTopicText, slot)
                 } else if groups[slot].isLeader {
-                    commits.fail(runs, .overloaded, overloadedText(slot))
+                    commits.fail(runs, .overloaded, overloadedText(slot), slot)
                 } else {
-                    commits.fail(runs, .noLeader, groups.noLeaderText(slot))
+                    commits.fail(runs, .noLeader, groups.noLeaderText(slot), slot)
                 }
             case .peer(let node, let request) where groups[slot].isLeader:
                 // A retry would be stored after the sender's later batches, so the refusal is
@@ -384,7 +385,7 @@ package final class Publisher: TopicComponent {
             switch batch.target {
             case .clients where batch.isRequests:
                 refuse(requests: batch, slot, isTopicDeleted: true)
-            case .clients(let runs): commits.fail(runs, .noTopic, text)
+            case .clients(let runs): commits.fail(runs, .noTopic, text, slot)
             case .peer(let node, let request):
                 commits.sendForwardReply(to: node, request, .notLeader, "", [])
             }
@@ -425,7 +426,7 @@ package final class Publisher: TopicComponent {
     private func refuseForFullDisk(_ batch: PublishBatch, _ slot: GroupSlot) {
         counters.refusedDiskFull += UInt64(batch.count)
         switch batch.target {
-        case .clients(let runs): commits.fail(runs, .diskFull, fullDiskText(slot))
+        case .clients(let runs): commits.fail(runs, .diskFull, fullDiskText(slot), slot)
         case .peer(let node, let request):
             commits.sendForwardReply(to: node, request, .diskFull, fullDiskText(slot), [])
         }

@@ -8,6 +8,7 @@ struct Cron: Equatable {
     private static let ranges = [0...59, 0...59, 0...23, 1...31, 1...12, 0...6]
     private static let months = words("jan feb mar apr may jun jul aug sep oct nov dec")
     private static let weekdays = words("sun mon tue wed thu fri sat")
+    private static let wildcards = words("* ? */1 ?/1")
     private static let (hour, day) = (3_600, 86_400)
     /// The time after which the search gives up; a leap day can be eight years away.
     private static let searchedSeconds = 9 * 366 * day
@@ -18,7 +19,7 @@ struct Cron: Equatable {
         guard parts.count == Self.ranges.count else { return nil }
         needsOneDay = [parts[3], parts[5]].allSatisfy { field in
             !field.split(separator: UInt8(ascii: ",")).contains {
-                Self.words("* ? */1 ?/1").contains(Array($0))
+                Self.isWildcard($0)
             }
         }
         for (index, part) in parts.enumerated() {
@@ -32,6 +33,10 @@ struct Cron: Equatable {
         }
     }
 
+    private static func isWildcard(_ text: ArraySlice<UInt8>) -> Bool {
+        wildcards.contains { $0.elementsEqual(text) }
+    }
+
     private static func words(_ text: String) -> [[UInt8]] {
         text.utf8.split(separator: 32).map { Array($0) }
     }
@@ -43,12 +48,13 @@ struct Cron: Equatable {
         let range = ranges[field]
         func number(_ text: ArraySlice<UInt8>) -> Int? {
             let names = field == 4 ? months : field == 5 ? weekdays : []
-            return names.firstIndex(of: text.map { $0 | 0x20 }).map { $0 + range.lowerBound }
-                ?? Int(String(decoding: text, as: UTF8.self))
+            return Int(String(decoding: text, as: UTF8.self))
+                ?? names.firstIndex { $0.elementsEqual(text) { $0 == $1 | 0x20 } }
+                .map { $0 + range.lowerBound }
         }
         let parts = split(item, at: "/")
         let ends = split(parts[0], at: "-")
-        let isAll = words("* ?").contains(Array(parts[0]))
+        let isAll = isWildcard(parts[0])
         guard parts.count <= 2, ends.count <= 2,
             let step = parts.count == 2 ? Int(String(decoding: parts[1], as: UTF8.self)) : 1,
             let first = isAll ? range.lowerBound : number(ends[0])
@@ -64,30 +70,46 @@ struct Cron: Equatable {
     ///
     /// `offset` returns the seconds by which local time is ahead of UTC. A local time that daylight
     /// saving skips does not match, and one that it repeats matches twice.
+    ///
+    /// `offset` may be slow, so the search jumps to each field's next value.
     func next(after time: Int, offset: (Int) -> Int) -> Int? {
         var candidate = time + 1
         while candidate - time < Self.searchedSeconds {
             let local = max(0, candidate + offset(candidate))
             let (days, second) = local.quotientAndRemainder(dividingBy: Self.day)
-            let (month, dayOfMonth) = Self.date(of: days)
-            let (isDay, isWeekday) = (has(3, dayOfMonth), has(5, (days + 4) % 7))
+            let (hour, minute) = (second / Self.hour, second / 60 % 60)
             let toNextHour = Self.hour - second % Self.hour
-            if !has(4, month) || !(needsOneDay ? isDay || isWeekday : isDay && isWeekday) {
-                let skippedDays = has(4, month) ? 0 : max(0, 28 - dayOfMonth)
-                // The jump ends early, because a change of the offset can move midnight.
-                let toMidnight = (skippedDays + 1) * Self.day - second
-                candidate += max(toNextHour, toMidnight - 2 * Self.hour)
-            } else if !has(2, second / Self.hour) {
-                candidate += toNextHour
-            } else if !has(1, second / 60 % 60) {
-                candidate += 60 - second % 60
+            guard let day = firstDay(from: days) else { return nil }
+            if day > days || !has(2, hour) {
+                let hours = day > days ? 24 * (day - days) : firstValue(2, from: hour) ?? 24
+                // The jump ends early, because a change of the offset can move its target.
+                candidate += max(toNextHour, (hours - 2) * Self.hour - second)
+            } else if !has(1, minute) {
+                candidate += 60 * (firstValue(1, from: minute) ?? 60) - second % Self.hour
             } else if !has(0, second % 60) {
-                candidate += 1
+                candidate += (firstValue(0, from: second % 60) ?? 60) - second % 60
             } else {
                 return candidate
             }
         }
         return nil
+    }
+
+    /// Returns the first matching day from `start` on, in days since 1970.
+    private func firstDay(from start: Int) -> Int? {
+        var days = start
+        while days - start <= Self.searchedSeconds / Self.day {
+            let (month, dayOfMonth) = Self.date(of: days)
+            let (isDay, isWeekday) = (has(3, dayOfMonth), has(5, (days + 4) % 7))
+            if has(4, month), needsOneDay ? isDay || isWeekday : isDay && isWeekday { return days }
+            days += has(4, month) ? 1 : max(1, 29 - dayOfMonth)
+        }
+        return nil
+    }
+
+    private func firstValue(_ field: Int, from value: Int) -> Int? {
+        let later = fields[field] >> UInt64(value)
+        return later == 0 ? nil : value + later.trailingZeroBitCount
     }
 
     private func has(_ field: Int, _ value: Int) -> Bool { fields[field] >> UInt64(value) & 1 != 0 }

@@ -131,7 +131,7 @@ final class DirectGet: Job {
             original.payload.withUnsafeBytes { payload in
                 reply.withUnsafeBytes { reply in
                     let message = NATSPublish(subject: subject, reply: reply, payload: payload)
-                    context.lower.broker.publisher.enqueue(request: message, slot)
+                    context.lower.broker.publisher.enqueue(request: LeaderRequest(message), slot)
                 }
             }
         }

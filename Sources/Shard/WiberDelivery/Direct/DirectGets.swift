@@ -37,7 +37,7 @@ package final class DirectGets {
     /// Takes a request from a client of this node, and passes it on if it has no replica.
     package func submit(_ message: NATSPublish, _ slot: GroupSlot) {
         guard groups[slot].raft != nil, !topicSync.mayBeDeleted(slot) else {
-            return publisher.submit(request: message, slot)
+            return publisher.submit(request: LeaderRequest(message), slot)
         }
         perform(message, slot)
     }

@@ -3,7 +3,7 @@ import WiberBase
 import WiberShardContext
 
 /// Counts and logs refusals, at a rate that cannot flood the logs, and audits JetStream changes.
-final class AccessLog {
+package final class AccessLog {
     private static let linesPerWindow = 20
     private static let window = Instant.Span.seconds(10)
 
@@ -27,7 +27,11 @@ final class AccessLog {
         record(user ?? "", session, "login", outcome: "unauthorized")
     }
 
-    func denied(_ session: Session, _ action: @autoclosure () -> String, isAudited: Bool = false) {
+    package func denied(
+        _ session: Session,
+        _ action: @autoclosure () -> String,
+        isAudited: Bool = false
+    ) {
         violationCount += 1
         guard admitLine() else { return }
         let action = String(action().prefix(300))
@@ -40,7 +44,7 @@ final class AccessLog {
     }
 
     /// Records an administrative request of an authenticated client.
-    func audit(_ session: Session, _ action: @autoclosure () -> String, outcome: String) {
+    package func audit(_ session: Session, _ action: @autoclosure () -> String, outcome: String) {
         guard let user = session.identity?.user, session.identity?.origin != .inProcess else {
             return
         }

@@ -1,24 +1,20 @@
 import WiberAuth
 import WiberBase
 import WiberClientProtocols
-import WiberJetStreamService
-import WiberReplica
 import WiberShardContext
 
-/// Applies changed users and changed topics to the connections that are open.
+/// Applies changed users to the connections that are open.
 final class AccessReview {
     /// Releases the state of a connection that is being closed.
     var expel: (ConnectionID, CloseReason) -> Void = { _, _ in }
 
     private let shard: ShardContext
-    private let groups: GroupTable
     private let sessions: SessionTable
     private let router: NATSRouter
     private let gate: Gatekeeper
 
     init(_ lower: FrontendDependencies, _ router: NATSRouter, _ gate: Gatekeeper) {
         shard = lower.shard
-        groups = lower.replicas.groups
         sessions = router.sessions
         self.router = router
         self.gate = gate
@@ -95,49 +91,8 @@ final class AccessReview {
         guard user != session.identity?.user else { return }
         let old = session.permit?.permissions
         session.assign(user)
-        if let link = router.hub.clients[session.connection]?.leaf {
-            guard session.permit?.permissions != old else { return }
-            link.problem = "The user's permissions have changed, so the leaf must connect again."
-            router.close(link.client, .clientClosed)
-        } else if let client = router.hub.clients[session.connection] {
-            router.removeForbiddenSubscriptions(of: client)
-        } else {
-            review(session.subscribedTopics, of: session)
-        }
-    }
-
-    /// Disconnects the text subscribers of topics that can now store subjects they are denied.
-    func topicsChanged() {
-        guard sessions.policy.isEnabled else { return }
-        let readers = sessions.values.filter { $0.permit != nil && !$0.subscribedTopics.isEmpty }
-        // Connections with the same permissions share their verdicts, so that each topic is checked
-        // once for each user.
-        var allowed: [(permissions: Permissions, topics: Set<GroupID>)] = []
-        for session in readers.sorted(by: { $0.connection.rawValue < $1.connection.rawValue }) {
-            guard let permissions = session.permit?.permissions else { continue }
-            let index = allowed.firstIndex { $0.permissions == permissions } ?? allowed.count
-            if index == allowed.count { allowed.append((permissions, [])) }
-            let topics = session.subscribedTopics.subtracting(allowed[index].topics)
-            if review(topics, of: session) { allowed[index].topics.formUnion(topics) }
-        }
-    }
-
-    /// Disconnects a client unless it may read these topics, and returns whether it may.
-    @discardableResult
-    private func review(_ topics: Set<GroupID>, of session: Session) -> Bool {
-        guard let permissions = session.permit?.permissions else { return true }
-        do {
-            for group in topics.sorted() {
-                guard let slot = groups.slotOfGroup[group] else { continue }
-                try TopicAccess(permissions, groups, in: session.account)
-                    .checkSubscription(to: groups[slot].configuration.name)
-            }
-        } catch {
-            sessions.accessLog.denied(session, error.text)
-            close(session, CloseNotice(.authentication, title: error.text, .forbidden, error.text))
-            return false
-        }
-        return true
+        guard session.permit?.permissions != old else { return }
+        sessions.adapters[session]?.permissionsChanged(session)
     }
 
     private func revoke(_ session: Session, _ refusal: TokenRefusal? = nil) {
@@ -160,7 +115,7 @@ final class AccessReview {
         close(session, CloseNotice(cause, title: title, .unauthorized, text))
     }
 
-    private func close(_ session: Session, _ notice: CloseNotice) {
+    func close(_ session: Session, _ notice: CloseNotice) {
         sessions.adapters[session]?.close(session, notice)
         // The router already ignores a client of its own that is closing.
         guard router.hub.clients[session.connection] == nil else { return }

@@ -100,7 +100,8 @@ final class CalloutRelay: MessageHandler {
                 payload: .init(rebasing: bytes[payloadStart...])
             )
             // The request has credentials, so no export passes it on and no topic stores it.
-            return router.route(message, in: space, from: nil, followsLinks: false).hasReceiver
+            return router.dispatch(message, from: .node(in: space, followsImports: false))
+                .hasReceiver
         }
     }
 

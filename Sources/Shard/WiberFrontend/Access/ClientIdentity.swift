@@ -1,9 +1,9 @@
-import WiberAuth
+package import WiberAuth
 
 /// The facts about a client's authentication.
-struct ClientIdentity {
+package struct ClientIdentity {
     /// How a connection came by its user.
-    enum Origin: Equatable {
+    package enum Origin: Equatable {
         /// The client presented no credentials.
         case anonymous
         /// The client presented these credentials.
@@ -13,10 +13,10 @@ struct ClientIdentity {
     }
 
     /// `nil` before authentication, or if none is required.
-    var user: User?
-    var origin = Origin.anonymous
+    package var user: User?
+    package var origin = Origin.anonymous
     /// `nil` if the connection is not encrypted.
-    var tlsVersion: String?
+    package var tlsVersion: String?
 
     /// Whether a later CONNECT may carry `login`, given that a connection never changes its user.
     func accepts(repeated login: Login) -> Bool {

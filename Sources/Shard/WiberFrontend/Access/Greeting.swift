@@ -18,7 +18,7 @@ package struct Greeting {
     }
 
     /// Reads the start of NATS or text input, and returns `nil` if more is needed.
-    init?(_ bytes: UnsafeRawBufferPointer) {
+    package init?(_ bytes: UnsafeRawBufferPointer) {
         guard let isNATS = NATSScanner.isNATS(bytes) else { return nil }
 
         guard isNATS || zip(bytes, "AUTH".utf8).allSatisfy({ $0 & 0xdf == $1 }) else {

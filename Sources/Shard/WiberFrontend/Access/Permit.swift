@@ -8,8 +8,12 @@ final class Permit {
     /// The size of the remembered reply subjects, beyond which the oldest are forgotten.
     private static let replyBytesMax = 4 << 20
     private static let replyOverhead = 128
+    /// The number of rules from which a check is worth remembering, or must look at the meter.
+    private static let manyRules = 16
 
-    var permissions: Permissions
+    var permissions: Permissions { didSet { narrowed = [] } }
+    /// The rules for the last subjects, because one message may match many subscriptions.
+    private var narrowed: [(subject: [UInt8], permissions: Permissions)] = []
     private var replies: [[UInt8]: (count: Int, deadline: Instant)] = [:]
     /// The keys of `replies`, oldest first.
     private var order = RingBuffer<[UInt8]>()
@@ -21,6 +25,46 @@ final class Permit {
     /// Whether each message for the client must be checked or noted.
     var checksDeliveries: Bool {
         !permissions.subscribe.deny.isEmpty || permissions.responses != nil
+    }
+
+    /// Whether a check of a publish compares many rules.
+    var hasManyRules: Bool {
+        permissions.publish.deny.count + (permissions.publish.allow?.count ?? 0) > Self.manyRules
+    }
+
+    /// Returns the permissions that decide whether the client gets a message on `subject`.
+    func permissions(toReceive subject: UnsafeRawBufferPointer) -> Permissions {
+        guard permissions.subscribeRuleCount > Self.manyRules else { return permissions }
+        if let known = narrowed.first(where: { $0.subject.withUnsafeBytes(subject.isEqual) }) {
+            return known.permissions
+        }
+        // A delivery has two subjects.
+        narrowed =
+            narrowed.suffix(1) + [(Array(subject), permissions.narrowed(toReceiving: subject))]
+        return narrowed[narrowed.count - 1].permissions
+    }
+
+    /// Whether a message on `subject` must be kept from a subscription in `queue`.
+    func denies(_ subject: UnsafeRawBufferPointer, queue: [UInt8]?) -> Bool {
+        permissions(toReceive: subject).denies(subject, queue: queue)
+    }
+
+    /// Returns whether another server may publish to a subject, as it has `spelled` it.
+    ///
+    /// The server applies the same `allow` rules, and knows no mappings. A `deny` rule also holds
+    /// for the mapped subject, and for any other spelling of a JetStream endpoint.
+    func admitPublish(
+        ofServer spelled: UnsafeRawBufferPointer,
+        mappedTo subject: UnsafeRawBufferPointer,
+        at now: Instant
+    ) -> Bool {
+        guard permissions.mayPublish(to: spelled) else {
+            return permissions.responses != nil && admitPublish(to: spelled, at: now)
+        }
+        guard !permissions.publish.deny.isEmpty else { return true }
+        return !permissions.deniesPublish(to: subject)
+            && JetStreamSubject(subject)?.canonical.withUnsafeBytes(permissions.deniesPublish)
+                != true
     }
 
     /// Returns whether the client may publish to `subject`, which may use up a permitted reply.

@@ -1,8 +1,6 @@
 import WiberAuth
 import WiberBase
 import WiberConsumer
-import WiberJetStream
-import WiberJetStreamService
 import WiberShardContext
 import WiberSubject
 
@@ -12,14 +10,11 @@ import WiberSubject
 /// other account, so the other nodes never see that it has crossed. The replies of a service return
 /// to this node, which subscribes to `_R_.<node>.*`.
 final class AccountBridge: MessageHandler {
-    /// Stores a client's request in another account's topic, which acknowledges it to the client.
-    var store: (NATSPublish, GroupID, NATSClient) -> Void = { _, _, _ in }
     /// Returns how well a subject's subscribers can be reached.
     var reach: ([UInt8], Audience, AccountSpace) -> Reach = { _, _, _ in .none }
 
     private let shard: ShardContext
     private unowned let router: NATSRouter
-    private let jetStream: RequestRouter?
     private let replies: ReplyTable
 
     /// The longest chain of imports that a message follows.
@@ -39,14 +34,12 @@ final class AccountBridge: MessageHandler {
     private var replyPrefix: [UInt8] = []
     private var depth = 0
     private var chainedCount = 0
-    /// The reply subject that the client has chosen for the request that is being passed on.
-    private var clientReply: UnsafeRawBufferPointer?
+    private var nextWarning = Instant.zero
     private var counters = (forwarded: UInt64(0), dropped: UInt64(0))
 
     init(_ lower: FrontendDependencies, _ router: NATSRouter) {
         shard = lower.shard
         self.router = router
-        jetStream = shard.configuration.jetStream.isEnabled ? lower.jetStream.router : nil
         replies = ReplyTable(shard, router.sessions.clientMemory)
     }
 
@@ -98,162 +91,52 @@ final class AccountBridge: MessageHandler {
     // MARK: Messages
 
     /// Passes a message to the other account of a link, and returns whether it has a receiver there.
-    ///
-    /// `storedHops` is the count of republishes if a topic may store the message, and else `nil`.
-    func forward(
-        _ message: NATSPublish,
-        by target: UnsafeRawBufferPointer,
-        through link: NATSSubscription.Link,
-        from sender: NATSClient?,
-        storedHops: UInt8?
-    ) -> Bool {
-        shard.work.charge(bytes: 16 * target.count + 8 * WorkMeter.step)
-        guard let subject = link.value.transform.apply(to: target),
-            subject.count <= NATSPublish.subjectMax
-        else { return drop() }
-        if depth == 0 { clientReply = message.reply }
+    func forward(_ admitted: Admitted, through link: NATSSubscription.Link) -> Bool {
+        shard.work.charge(bytes: 16 * admitted.subject.count + 8 * WorkMeter.step)
         return nested {
-            subject.withUnsafeBytes { subject in
-                // Only the node's own subscriptions receive on these subjects.
-                guard !subject.starts(with: "_R_.".utf8) else { return drop() }
-                var message = message
-                if message.subject.elementsEqual(target) { message.subject = subject }
-                if link.value.rule.kind == .service {
-                    guard link.value.covers(request: subject) else { return drop() }
-                    return request(message, by: subject, link, from: sender, storedHops: storedHops)
-                }
-                // Without a sender, a slow subscriber cannot pause the exporter's publisher.
-                let routing = router.route(
-                    message,
-                    by: subject,
-                    in: link.destination,
-                    from: nil,
-                    followsLinks: false
-                )
-                if routing.hitCongestedLink, let sender { router.stall(sender) }
-                if let storedHops, let topic = routing.topic {
-                    capture(message, in: topic, hops: storedHops)
-                }
-                return routing.hasReceiver || routing.topic != nil
+            let (original, sender) = (admitted.messages[0], admitted.origin.sender)
+            let token = rememberReply(of: admitted, through: link)
+            let origin = admitted.origin.crossing(link, reply: original.reply)
+            let routing = withReply(token, original) { message in
+                try? router.gate.admit(message, by: admitted.target, from: origin, router.dispatch)
             }
+            if let token, routing?.hasReceiver != true { replies.remove(token) }
+            guard let routing else { return drop() }
+            // A service's request has paused its own sender.
+            if origin.sender == nil, routing.hitCongestedLink, let sender { router.stall(sender) }
+            return routing.hasReceiver || routing.topic != nil
         }
     }
 
-    private func request(
-        _ original: NATSPublish,
-        by subject: UnsafeRawBufferPointer,
-        _ link: NATSSubscription.Link,
-        from sender: NATSClient?,
-        storedHops: UInt8?
-    ) -> Bool {
+    private func rememberReply(
+        of admitted: Admitted,
+        through link: NATSSubscription.Link
+    ) -> UInt64? {
+        guard link.value.rule.kind == .service else { return nil }
         // The reply's token and the header that describes the client cost far more than routing.
         shard.work.charge(steps: 96)
-        let export = link.value.export
-        let token = original.reply.flatMap {
+        return admitted.messages[0].reply.flatMap {
             remember(
                 $0,
                 in: link.value.source,
                 for: link.value.destination,
-                allowsSeveral: export.allowsSeveralReplies,
-                until: shard.now + export.replyLifetime,
-                sender
+                allowsSeveral: link.value.export.allowsSeveralReplies,
+                until: shard.now + link.value.export.replyLifetime,
+                admitted.origin.sender
             )
         }
-        let headers = RequestInfo.headers(
-            replacing: original.headers,
-            link.value,
-            from: sender,
-            shard
+    }
+
+    /// Logs a problem of a message from another account, at most once a minute.
+    func warn(_ text: StaticString, subject: UnsafeRawBufferPointer, _ origin: MessageOrigin) {
+        guard nextWarning <= shard.now, let source = origin.source else { return }
+        nextWarning = shard.now + .seconds(60)
+        let shown = ByteString(bytes: subject.prefix(256))
+        shard.trace(
+            .warning,
+            text,
+            [("subject", shown), ("from", source), ("to", origin.space.name)]
         )
-        let (isAPI, routing) = withReply(token, original) { message in
-            headers.withUnsafeBytes { headers in
-                var message = message
-                let isAPI = sender.map { perform(message, through: link, from: $0) } ?? false
-                message.headers = headers
-                return (
-                    isAPI,
-                    router.route(
-                        message,
-                        by: subject,
-                        in: link.destination,
-                        from: sender,
-                        followsLinks: !isAPI,
-                        storedHops: storedHops
-                    )
-                )
-            }
-        }
-        if let token, !isAPI, !routing.hasReceiver { replies.remove(token) }
-        guard let topic = routing.topic else { return isAPI || routing.hasReceiver }
-        var stored = original
-        stored.reply = clientReply
-        RequestInfo.without(stored) { stored in
-            if let sender {
-                store(stored, topic, sender)
-            } else if let storedHops {
-                capture(stored, in: topic, hops: storedHops)
-            }
-        }
-        return true
-    }
-
-    /// Stores a message that no client waits for, unless its headers are not allowed to an outsider.
-    private func capture(_ message: NATSPublish, in topic: GroupID, hops: UInt8) {
-        guard let headers = message.headers else {
-            return router.store(message, in: topic, hops: hops)
-        }
-        // In a republished message, only a rollup still has an effect.
-        let options = PublishOptions(headers)
-        let isRefused =
-            hops > 0
-            ? options.replacesAll(in: headers)
-            : options.reachesOtherSubjects(in: headers)
-                || NATSFrontend.refusal(options, in: headers) != nil
-        if isRefused {
-            counters.dropped += 1
-        } else if NATSHeaders.hasStatus(headers) {
-            NATSHeaders.withoutStatus(headers).withUnsafeBytes { headers in
-                var plain = message
-                plain.headers = headers
-                router.store(plain, in: topic, hops: hops)
-            }
-        } else {
-            router.store(message, in: topic, hops: hops)
-        }
-    }
-
-    /// Passes a client's request to another account's JetStream or `$SYS` API, if one answers it.
-    private func perform(
-        _ message: NATSPublish,
-        through link: NATSSubscription.Link,
-        from client: NATSClient
-    ) -> Bool {
-        let space = link.destination
-        if router.system?.take(message, in: space, from: client, importer: link.value.importer)
-            == true
-        {
-            return true
-        }
-        guard JetStreamSubject.isJetStream(message.subject), let jetStream,
-            router.isOwnRequest(message.subject, in: space, jetStream)
-        else { return false }
-        guard space.hasJetStream else { return jetStream.refuseDisabled(message, in: space.name) }
-        let isWholeAPI = ["$JS.API.>", "$JS.>", ">"].contains(link.value.export.subject)
-        if !isWholeAPI, jetStream.refuseBeyondExport(message, in: space.name) { return true }
-        // The user's other rules name subjects of its own account, and have been checked.
-        let denied = client.session.permit?.permissions.subscribe.deny ?? []
-        let permissions = denied.isEmpty ? nil : Permissions(subscribe: SubjectRules(deny: denied))
-        let endpoint = jetStream.route(message, in: space.name, with: permissions) {
-            clientReply.flatMap { router.subscription(of: client, to: $0)?.rawValue }
-        } isPrivate: { _ in
-            false
-        }
-        if endpoint?.isAdministrative == true {
-            let action =
-                "publish \(String(decoding: message.subject, as: UTF8.self)) in \(space.name)"
-            router.sessions.accessLog.audit(client.session, action, outcome: "requested")
-        }
-        return endpoint != nil
     }
 
     // MARK: Replies
@@ -280,16 +163,16 @@ final class AccountBridge: MessageHandler {
         return nested {
             entry.subject.withUnsafeBytes { subject in
                 withReply(onward, message) { message in
+                    let origin = MessageOrigin.reply(
+                        from: space.name,
+                        to: router.hub.spaces[entry.account]
+                    )
                     var reply = message
                     // A consumer's message keeps the subject under which it was stored.
-                    if reply.subject.elementsEqual(target) { reply.subject = subject }
-                    return router.route(
-                        reply,
-                        by: subject,
-                        in: router.hub.spaces[entry.account],
-                        from: nil,
-                        followsLinks: false
-                    ).hasReceiver
+                    let isDelivery = !reply.subject.elementsEqual(target)
+                    if !isDelivery { reply.subject = subject }
+                    return router.dispatch(reply, by: isDelivery ? subject : nil, from: origin)
+                        .hasReceiver
                 }
             }
         }
@@ -384,7 +267,7 @@ final class AccountBridge: MessageHandler {
             ),
             .counter(
                 "wiber_imported_messages_dropped_total",
-                "Messages not passed on because of their subject, their headers or too many imports.",
+                "Messages not passed on because of their subject, their headers, or too many imports.",
                 counters.dropped
             ),
             .gauge(

@@ -1,52 +1,64 @@
 import WiberAuth
 import WiberBase
 import WiberJetStreamService
+import WiberReplica
 import WiberSubject
 
 extension NATSRouter {
     /// Passes a message to the matching links and handlers, and returns whether it has a receiver.
-    func pass(
-        _ message: NATSPublish,
-        by subject: UnsafeRawBufferPointer,
-        to matches: SubjectMatches,
-        in space: AccountSpace,
-        from sender: NATSClient?,
-        _ followsLinks: Bool,
-        _ storedHops: UInt8?
-    ) -> Bool {
+    func pass(_ admitted: Admitted, to matches: SubjectMatches) -> Bool {
         var hasReceiver = false
         var followed: [AccountName: Int] = [:]
-        let areFew = matches.plain.count <= AccountBridge.overlappingMax
+        let (origin, areFew) = (
+            admitted.origin, matches.plain.count <= AccountBridge.overlappingMax
+        )
         for id in matches.plain {
             let isReceived =
                 switch hub[id]?.target {
-                case .handler(let handler):
-                    handler.receive(message, by: subject, in: space, from: sender)
+                case .handler(let handler) where !origin.skipsSubscribers:
+                    handler.receive(
+                        admitted.messages[0],
+                        by: admitted.subject,
+                        in: origin.space,
+                        from: origin.sender
+                    )
                 case .link(let link)
-                where followsLinks && (areFew || bridge?.admit(link, among: &followed) == true):
-                    bridge?.forward(
-                        message,
-                        by: subject,
-                        through: link,
-                        from: sender,
-                        storedHops: storedHops
-                    ) == true
-                case .link, .client, .leaf, .node, .topic, nil: false
+                where origin.followsImports
+                    && (!origin.skipsSubscribers || link.value.rule.kind == .service)
+                    && (areFew || bridge?.admit(link, among: &followed) == true):
+                    bridge?.forward(admitted, through: link) == true
+                case .handler, .link, .client, .leaf, .node, .topic, nil: false
                 }
             if isReceived { hasReceiver = true }
         }
         return hasReceiver
     }
 
-    /// Whether an account imports a service on a subject.
-    func isImported(_ subject: UnsafeRawBufferPointer, in space: AccountSpace) -> Bool {
+    /// Finds the topic for a message that is repeated, and passes it on to the topics of services.
+    func findTopics(_ admitted: Admitted) -> Routing {
+        let matches = admitted.space.match(admitted.subject)
+        var routing = Routing(hasReceiver: pass(admitted, to: matches))
+        for id in matches.plain {
+            guard case .topic(let group)? = hub[id]?.target else { continue }
+            routing.topic = min(routing.topic ?? group, group)
+        }
+        return routing
+    }
+
+    func hasTopic(_ name: UnsafeRawBufferPointer, in space: AccountSpace) -> Bool {
+        groups.slot(named: name, in: space.name) != nil
+    }
+
+    /// Whether an account imports a service on a subject, from any account but `excepted`.
+    func isImported(
+        _ subject: UnsafeRawBufferPointer,
+        in space: AccountSpace,
+        except excepted: AccountName? = nil
+    ) -> Bool {
         space.importsServices
             && space.match(subject).plain.contains {
-                if case .link(let link)? = hub[$0]?.target {
-                    link.value.rule.kind == .service
-                } else {
-                    false
-                }
+                guard case .link(let link)? = hub[$0]?.target else { return false }
+                return link.value.rule.kind == .service && link.destination.name != excepted
             }
     }
 

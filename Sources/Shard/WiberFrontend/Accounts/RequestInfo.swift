@@ -7,7 +7,7 @@ import WiberShardContext
 
 /// The header `Nats-Request-Info`, which tells a service who sent a request from another account.
 enum RequestInfo {
-    private static let name = "Nats-Request-Info"
+    static let name = "Nats-Request-Info"
 
     /// Returns the headers for a request that crosses a link, without any value that a client set.
     ///
@@ -17,7 +17,7 @@ enum RequestInfo {
         _ link: AccountLink,
         from sender: NATSClient?,
         _ shard: ShardContext
-    ) -> [UInt8] {
+    ) -> [UInt8]? {
         var json = JSONWriter()
         json.object { json in
             let account = sender?.space.name ?? link.importer
@@ -31,27 +31,7 @@ enum RequestInfo {
             }
         }
         shard.work.charge(bytes: 8 * (json.bytes.count + (headers?.count ?? 0)))
-        return NATSHeaders.rewritten(
-            headers.flatMap { $0.starts(with: "NATS/1.0".utf8) ? $0 : nil },
-            dropping: isOwn,
-            adding: [(name, json.bytes)]
-        )
-    }
-
-    /// Lends a message without the header to `body`.
-    static func without(_ message: NATSPublish, _ body: (NATSPublish) -> Void) {
-        guard message.headers?.split(separator: UInt8(ascii: "\n")).contains(where: isOwn) == true
-        else { return body(message) }
-        NATSHeaders.rewritten(message.headers, dropping: isOwn, adding: []).withUnsafeBytes {
-            headers in
-            var plain = message
-            plain.headers = headers.elementsEqual("NATS/1.0\r\n\r\n".utf8) ? nil : headers
-            body(plain)
-        }
-    }
-
-    private static func isOwn(_ line: Slice<UnsafeRawBufferPointer>) -> Bool {
-        line.drop { $0 <= 0x20 }.starts(with: name.utf8) { $0 | 0x20 == $1 | 0x20 }
+        return NATSHeaders.replacing(spellingsOf: name, in: headers, with: json.bytes)
     }
 
     private static func write(

@@ -36,8 +36,37 @@ package protocol ClientAdapter: AnyObject {
     /// Releases the state of a connection that has ended, even if it was never opened.
     func closed(_ session: Session)
 
+    /// Ends whatever a client may no longer receive, after a reload has changed its permissions.
+    func permissionsChanged(_ session: Session)
+
+    /// The number of a client's subscriptions, for the limit of its account.
+    func subscriptionCount(of session: Session) -> Int
+
     /// Checks all connections for timeouts, about once a second.
     func sweep()
+
+    /// Whether ``resume()`` or ``endTurn()`` has work, so that the next turn should start at once.
+    var hasLeftovers: Bool { get }
+
+    /// Continues with the work that the last turn left over.
+    func resume()
+
+    /// Completes the output of a turn, before it is sent.
+    func endTurn()
+
+    /// Performs the work that is due about ten times a second.
+    func advance()
+
+    /// Applies reloaded accounts and mappings.
+    func reload()
+}
+
+extension ClientAdapter {
+    package var hasLeftovers: Bool { false }
+    package func resume() {}
+    package func endTurn() {}
+    package func advance() {}
+    package func reload() {}
 }
 
 /// A protocol whose clients publish and subscribe on subjects, in the same way as NATS clients.
@@ -63,6 +92,12 @@ extension RoutedAdapter {
 
     package func close(_ session: Session, _ notice: CloseNotice) {
         routing.nats.close(session, notice)
+    }
+
+    package func permissionsChanged(_ session: Session) { routing.nats.permissionsChanged(session) }
+
+    package func subscriptionCount(of session: Session) -> Int {
+        routing.nats.subscriptionCount(of: session)
     }
 
     package func closed(_ session: Session) { routing.detach(session) }

@@ -12,10 +12,14 @@ package protocol ClientCodec: AnyObject {
     ///
     /// `target` is the subject by which the message was routed to the subscription `sid`. This is
     /// called in the middle of routing, so it must call no other component.
+    ///
+    /// `cache` lasts as long as the message. Keep everything in it whose cost grows with the
+    /// message, because one message can match thousands of subscriptions.
     func writeHead(
         of message: NATSPublish,
         by target: UnsafeRawBufferPointer,
         sid: [UInt8],
+        cache: inout AnyObject?,
         into output: inout [UInt8]
     ) -> Bool
 
@@ -26,4 +30,11 @@ package protocol ClientCodec: AnyObject {
 
     /// The memory that the codec holds for `client_memory`, in bytes.
     var memoryBytes: (publishes: Int, deliveries: Int, subscriptions: Int) { get }
+
+    /// The same object, if the client is another server.
+    var server: (any ServerCodec)? { get }
+}
+
+extension ClientCodec {
+    package var server: (any ServerCodec)? { nil }
 }

@@ -1,17 +1,17 @@
-import WiberBase
+package import WiberBase
 
 /// The explanation for a client whose connection the node closes, which each protocol encodes.
 package struct CloseNotice {
     package let reason: CloseReason
     /// nats-server's text for `-ERR`; `nil` if it closes the connection without one.
-    private(set) var title: String?
+    package private(set) var title: String?
     /// The code and the full sentences for a protocol that can carry them.
-    private(set) var error: (code: ErrorCode, text: String)?
+    package private(set) var error: (code: ErrorCode, text: String)?
 
     /// Creates a notice without an error message.
     package init(_ reason: CloseReason) { self.reason = reason }
 
-    init(_ reason: CloseReason, title: String, _ code: ErrorCode, _ text: String) {
+    package init(_ reason: CloseReason, title: String, _ code: ErrorCode, _ text: String) {
         self.reason = reason
         self.title = title
         error = (code, text)

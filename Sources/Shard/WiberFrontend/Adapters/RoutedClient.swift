@@ -12,15 +12,15 @@ package final class RoutedClient {
     private static let congestedBytes = 1 << 20
 
     let client: NATSClient
-    private unowned let nats: NATSFrontend
+    unowned let nats: NATSFrontend
 
     init(_ client: NATSClient, _ nats: NATSFrontend) {
         self.client = client
         self.nats = nats
     }
 
-    private var shard: ShardContext { nats.shard }
-    private var router: NATSRouter { nats.router }
+    var shard: ShardContext { nats.shard }
+    var router: NATSRouter { nats.router }
 
     package var connection: ConnectionID { client.connection }
     package var account: AccountName { client.space.name }
@@ -28,6 +28,7 @@ package final class RoutedClient {
     package var label: String { client.label }
     /// `nil` without authentication.
     package var user: ByteString? { client.session.identity?.user?.name }
+    package var session: Session { client.session }
     /// `nil` if the client may use every subject.
     package var permissions: Permissions? { client.session.permit?.permissions }
     package var isClosing: Bool { client.isClosing }
@@ -44,10 +45,12 @@ package final class RoutedClient {
     package func didConnect(name: String, version: String) {
         (client.options.name, client.options.version) = (name, version)
         client.hasConnected = true
-        router.system?.events.connected(client)
+        router.system?.connected(client.session)
     }
 
     package func close(_ reason: CloseReason) { router.close(client, reason) }
+
+    package func close(_ notice: CloseNotice) { router.close(client, notice) }
 
     // MARK: Input
 
@@ -75,25 +78,26 @@ package final class RoutedClient {
     }
 
     /// Counts a publish against the rate limit and in the statistics.
-    package func didReceive(bytes: Int) { nats.didReceive(1, bytes: bytes, from: client) }
+    package func didReceive(bytes: Int) { router.didReceive(1, bytes: bytes, from: client) }
 
-    /// Returns whether the client may publish to a subject, and logs a refusal.
-    package func admitPublish(to subject: UnsafeRawBufferPointer) -> Bool {
-        if !NATSReserved.isSubject(subject), !client.space.reserves(subject),
-            client.session.permit?.admitPublish(to: subject, at: shard.now) != false
-        {
-            return true
-        }
-        let text = String(decoding: subject, as: UTF8.self)
-        nats.sessions.accessLog.denied(client.session, "publish \(text)")
-        return false
+    /// Maps and checks the subjects of a publish, which the adapter delivers in a later turn.
+    ///
+    /// The clearance has no reply subject if the client may not use it.
+    package func admit(_ message: NATSPublish) throws(Refusal) -> Clearance {
+        try router.gate.admit(message, from: .client(client), Clearance.init)
     }
 
-    /// Whether the client may ask for replies on the reply subject of a message.
-    package func admitsReply(of message: NATSPublish) -> Bool {
-        message.reply.map(NATSReserved.isReply) != true
-            && client.session.permit.map { router.admitsReply(of: message, from: client, $0) }
-                != false
+    /// Returns a subject that the mappings may draw for a will, and that the client may not use.
+    package func forbiddenSubject(ofWillOn subject: [UInt8]) -> [UInt8]? {
+        client.space.mapper.destinations(of: subject).first { destination in
+            destination.withUnsafeBytes {
+                let isForbidden =
+                    NATSReserved.isSubject($0) || client.space.reserves($0)
+                    || client.session.permit?.admitPublish(to: $0, at: shard.now) == false
+                if isForbidden { router.gate.logDenial(of: $0, client.session) }
+                return isForbidden
+            }
+        }
     }
 
     // MARK: Subscriptions
@@ -105,6 +109,16 @@ package final class RoutedClient {
 
     /// Returns whether the client may have this many subscriptions, and counts a refusal.
     package func admit(subscriptionCount count: Int) -> Bool { nats.admit(count, for: client) }
+
+    /// Returns whether the client's permissions let a message reach a subscription in `queue`.
+    package func mayReceive(_ subject: UnsafeRawBufferPointer, queue: [UInt8]?) -> Bool {
+        guard let permissions = client.session.permit?.permissions(toReceive: subject) else {
+            return true
+        }
+        shard.work.charge(steps: permissions.subscribeRuleCount)
+        return permissions.maySubscribe(to: subject, queue: queue)
+            && !permissions.denies(subject, queue: queue)
+    }
 
     /// Adds a subscription, unless the client has one with this ID.
     package func subscribe(sid: [UInt8], to subject: [UInt8], queue: [UInt8]?) {

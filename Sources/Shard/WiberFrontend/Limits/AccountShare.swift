@@ -1,8 +1,8 @@
 import WiberAuth
-import WiberBase
+package import WiberBase
 
 /// The resources that the clients of one account use on this node (decision 73).
-final class AccountShare {
+package final class AccountShare {
     let name: AccountName
     private(set) var limits = AccountLimits()
     /// The connections that count against the limit, and the number that other nodes were told.
@@ -15,6 +15,8 @@ final class AccountShare {
     var pauseEnd = Instant.zero
     /// The work of the account's clients in a round of the ``InputScheduler``.
     var work = (round: UInt64(0), used: 0)
+    /// The end of the pause for input that has held up the other accounts.
+    var overrunEnd = Instant.zero
     /// The bytes that the account has sent to full peer links in one period of congestion.
     var congestion = (period: UInt64(0), bytes: 0)
     /// The clients that wait for the rate limit, next first.
@@ -38,8 +40,8 @@ final class AccountShare {
         limits = new
     }
 
-    /// The time from which the rate limit allows another publish.
-    var readyAt: Instant { max(messages?.readyAt ?? .zero, bytes?.readyAt ?? .zero) }
+    /// The time from which the rate limit and the last overrun allow another publish.
+    var readyAt: Instant { max(messages?.readyAt ?? .zero, bytes?.readyAt ?? .zero, overrunEnd) }
 
     /// The messages and bytes that the rate limit allows at once.
     func tokens(at now: Instant) -> (messages: Int, bytes: Int) {
@@ -47,7 +49,7 @@ final class AccountShare {
     }
 
     /// Counts publishes against the rate limit; `size` is that of their headers and payloads.
-    func didPublish(_ count: Int, size: Int, at now: Instant) {
+    package func didPublish(_ count: Int, size: Int, at now: Instant) {
         messages?.take(count, at: now)
         bytes?.take(size, at: now)
     }

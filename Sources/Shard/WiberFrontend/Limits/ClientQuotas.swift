@@ -19,7 +19,6 @@ package final class ClientQuotas {
     private let sessions: SessionTable
     private let router: NATSRouter
     private let announcer: InfoAnnouncer
-    private let subscriptions: TopicSubscriptions
 
     /// The maximum number of accounts for which another node's counts are kept.
     private static let remoteAccountsMax = 1 << 20
@@ -32,8 +31,7 @@ package final class ClientQuotas {
     init(
         _ lower: FrontendDependencies,
         _ router: NATSRouter,
-        _ announcer: InfoAnnouncer,
-        _ subscriptions: TopicSubscriptions
+        _ announcer: InfoAnnouncer
     ) {
         shard = lower.shard
         peers = lower.transport.peers
@@ -41,7 +39,6 @@ package final class ClientQuotas {
         sessions = router.sessions
         self.router = router
         self.announcer = announcer
-        self.subscriptions = subscriptions
     }
 
     // MARK: Connections
@@ -139,7 +136,7 @@ package final class ClientQuotas {
             if let client, client.ping.hasSentPong { announcer.update(client) }
         }
         guard let limit = session.limits.subscriptions,
-            client?.subscriptions.count ?? subscriptions.count(of: session) > limit
+            sessions.adapters[session]?.subscriptionCount(of: session) ?? 0 > limit
         else { return }
         shard.tenancy.noteRefusal(by: .subscriptions, in: session.account)
         let advice = ". Connect again, and subscribe to at most \(limit) topics."
@@ -229,7 +226,7 @@ package final class ClientQuotas {
         sortedShares.filter { $0.throttleCount > 0 }.map { share in
             var metric = Metric.counter(
                 "wiber_account_throttled_total",
-                "Times that a publisher was paused by the rate limit of its account.",
+                "Times that a client was paused by the rate limit of its account, or after a slow operation.",
                 share.throttleCount
             )
             metric.labels = [("account", share.name.description)]

@@ -1,11 +1,11 @@
 import WiberAuth
-import WiberShardContext
+package import WiberShardContext
 
 /// The limits of one connection besides those of the node, in which `nil` means no limit.
-struct SessionLimits: Equatable {
+package struct SessionLimits: Equatable {
     /// The size of one message with its headers, in bytes.
-    var payloadBytes: Int?
-    var subscriptions: Int?
+    package var payloadBytes: Int?
+    package var subscriptions: Int?
 
     init() {}
 
@@ -16,7 +16,7 @@ struct SessionLimits: Equatable {
     }
 
     /// The `max_payload` of the connection, in bytes.
-    func payloadMax(within node: borrowing ClientLimits) -> Int {
+    package func payloadMax(within node: borrowing ClientLimits) -> Int {
         min(payloadBytes ?? .max, node.payloadBytes)
     }
 }

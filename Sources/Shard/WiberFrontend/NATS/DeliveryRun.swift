@@ -42,7 +42,7 @@ struct DeliveryRun {
     mutating func append(_ fanOut: inout FanOut, _ router: NATSRouter) -> Bool {
         if let permit, !router.admit(&fanOut, to: id, of: client, permit) { return false }
         if let codec {
-            router.shard.work.charge(bytes: 8 * (fanOut.byteCount - fanOut.message.payload.count))
+            router.shard.work.charge(bytes: fanOut.byteCount - fanOut.message.payload.count)
             // A skipped message still has a receiver, because it may arrive in another way.
             guard fanOut.write(sid: sid, with: codec, into: &client.output) else { return true }
         } else {

@@ -18,7 +18,7 @@ package final class DomainRelay: MessageHandler {
     private let outlet: NATSOutlet
 
     /// The start of all reply subjects.
-    static let replyStart = "$JSC.R."
+    package static let replyStart = "$JSC.R."
 
     /// The size of the responses at which a request ends early, in bytes.
     private static let responseBytesMax = 4 << 20
@@ -90,7 +90,7 @@ package final class DomainRelay: MessageHandler {
                         isPrivate: { _ in false }
                     )
                 } else {
-                    router.route(message, in: space, from: nil)
+                    router.dispatch(message, from: .node(in: space))
                 }
             }
         }

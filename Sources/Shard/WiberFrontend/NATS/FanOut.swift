@@ -24,6 +24,8 @@ struct FanOut {
     ///
     /// It is `nil` until a subscriber with `deny` rules needs them.
     private var originalSubjects: [UnsafeRawBufferPointer]?
+    /// Whatever a codec has derived from the message for an earlier subscriber.
+    private var codecCache: AnyObject?
 
     init(_ message: NATSPublish, by target: UnsafeRawBufferPointer) {
         self.message = message
@@ -88,8 +90,20 @@ struct FanOut {
     }
 
     /// Appends the message in another protocol, unless its codec skips it.
-    func write(sid: [UInt8], with codec: any ClientCodec, into output: inout NATSOutput) -> Bool {
-        guard codec.writeHead(of: message, by: target, sid: sid, into: &output.tail) else {
+    mutating func write(
+        sid: [UInt8],
+        with codec: any ClientCodec,
+        into output: inout NATSOutput
+    ) -> Bool {
+        guard
+            codec.writeHead(
+                of: message,
+                by: target,
+                sid: sid,
+                cache: &codecCache,
+                into: &output.tail
+            )
+        else {
             return false
         }
         output.append(message.payload, sharedAs: payload)
@@ -99,7 +113,8 @@ struct FanOut {
     /// Whether the headers say that the message was stored under a subject that a user is denied.
     ///
     /// A message that names too many subjects counts as denied.
-    mutating func hasDeniedOrigin(_ permissions: Permissions, _ work: WorkMeter) -> Bool {
+    mutating func hasDeniedOrigin(_ permit: Permit, _ work: WorkMeter) -> Bool {
+        let permissions = permit.permissions
         guard !permissions.subscribe.deny.isEmpty, let block = message.headers else { return false }
         if originalSubjects == nil {
             work.charge(bytes: 2 * block.count)
@@ -119,7 +134,7 @@ struct FanOut {
         return originalSubjects.contains { subject in
             // No topic stores a longer subject, and checking one would be expensive.
             subject.count <= 2 * NATSLimits.controlLineMax
-                && permissions.denies(subject, queue: nil)
+                && permit.denies(subject, queue: nil)
         }
     }
 }

@@ -85,7 +85,7 @@ package final class InfoAnnouncer {
     ///
     /// A node that cannot reach a majority lists all nodes, because it cannot tell which of them
     /// are up. A mesh needs no majority. A node that has announced its shutdown is never listed.
-    func urls(of port: ClientPort) -> [String] {
+    package func urls(of port: ClientPort) -> [String] {
         let peers = self.peers.present
         guard peers.count > 1, shard.configuration.advertisesNodes else { return [] }
         let reached = peers.filter { $0.id == shard.selfID || $0.openLink != nil }

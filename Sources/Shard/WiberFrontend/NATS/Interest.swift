@@ -1,12 +1,16 @@
-import WiberBase
+package import WiberBase
 import WiberClientProtocols
 import WiberPeerProtocol
 
 /// A subject of an account, and the queue group if there is one.
-struct Interest: Hashable, Comparable {
-    let subject: [UInt8]
-    let queue: [UInt8]?
-    let account: AccountName
+package struct Interest: Hashable, Comparable {
+    package let subject: [UInt8]
+    package let queue: [UInt8]?
+    package let account: AccountName
+
+    package init(subject: [UInt8], queue: [UInt8]?, account: AccountName) {
+        (self.subject, self.queue, self.account) = (subject, queue, account)
+    }
 
     /// An estimate of the memory that a client's subscription uses, in bytes.
     ///
@@ -19,7 +23,7 @@ struct Interest: Hashable, Comparable {
     }
 
     /// Whether only the nodes of this cluster use the subject.
-    var isPrivate: Bool { subject.withUnsafeBytes(NATSReserved.isPrivate) }
+    package var isPrivate: Bool { subject.withUnsafeBytes(NATSReserved.isPrivate) }
 
     /// The subject and the queue group, by which a leaf node connection names its subscription.
     var key: [UInt8] { queue.map { subject + [0x20] + $0 } ?? subject }
@@ -29,7 +33,7 @@ struct Interest: Hashable, Comparable {
         InterestChange(isWanted: isWanted, subject: subject, queue: queue, in: account)
     }
 
-    static func < (one: Interest, other: Interest) -> Bool {
+    package static func < (one: Interest, other: Interest) -> Bool {
         guard one.account == other.account else { return one.account < other.account }
         if one.subject != other.subject {
             return one.subject.lexicographicallyPrecedes(other.subject)

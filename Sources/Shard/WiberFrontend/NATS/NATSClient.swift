@@ -72,6 +72,10 @@ final class NATSClient {
 
     var address: String { session.address }
 
+    /// `nil` unless the client is another server.
+    @inline(__always)
+    var leaf: (any ServerCodec)? { codec?.server }
+
     /// The client's address and, if it has one, its name, for the log.
     var label: String { options.name.isEmpty ? address : "\(options.name) (\(address))" }
 

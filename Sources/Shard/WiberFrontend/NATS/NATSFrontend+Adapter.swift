@@ -89,6 +89,15 @@ extension NATSFrontend: ClientAdapter {
         router.close(client, notice)
     }
 
+    func permissionsChanged(_ session: Session) {
+        guard let client = router.hub.clients[session.connection] else { return }
+        router.removeForbiddenSubscriptions(of: client)
+    }
+
+    func subscriptionCount(of session: Session) -> Int {
+        router.hub.clients[session.connection]?.subscriptions.count ?? 0
+    }
+
     func closed(_ session: Session) {
         guard let client = router.hub.clients.removeValue(forKey: session.connection) else {
             return

@@ -3,8 +3,6 @@ import WiberBase
 import WiberBroker
 import WiberClientProtocols
 import WiberCluster
-import WiberJetStream
-import WiberJetStreamService
 import WiberReplica
 import WiberShardContext
 import WiberSubject
@@ -17,17 +15,10 @@ final class NATSFrontend {
     let groups: GroupTable
     let topicSync: TopicSync
     let publisher: Publisher
-    let autoCreation: TopicAutoCreation
-    let batches: BatchIntake
     let sessions: SessionTable
     let router: NATSRouter
-
     let announcer: InfoAnnouncer
-    /// The router of JetStream requests; `nil` if the API is disabled.
-    let jetStream: RequestRouter?
 
-    /// The buffers of the last run of publishes.
-    var spareRun = InputRun()
     /// The start of the acknowledgements of the topics that have recently sent one.
     var acknowledgementStarts: [GroupID: [UInt8]] = [:]
 
@@ -35,6 +26,8 @@ final class NATSFrontend {
     private static let joinedBytesMax = 4 << 10
     /// The turn's output is limited to this many budgets, because the kernel's copies are fast.
     private static let outputBudgets = 4
+    /// The number of pings in one piece of input that are answered even in a turn that is full.
+    private static let urgentPingsMax = 8
     /// The cost of one write to a socket, in bytes of output.
     private static let writeCost = 8 << 10
 
@@ -52,13 +45,10 @@ final class NATSFrontend {
         groups = lower.replicas.groups
         topicSync = lower.cluster.topicSync
         publisher = lower.broker.publisher
-        autoCreation = lower.broker.autoCreation
-        batches = BatchIntake(lower, router)
-        jetStream = shard.configuration.jetStream.isEnabled ? lower.jetStream.router : nil
         self.sessions = sessions
         self.router = router
-
         self.announcer = announcer
+        router.intake.limitPending = { [unowned self] in if hasMuchPending($0) { hold($0) } }
     }
 
     // MARK: Connections
@@ -138,8 +128,8 @@ final class NATSFrontend {
 
     /// Performs the complete operations in `bytes`, and returns the number of bytes consumed.
     private func perform(_ bytes: UnsafeRawBufferPointer, _ client: NATSClient) -> Int {
-        var offset = 0
-        let (session, start) = (client.session, shard.work.used)
+        var (offset, pingCount) = (0, 0)
+        let (session, start) = (client.session, sessions.input.begin())
         defer { sessions.input.finish(session, since: start) }
         if let codec = client.codec { return codec.perform(bytes) }
         let payloadMax = session.limits.payloadMax(within: shard.limits.clients)
@@ -162,7 +152,8 @@ final class NATSFrontend {
                     hold(client)
                     return offset
                 }
-                if !operation.isKeepAlive,
+                if operation.isKeepAlive { pingCount += 1 }
+                if !operation.isKeepAlive || pingCount > Self.urgentPingsMax,
                     sessions.input.yields(session, isPublish: isPublish, since: start)
                 {
                     hold(client)
@@ -218,7 +209,7 @@ final class NATSFrontend {
                 if client.hasConnected {
                     router.removeSubscriptions(client)
                 } else {
-                    router.system?.events.connected(client)
+                    router.system?.connected(client.session)
                 }
                 client.hasConnected = true
                 sendOK(to: client)
@@ -326,7 +317,7 @@ final class NATSFrontend {
     func sweep() {
         for connection in router.hub.clients.keys.sorted(by: { $0.rawValue < $1.rawValue }) {
             guard let client = router.hub.clients[connection], !client.isClosing else { continue }
-            batches.sweep(client)
+            router.intake.batches.sweep(client)
             if let since = client.unwritableSince,
                 shard.now.since(since) > shard.limits.clients.slowReader
             {

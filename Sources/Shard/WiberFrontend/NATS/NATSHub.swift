@@ -33,11 +33,11 @@ struct NATSHub {
 
     var watch = InterestWatch()
     /// Follows all subscriptions for the leaf node connections; `nil` if the node can have none.
-    var leafAccounts: LeafAccounts?
+    private(set) var observer: (any InterestObserver)?
     /// The number of subscriptions that have an origin.
     private(set) var leafCount = 0
     /// The leaf node connections that get the message being routed.
-    var markedLeaves: [LeafLink] = []
+    var markedLeaves: [any ServerCodec] = []
 
     private let isAlone: Bool
     /// The number of local subscriptions to each plain subject; empty if the node is alone.
@@ -301,7 +301,7 @@ struct NATSHub {
         work.charge(steps: 1)
         guard case .client(let client, _)? = self[id]?.target else { return false }
         if let permit = client.session.permit, let subject,
-            permit.permissions.denies(subject, queue: self[id]?.interest.queue)
+            permit.denies(subject, queue: self[id]?.interest.queue)
         {
             return false
         }
@@ -389,9 +389,19 @@ struct NATSHub {
     /// Whether messages from other nodes wait for the next turn.
     var hasWaiting: Bool { routes.contains { $0.waitingBytes > 0 } }
 
+    mutating func add(observer: any InterestObserver) {
+        self.observer = observer
+        for case let entry? in subscriptions { tellObserver(of: entry, change: entry.weight) }
+    }
+
+    private func tellObserver(of entry: NATSSubscription, change: Int) {
+        let isOfNode = if case .node = entry.target { true } else { false }
+        observer?.record(entry.interest, from: entry.origin, isOfNode: isOfNode, change: change)
+    }
+
     /// Announces that a subscription has gained subscribers, or lost some if `change` is negative.
     private mutating func record(_ subscription: NATSSubscription, change: Int) {
-        leafAccounts?.record(subscription, change: change)
+        if observer != nil { tellObserver(of: subscription, change: change) }
         guard !isAlone, subscription.isAnnounced else { return }
         let (interest, isWanted) = (subscription.interest, change > 0)
         // Other nodes learn of every worker, but only of the first and last plain subscription.

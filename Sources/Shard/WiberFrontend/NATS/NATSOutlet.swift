@@ -97,8 +97,7 @@ final class NATSOutlet: MessageOutlet {
     func endDeliveries() { sender.endRun() }
 
     func publish(_ message: NATSPublish, hops: UInt8, in account: AccountName) {
-        let routing = router.routeOwn(message, in: sessions.spaces[account], storedHops: hops)
-        if let topic = routing.topic { router.store(message, in: topic, hops: hops) }
+        router.routeOwn(message, in: sessions.spaces[account], storedHops: hops)
     }
 
     /// Sends postponed messages as far as the budget allows, and returns whether that was the last.
@@ -108,16 +107,8 @@ final class NATSOutlet: MessageOutlet {
         work.perform(.replies) {
             while !router.postponed.isEmpty, !work.isExhausted, !router.hub.hasPostponedOutput {
                 router.postponed.popFirst { message, target, account, hops in
-                    let routing = router.route(
-                        message,
-                        by: target,
-                        in: sessions.spaces[account],
-                        from: nil,
-                        storedHops: hops
-                    )
-                    if let hops, let topic = routing.topic {
-                        router.store(message, in: topic, hops: hops)
-                    }
+                    let origin = MessageOrigin.node(in: sessions.spaces[account], hops: hops)
+                    router.dispatch(message, by: hops == nil ? target : nil, from: origin)
                 }
             }
         }

@@ -1,28 +1,11 @@
 import WiberAuth
 import WiberBase
 import WiberClientProtocols
-import WiberJetStream
 import WiberShardContext
 import WiberSubject
 
 /// Applies the permissions of restricted NATS clients, and tells them of each violation.
 extension NATSRouter {
-    func admit(_ publish: NATSPublish, from client: NATSClient, _ permit: Permit) -> Bool {
-        guard permit.admitPublish(to: publish.subject, at: shard.now) else {
-            let subject = String(decoding: publish.subject, as: UTF8.self)
-            let isAudited = JetStreamSubject(publish.subject)?.endpoint.isAdministrative == true
-            sessions.accessLog.denied(client.session, "publish \(subject)", isAudited: isAudited)
-            NATSWriter.violation(publishTo: publish.subject, into: &client.output.tail)
-            return false
-        }
-        guard let reply = publish.reply, !admitsReply(of: publish, from: client, permit) else {
-            return true
-        }
-        sessions.accessLog.denied(client.session, "reply \(String(decoding: reply, as: UTF8.self))")
-        NATSWriter.violation(replyTo: reply, into: &client.output.tail)
-        return false
-    }
-
     /// Returns whether a client may have the replies to a publish sent to its reply subject.
     func admitsReply(of publish: NATSPublish, from client: NATSClient, _ permit: Permit) -> Bool {
         // A reply from the node counts as the client's own publish. With `allow_responses`, a user
@@ -33,8 +16,7 @@ extension NATSRouter {
             return true
         }
         guard permit.permissions.responses == nil else { return false }
-        return !JetStreamSubject.isJetStream(publish.subject)
-            && !SystemSubject.isCandidate(publish.subject)
+        return !APIDispatcher.mayTake(publish.subject)
             && !isCaptured(publish.subject, in: client.space)
             || isPrivateInbox(reply, of: client)
     }
@@ -67,9 +49,9 @@ extension NATSRouter {
         guard let interest = hub[id]?.interest else { return false }
         let (permissions, message, target) = (permit.permissions, fanOut.message, fanOut.target)
         shard.work.charge(steps: permissions.subscribe.deny.count * (1 + target.count / 64))
-        guard !permissions.denies(target, queue: interest.queue) else { return false }
-        let isDenied = permissions.denies(message.subject, queue: nil)
-        if isDenied || fanOut.hasDeniedOrigin(permissions, shard.work) {
+        guard !permit.denies(target, queue: interest.queue) else { return false }
+        let isDenied = permit.denies(message.subject, queue: nil)
+        if isDenied || fanOut.hasDeniedOrigin(permit, shard.work) {
             report(interest, to: client)
             // A consumer stops when its subscriber is gone, and so does not skip messages.
             if isDenied, interest.subject.elementsEqual(target) { hub.remove(id) }

@@ -1,5 +1,4 @@
 package import WiberBase
-import WiberBroker
 import WiberClientProtocols
 import WiberPeerProtocol
 import WiberReplica
@@ -24,11 +23,11 @@ package final class NATSRouter {
     /// Follows the imports; it is set before any event.
     unowned var bridge: AccountBridge?
     /// Answers `$SYS` requests; it is set before any event.
-    unowned var system: SystemService?
-    /// `nil` unless the node accepts leaves or is one.
-    unowned var leaves: LeafService?
-    private let groups: GroupTable
-    private let publisher: Publisher
+    unowned var system: (any SystemAPI)?
+    let groups: GroupTable
+    /// The components that call the router in turn, which exist once it is initialized.
+    @exclusivity(unchecked) private var parts:
+        (gate: MessageGate, apis: APIDispatcher, intake: TopicIntake)?
 
     /// The steps up to which a message of this node is sent even in a turn that is full.
     private static let narrowSteps = 64
@@ -42,13 +41,14 @@ package final class NATSRouter {
         var hasReceiver = false
         /// The oldest topic that captures the subject.
         var topic: GroupID?
+        /// Whether a topic or an API has taken the message, and answers it.
+        var isTaken = false
         /// Whether the message was routed to a congested peer link.
         var hitCongestedLink = false
     }
 
     init(_ lower: FrontendDependencies, _ sessions: SessionTable) {
         groups = lower.replicas.groups
-        publisher = lower.broker.publisher
         shard = lower.shard
         peers = lower.transport.peers
         links = lower.transport.links
@@ -57,6 +57,15 @@ package final class NATSRouter {
         hub = NATSHub(sessions.spaces, isAlone: shard.ownAddress?.rpcPort == nil, work: shard.work)
         postponed = PostponedMessages(shard, sessions.clientMemory)
         tracer = MessageTracer(lower)
+        parts = (MessageGate(self), APIDispatcher(lower, self), TopicIntake(lower, self))
+    }
+
+    var gate: MessageGate { parts?.gate ?? Self.uninitialized() }
+    var apis: APIDispatcher { parts?.apis ?? Self.uninitialized() }
+    var intake: TopicIntake { parts?.intake ?? Self.uninitialized() }
+
+    private static func uninitialized<Part>() -> Part {
+        preconditionFailure("the router has its parts")
     }
 
     // MARK: Routing
@@ -69,7 +78,7 @@ package final class NATSRouter {
                 && !space.table.isNarrow(target, most: Self.narrowSteps)
     }
 
-    /// Routes a message of this node, unless it is postponed.
+    /// Dispatches a message of this node, unless it is postponed.
     ///
     /// `storedHops` is the count of republishes if a topic may store the message, and else `nil`.
     @discardableResult
@@ -80,7 +89,7 @@ package final class NATSRouter {
         storedHops: UInt8? = nil
     ) -> Routing {
         guard mustPostpone(target ?? message.subject, in: space) else {
-            return route(message, by: target, in: space, from: nil, storedHops: storedHops)
+            return dispatch(message, by: target, from: .node(in: space, hops: storedHops))
         }
         postponed.append(
             message,
@@ -91,44 +100,38 @@ package final class NATSRouter {
         return Routing()
     }
 
-    /// Delivers a message to all matching subscribers, on this node and on others.
+    /// Admits and dispatches a message whose origin needs no answer if it is refused.
     ///
-    /// `sender` is `nil` if no NATS client published the message. A consumer's message is routed
-    /// by a `target`, and its subscribers see the stored subject.
+    /// A consumer's message is routed by a `target`, and its subscribers see the stored subject.
     @discardableResult
-    func route(
+    func dispatch(
         _ message: NATSPublish,
         by target: UnsafeRawBufferPointer? = nil,
-        in space: AccountSpace,
-        from sender: NATSClient?,
-        followsLinks: Bool = true,
-        storedHops: UInt8? = nil
+        from origin: MessageOrigin
     ) -> Routing {
-        withUnsafePointer(to: message) {
-            route(
-                UnsafeBufferPointer(start: $0, count: 1),
-                by: target,
-                in: space,
-                from: sender,
-                followsLinks: followsLinks,
-                storedHops: storedHops
-            )
-        }
+        (try? gate.admit(message, by: target, from: origin, dispatch)) ?? Routing()
     }
 
-    /// Delivers messages with the same subject, which ``runPayloadMax(_:in:)`` allows to form a run.
-    func route(
-        _ run: UnsafeBufferPointer<NATSPublish>,
-        by target: UnsafeRawBufferPointer? = nil,
-        in space: AccountSpace,
-        from sender: NATSClient?,
-        followsLinks: Bool = true,
-        storedHops: UInt8? = nil,
-        trace: MessageTrace? = nil
-    ) -> Routing {
-        let subject = target ?? run[0].subject
-        // Imports, mappings, replies and consumers also let a client choose a subject.
-        if space.reserves(subject) || space.reserves(run[0].subject) { return Routing() }
+    /// Passes a message to an API, or else to its subscribers, its importers and its topic.
+    @inline(__always)
+    func dispatch(_ admitted: Admitted) -> Routing {
+        if APIDispatcher.mayTake(admitted.subject), apis.take(admitted) {
+            return Routing(hasReceiver: true, isTaken: true)
+        }
+        var routing = admitted.soleTopic.map { Routing(topic: $0) } ?? route(admitted)
+        guard let topic = routing.topic, admitted.origin.hops != nil else { return routing }
+        intake.store(admitted, in: topic)
+        routing.isTaken = true
+        return routing
+    }
+
+    /// Delivers messages with the same subject to all subscribers, on this node and on others.
+    ///
+    /// Several messages form a run only if ``runPayloadMax(_:in:)`` allows it.
+    func route(_ admitted: Admitted) -> Routing {
+        guard !admitted.origin.skipsSubscribers else { return findTopics(admitted) }
+        let (run, subject, trace) = (admitted.messages, admitted.subject, admitted.trace)
+        let (space, sender) = (admitted.space, admitted.origin.sender)
         let matches = space.match(subject)
         var (routing, isRemote, hasOthers) = (Routing(), false, false)
         var fanOut = fanOut(run[0], by: subject, matches)
@@ -168,21 +171,19 @@ package final class NATSRouter {
         }
         if isRemote {
             routing.hasReceiver = true
-            let isCongested = send(run, by: target, in: space.name, from: sender, origin, trace)
+            let isCongested = send(
+                run,
+                by: admitted.target,
+                in: space.name,
+                from: sender,
+                origin,
+                trace
+            )
             routing.hitCongestedLink = isCongested
         }
         // Links and handlers route messages themselves, so they wait until `hub.routes` is clear.
         guard hasOthers, trace?.isTraceOnly != true else { return routing }
-        for message in run
-        where pass(
-            message,
-            by: subject,
-            to: matches,
-            in: space,
-            from: sender,
-            followsLinks,
-            storedHops
-        ) { routing.hasReceiver = true }
+        if pass(admitted, to: matches) { routing.hasReceiver = true }
         return routing
     }
 
@@ -270,7 +271,10 @@ package final class NATSRouter {
             }
         }
         guard hasOthers, trace?.isTraceOnly != true else { return }
-        _ = pass(routed.message, by: subject, to: matches, in: space, from: nil, false, nil)
+        for id in matches.plain {
+            guard case .handler(let handler)? = hub[id]?.target else { continue }
+            _ = handler.receive(routed.message, by: subject, in: space, from: nil)
+        }
     }
 
     private func drawWorker(
@@ -279,19 +283,6 @@ package final class NATSRouter {
         from sender: NATSClient?
     ) -> SubscriptionID? {
         hub.drawWorker(of: queue, for: subject, from: sender, peers: peers, using: &shard.random)
-    }
-
-    /// Delivers a text-protocol publish to the matching NATS subscribers.
-    func routeTextPublish(
-        _ publish: PublishRequest,
-        in space: AccountSpace,
-        _ connection: ConnectionID
-    ) {
-        guard hub.subscriberCount > 0 else { return }
-        let message = NATSPublish(subject: publish.topic, payload: publish.payload)
-        if route(message, in: space, from: nil, storedHops: 0).hitCongestedLink {
-            stall(connection)
-        }
     }
 
     /// Sends the "no responders" status to a requester, if it subscribes to its reply subject.
@@ -378,6 +369,15 @@ package final class NATSRouter {
         }
     }
 
+    /// Counts a client's publishes; `bytes` is the size of their headers and payloads.
+    func didReceive(_ count: Int, bytes: Int, from client: NATSClient) {
+        client.session.share?.didPublish(count, size: bytes, at: shard.now)
+        client.messagesIn &+= UInt64(count)
+        sessions.counters.natsMessagesIn &+= UInt64(count)
+        client.bytesIn &+= UInt64(bytes)
+        sessions.counters.natsBytesIn &+= UInt64(bytes)
+    }
+
     /// Counts messages in a client's output; `bytes` is the size of their headers and payloads.
     ///
     /// The match has been charged to the turn. `copied` is the number of bytes that were copied.
@@ -426,17 +426,6 @@ package final class NATSRouter {
             )
         }
         hub.subscriptionsOfTopic[group] = ids
-    }
-
-    /// Stores a message that no client waits for, unless the topic's outbox is full.
-    func store(_ message: NATSPublish, in topic: GroupID, hops: UInt8) {
-        guard let slot = groups.slotOfGroup[topic] else { return }
-        var body = MessageBody(payload: message.payload)
-        if groups[slot].stores(message.subject) { body.subject = message.subject }
-        (body.headers, body.hops) = (message.headers, hops)
-        body.id = message.headers.flatMap { NATSHeaders.value(of: "Nats-Msg-Id", in: $0) }
-        guard body.id?.count ?? 0 <= LineLimits.idLengthMax else { return }
-        publisher.publishUntracked(body, slot)
     }
 
     /// Stops a topic from capturing messages.

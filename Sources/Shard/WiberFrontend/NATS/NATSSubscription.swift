@@ -11,7 +11,7 @@ final class NATSSubscription {
         /// A client of this node, and the `sid` that it chose.
         case client(NATSClient, sid: [UInt8])
         /// The subscribers beyond a leaf node connection of this node.
-        case leaf(LeafLink)
+        case leaf(any ServerCodec)
         /// Another node, by its peer index.
         case node(PeerIndex)
         /// A topic that captures the subject.

@@ -28,7 +28,11 @@ struct PendingAcknowledgements {
     /// The total length of their reply subjects.
     var byteCount: Int { entries.first.map { base + subjects.count - $0.reply.lowerBound } ?? 0 }
 
-    mutating func append(_ group: GroupID, _ run: [NATSPublish], withReplies: Bool) {
+    mutating func append(
+        _ group: GroupID,
+        _ run: UnsafeBufferPointer<NATSPublish>,
+        withReplies: Bool
+    ) {
         for publish in run {
             let start = base + subjects.count
             if withReplies, let reply = publish.reply { subjects.append(contentsOf: reply) }

@@ -17,9 +17,9 @@ package final class ClientMemory {
     private static let contendedPublishBytes = 512 << 10
 
     /// The budget, in bytes.
-    var limit: Int
+    package var limit: Int
     /// Bytes of `MSG` lines that this turn has produced for text-protocol subscribers.
-    var deliveredBytes = 0
+    package var deliveredBytes = 0
     /// Bytes of output that this turn has copied and then discarded, which still count for it.
     var discardedBytes = 0
     private var ownBytes = 0
@@ -49,7 +49,7 @@ package final class ClientMemory {
     /// The bytes in use.
     ///
     /// Throttled memory counts up to half of the budget, so that it cannot displace all clients.
-    var used: Int {
+    package var used: Int {
         ownBytes + sharedBytes + hostSharedBytes + min(publishBytes + httpBytes, limit / 2)
     }
 
@@ -70,10 +70,10 @@ package final class ClientMemory {
     }
 
     /// Whether further text-protocol subscribers must wait for the next turn.
-    var throttlesDelivery: Bool { deliveredBytes > min(limit / 8, 16 << 20) }
+    package var throttlesDelivery: Bool { deliveredBytes > min(limit / 8, 16 << 20) }
 
     /// Whether a `HISTORY` reply of this size must be refused because of the others in progress.
-    func refusesHistory(of bytes: Int) -> Bool {
+    package func refusesHistory(of bytes: Int) -> Bool {
         bytes > min(Self.allowance, limit / 256) && historyBytes > bytes && historyBytes > limit / 2
     }
 
@@ -102,7 +102,7 @@ package final class ClientMemory {
     // MARK: Accounting
 
     /// Applies `change` to an ledger, and adjusts the totals.
-    func charge(_ ledger: MemoryLedger, _ change: (MemoryLedger) -> Void) {
+    package func charge(_ ledger: MemoryLedger, _ change: (MemoryLedger) -> Void) {
         add(ledger, times: -1)
         change(ledger)
         add(ledger, times: 1)

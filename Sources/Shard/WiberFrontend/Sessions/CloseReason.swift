@@ -1,4 +1,4 @@
-import WiberClientProtocols
+package import WiberClientProtocols
 
 /// The reason for closing a client's connection, in nats-server's wording where it has one.
 package enum CloseReason: String {
@@ -42,7 +42,7 @@ package enum CloseReason: String {
         }
     }
 
-    init(_ failure: NATSFailure) {
+    package init(_ failure: NATSFailure) {
         self =
             switch failure {
             case .unknownOperation, .silent: .parseError

@@ -9,13 +9,19 @@ import WiberShardContext
 /// Accounts take turns before their clients do. While several are active, each gets only a slice of
 /// the budget, which keeps turns short. A client also waits here for its account's rate limit
 /// (decision 73).
-final class InputScheduler {
+///
+/// One operation cannot yield. If it takes long in real time, the account's clients pause
+/// afterwards for as long as it took (decision 91).
+package final class InputScheduler {
     /// The number of waiting clients that can use a full share in one turn.
     private static let sharesPerTurn = 8
     /// The number of accounts that can use a full slice in one turn.
     private static let slicesPerTurn = 512
     /// Throttled clients wait this much longer than necessary, so that they send several messages.
     private static let throttleSlack = Instant.Span.milliseconds(1)
+    /// The real time without charges from which one piece of input pauses its account.
+    private static let overrunMin = Instant.Span.milliseconds(25)
+    private static let pauseMax = Instant.Span.seconds(1)
 
     private let shard: ShardContext
     private let work: WorkMeter
@@ -26,6 +32,8 @@ final class InputScheduler {
     private var round: UInt64 = 1
     /// The accounts with clients that wait for the rate limit.
     private var throttled: [AccountShare] = []
+    /// The meter's uncharged time at the start of the current input, in nanoseconds.
+    @exclusivity(unchecked) private var unchargedTime = 0
     /// The throttled client whose turn it is.
     private var resumed: Session?
     /// The time at which a throttled client can continue.
@@ -41,14 +49,16 @@ final class InputScheduler {
 
     /// Returns whether a client's next operation must wait, and then puts the client in line.
     ///
-    /// The caller pauses the client's input. `start` is the reading of the meter at which it began
-    /// with this input, and which it passes to ``finish(_:since:)`` afterwards.
+    /// The caller pauses the client's input. `start` is the result of ``begin()``, which it
+    /// passes to ``finish(_:since:)`` afterwards.
     @inline(__always)
-    func yields(_ session: Session, isPublish: Bool, since start: Int) -> Bool {
+    package func yields(_ session: Session, isPublish: Bool, since start: Int) -> Bool {
         if let share = session.share {
             shard.tenancy.noteWork(for: share.name, at: shard.now)
-            if isPublish,
-                shard.now < share.readyAt || !share.throttled.isEmpty && resumed !== session
+            if shard.now < share.overrunEnd
+                || isPublish
+                    && (shard.now < share.readyAt
+                        || !share.throttled.isEmpty && resumed !== session)
             {
                 throttle(session, share)
                 return true
@@ -63,10 +73,23 @@ final class InputScheduler {
         return true
     }
 
+    /// Returns the reading of the meter at which a client's input begins.
+    package func begin() -> Int {
+        let start = work.used
+        unchargedTime = work.unchargedTime
+        return start
+    }
+
     /// Charges a client's account for the work since the meter read `start`.
-    func finish(_ session: Session, since start: Int) {
+    package func finish(_ session: Session, since start: Int) {
         guard let share = session.share else { return }
         share.work = (round, (share.work.round == round ? share.work.used : 0) + work.used - start)
+        let overrun = Instant.Span(
+            nanoseconds: UInt64(clamping: work.unchargedTime &- unchargedTime)
+        )
+        guard overrun >= Self.overrunMin, shard.tenancy.hasTenants else { return }
+        // The shard's time is still that of the start of the input.
+        share.overrunEnd = shard.now + overrun + min(overrun, Self.pauseMax)
     }
 
     /// Calls `resume` for the first waiting clients, as far as the budget allows.

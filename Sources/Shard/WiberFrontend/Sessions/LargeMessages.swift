@@ -6,7 +6,7 @@ import WiberTransport
 ///
 /// The node reserves the memory for a large publish before it reads the payload. If there is none,
 /// it stops reading from that client. Large deliveries wait at their source in the same way.
-final class LargeMessages {
+package final class LargeMessages {
     /// A large publish that is being read, or waits for that.
     private struct Input {
         let session: Session
@@ -35,10 +35,10 @@ final class LargeMessages {
     }
 
     /// Whether clients may publish large messages at all.
-    var areAllowed: Bool { shard.limits.clients.payloadBytes > MessageSize.large }
+    package var areAllowed: Bool { shard.limits.clients.payloadBytes > MessageSize.large }
 
     /// Whether a large delivery fits, while a quarter of the budget stays free for other clients.
-    func hasSpace(forOutput length: Int) -> Bool {
+    package func hasSpace(forOutput length: Int) -> Bool {
         let used = memory.used + memory.deliveredBytes + reservedBytes
         return (used + length <= memory.limit / 4 * 3 || used <= memory.limit / 4)
             && peers.haveSpaceForLargeFrame
@@ -47,7 +47,7 @@ final class LargeMessages {
     /// Reserves memory for a client's incomplete publish, or pauses the client.
     ///
     /// The client's ledger must be up to date.
-    func expect(_ length: Int, from session: Session) {
+    package func expect(_ length: Int, from session: Session) {
         reading.removeAll(where: \.isOver)
         guard !reading.contains(where: { $0.session === session }) else { return }
         let count = session.ledger.requestCount

@@ -1,23 +1,25 @@
-import WiberBase
+package import WiberBase
 
 /// The memory that the shard holds for one client, in bytes.
-struct ClientUsage {
+package struct ClientUsage {
     /// Received bytes that are not processed yet.
-    var input = 0
+    package var input = 0
     /// Output that waits in the shard, without shared payloads.
-    var output = 0
+    package var output = 0
     /// Payloads in the output that other clients get too.
     var shared = 0
     /// Subscriptions, and the messages that event-time subscriptions hold back.
-    var subscriptions = 0
+    package var subscriptions = 0
     /// A `HISTORY` reply that is being assembled.
-    var history = 0
+    package var history = 0
     /// Publishes that wait for their outcome.
-    var publishes = 0
+    package var publishes = 0
+
+    package init() {}
 }
 
 /// One client's share of the ``ClientMemory``, and how long the client has been stalled.
-final class MemoryLedger {
+package final class MemoryLedger {
     /// The client's account, which only ``ClientMemory/assign(_:to:)`` changes.
     ///
     /// It skips the dynamic exclusivity check, because it is never passed `inout`.
@@ -49,7 +51,7 @@ final class MemoryLedger {
     ///
     /// The client's input counts as stalled while `requestCount` stays the same, unless the node
     /// itself has paused reading.
-    func update(_ new: ClientUsage, requestCount: UInt64, isPaused: Bool, at now: Instant) {
+    package func update(_ new: ClientUsage, requestCount: UInt64, isPaused: Bool, at now: Instant) {
         if usage.input == 0 || isPaused || requestCount != self.requestCount { inputSince = now }
         if outputBytes == 0 { outputSince = now }
         self.requestCount = requestCount

@@ -17,6 +17,9 @@ final class PublishMapper {
     /// The patterns of the rules.
     var patterns: [[UInt8]] { rules.map(\.sourcePattern) }
 
+    /// Whether mapping a subject compares many rules.
+    var hasManyRules: Bool { rules.count > 16 }
+
     /// Decides whether the keys and objects of the node's domain are mapped, as on nats-server.
     func serveDomain(_ hasJetStream: Bool) {
         let settings = shard.configuration.jetStream
@@ -52,12 +55,14 @@ final class PublishMapper {
     }
 
     /// The subjects under which publishes to `subject` can be delivered.
-    func destinations(of subject: String) -> [String] {
-        let outcomes = Array(subject.utf8).withUnsafeBytes { rule(for: $0)?.outcomes(of: $0) }
+    func destinations(of subject: [UInt8]) -> [[UInt8]] {
+        let outcomes = subject.withUnsafeBytes { bytes in
+            rule(for: bytes)?.outcomes(of: bytes) ?? withoutDomain(bytes).map { [.changed($0)] }
+        }
         return (outcomes ?? [.unchanged]).compactMap { outcome in
             switch outcome {
             case .unchanged: subject
-            case .changed(let bytes): String(decoding: bytes, as: UTF8.self)
+            case .changed(let bytes): bytes
             case .dropped: nil
             }
         }

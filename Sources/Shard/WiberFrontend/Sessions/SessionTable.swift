@@ -1,6 +1,5 @@
-import WiberAuth
+package import WiberAuth
 import WiberBase
-import WiberClientProtocols
 import WiberPeerProtocol
 package import WiberShardContext
 import WiberTransport
@@ -12,14 +11,14 @@ package final class SessionTable {
 
     private var sessions: [ConnectionID: Session] = [:]
     package let clientMemory: ClientMemory
-    let large: LargeMessages
-    let counters = ClientCounters()
-    let accessLog: AccessLog
-    let input: InputScheduler
+    package let large: LargeMessages
+    package let counters = ClientCounters()
+    package let accessLog: AccessLog
+    package let input: InputScheduler
     let spaces: AccountSpaces
     let adapters = AdapterTable()
     /// The users that are in force.
-    var policy: AccessPolicy
+    package internal(set) var policy: AccessPolicy
 
     init(_ lower: FrontendDependencies, seed: UInt64) {
         shard = lower.shard
@@ -32,16 +31,16 @@ package final class SessionTable {
         large = LargeMessages(shard, lower.transport.peers, clientMemory)
     }
 
-    subscript(connection: ConnectionID) -> Session? { sessions[connection] }
+    package subscript(connection: ConnectionID) -> Session? { sessions[connection] }
 
     /// The users that are in force on a client's port.
-    func policy(of session: Session) -> AccessPolicy { policy.on(session.port) }
+    package func policy(of session: Session) -> AccessPolicy { policy.on(session.port) }
 
     /// The number of open client connections, of both protocols.
     package var count: Int { sessions.count }
 
     /// The sessions, in no particular order.
-    var values: Dictionary<ConnectionID, Session>.Values { sessions.values }
+    package var values: Dictionary<ConnectionID, Session>.Values { sessions.values }
 
     /// The connections, oldest first.
     package var connections: [ConnectionID] {
@@ -85,30 +84,15 @@ package final class SessionTable {
         clients.close(connection)
     }
 
-    /// Lends a session's output buffer without copying it.
-    func withOutput(of connection: ConnectionID, _ body: (inout [UInt8]) -> Void) {
-        guard let session = sessions[connection] else { return }
-        var out = session.out
-        session.out = []
-        body(&out)
-        session.out = out
-    }
-
     /// Answers a request as soon as all earlier requests of the connection are answered.
-    func reply(_ connection: ConnectionID, _ text: [UInt8]) {
+    package func reply(_ connection: ConnectionID, _ text: [UInt8]) {
         guard let session = sessions[connection] else { return }
         session.channel.replies.add(reply: text, into: &session.out)
         clients.touch(connection)
     }
 
-    func reply(_ connection: ConnectionID, error code: ErrorCode, _ text: String) {
-        var bytes: [UInt8] = []
-        LineWriter.error(code, text, into: &bytes)
-        reply(connection, bytes)
-    }
-
     /// Whether reading from a client must pause until its replies have been sent.
-    func isCongested(_ session: Session) -> Bool {
+    package func isCongested(_ session: Session) -> Bool {
         session.isCongested(shard.limits.clients, clientMemory)
     }
 

@@ -67,14 +67,15 @@ final class MessageTrace {
     }
 
     /// Records that the client may not use the subject or the reply subject of its publish.
-    func noteRefusal(of publish: NATSPublish, from client: NATSClient) {
-        let mayPublish =
-            !NATSReserved.isSubject(publish.subject)
-            && client.session.permit?.permissions.mayPublish(to: publish.subject) != false
-        let reply = mayPublish ? publish.reply : nil
-        let subject = String(decoding: reply ?? publish.subject, as: UTF8.self)
-        let relation = reply == nil ? "to" : "with Reply of"
-        refusal = "Permissions Violation for Publish \(relation) \"\(subject)\""
+    func note(_ refusal: Refusal) {
+        func text(_ relation: String, _ subject: [UInt8]) -> String {
+            "Permissions Violation for Publish \(relation) \"\(String(decoding: subject, as: UTF8.self))\""
+        }
+        switch refusal {
+        case .subject(let subject): self.refusal = text("to", subject)
+        case .reply(let reply): self.refusal = text("with Reply of", reply)
+        case .discarded, .untraceable, .traceDestination: break
+        }
     }
 
     func addMapping(to subject: UnsafeRawBufferPointer) {
@@ -104,7 +105,7 @@ final class MessageTrace {
                 "client is closed"
             } else if !client.accepts(from: sender) {
                 "of no echo"
-            } else if client.session.permit?.permissions.denies(subject, queue: interest.queue)
+            } else if client.session.permit?.denies(subject, queue: interest.queue)
                 == true
             {
                 "subscription denies this subject"

@@ -106,3 +106,13 @@ final class MessageTracer {
         if !trace.hop.isEmpty { json.array(hopHeader, [trace.hop]) { $0.string($1) } }
     }
 }
+
+extension NATSRouter {
+    /// Sends this node's event for a trace that has ended.
+    func publish(_ trace: MessageTrace, in space: AccountSpace) {
+        guard let destination = MessageTracer.destination(of: trace.message) else { return }
+        tracer.event(of: trace, in: space.name).withUnsafeBytes {
+            _ = routeOwn(NATSPublish(subject: destination, payload: $0), in: space)
+        }
+    }
+}

@@ -1,5 +1,5 @@
 package import WiberBase
-import WiberBroker
+package import WiberBroker
 import WiberConsumer
 import WiberDelivery
 import WiberJetStream
@@ -75,9 +75,11 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
 
     // MARK: - RequestHandler
 
-    package func perform(_ request: NATSPublish, _ slot: GroupSlot) {
+    package func perform(_ request: LeaderRequest, _ slot: GroupSlot) {
         guard let subject = JetStreamSubject(request.subject) else { return }
-        if subject.endpoint == .directGet { return consumers.directGets.perform(request, slot) }
+        if subject.endpoint == .directGet {
+            return consumers.directGets.perform(request.message, slot)
+        }
         if subject.endpoint == .snapshotAck {
             _ = streamAPI.snapshots.acknowledge(subject, in: groups[slot].account)
             return
@@ -89,7 +91,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         let stored = StoredRequest(request)
         guard budget.admits(stored.byteCount, in: groups[slot].account) else {
             return responder.refuse(
-                request,
+                request.message,
                 subject.endpoint,
                 in: groups[slot].account,
                 .tooManyRequests,
@@ -112,21 +114,23 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         groups.markDirty(slot)
     }
 
-    package func refuse(_ request: NATSPublish, in account: AccountName, isTopicDeleted: Bool) {
+    package func refuse(_ request: LeaderRequest, in account: AccountName, isTopicDeleted: Bool) {
         guard let endpoint = JetStreamSubject(request.subject)?.endpoint else { return }
+        let message = request.message
         if isTopicDeleted {
-            responder.refuse(request, endpoint, in: account, .streamNotFound, or: .noResponders)
+            responder.refuse(message, endpoint, in: account, .streamNotFound, or: .noResponders)
         } else {
-            responder.refuse(request, endpoint, in: account, .unavailable, or: .leadershipChange)
+            responder.refuse(message, endpoint, in: account, .unavailable, or: .leadershipChange)
         }
     }
 
     /// Acknowledgements of all kinds are repeated, because a lost one blocks its message.
-    package func repetition(of request: NATSPublish) -> NATSPublish? {
+    package func repetition(of request: LeaderRequest) -> LeaderRequest? {
         guard JetStreamSubject(request.subject)?.endpoint == .acknowledge else { return nil }
         guard request.payload.starts(with: "+NXT".utf8) else { return request }
         // The client gets a status for the pull request, and sends another.
-        return NATSPublish(subject: request.subject, payload: .init(start: nil, count: 0))
+        let nothing = UnsafeRawBufferPointer(start: nil, count: 0)
+        return LeaderRequest(NATSPublish(subject: request.subject, payload: nothing))
     }
 
     package func willForwardRequests() { output.outlet?.flushInterest() }
@@ -164,7 +168,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
             popFirst(queue, slot)
             shard.work.charge(steps: 32)
             shard.work.charge(formatted: first.request.payload.count)
-            first.request.withMessage { performConfirmed($0, horizon: first.horizon, slot) }
+            first.request.withRequest { performConfirmed($0, horizon: first.horizon, slot) }
         }
     }
 
@@ -178,7 +182,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         guard !queues.isEmpty, let queue = queues[slot] else { return }
         while let first = queue.requests.first {
             popFirst(queue, slot)
-            first.request.withMessage { publisher.enqueue(request: $0, slot) }
+            first.request.withRequest { publisher.enqueue(request: $0, slot) }
         }
     }
 
@@ -189,7 +193,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
                 first.deadline <= shard.now
             {
                 popFirst(queue, slot)
-                first.request.withMessage {
+                first.request.withRequest {
                     refuse($0, in: groups[slot].account, isTopicDeleted: false)
                 }
             }
@@ -227,11 +231,12 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
 
     // MARK: - Performing requests
 
-    private func performConfirmed(_ message: NATSPublish, horizon: Sequence, _ slot: GroupSlot) {
+    private func performConfirmed(_ sent: LeaderRequest, horizon: Sequence, _ slot: GroupSlot) {
+        let message = sent.message
         guard let subject = JetStreamSubject(message.subject) else { return }
         guard !subject.endpoint.isDataPath else {
             if let consumer = consumers[slot]?[subject.consumer] {
-                return perform(message, subject, consumer)
+                return perform(sent, subject, consumer)
             }
             return responder.refuse(
                 message,
@@ -251,24 +256,24 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
             return streamAPI.stepDown(request, slot)
         }
         // An update keeps the open messages of the old filters.
-        if message.headers != nil,
+        if sent.deniedPatterns != nil,
             let new = ConsumerCreateRequest.uncheckedSettings(request.payload),
             let old = topic[request.consumer.isEmpty ? new.name : request.consumer],
-            !admit(message, subject, to: old)
+            !admit(sent, subject, to: old)
         {
             return
         }
         consumerAPI.perform(request, topic, slot)
     }
 
-    /// Refuses a request if the consumer's filters overlap the denied patterns in its headers.
+    /// Refuses a request if the consumer's filters overlap its denied patterns.
     private func admit(
-        _ message: NATSPublish,
+        _ request: LeaderRequest,
         _ subject: JetStreamSubject,
         to consumer: ConsumerRunner
     ) -> Bool {
-        guard let headers = message.headers else { return true }
-        let hidden = headers.split(separator: UInt8(ascii: " ")).map { Array($0) }
+        guard let patterns = request.deniedPatterns else { return true }
+        let hidden = patterns.split(separator: UInt8(ascii: " ")).map { Array($0) }
         let topic = ByteString(bytes: subject.stream)
         shard.work.charge(steps: 4 * hidden.count * consumer.definition.configuration.filters.count)
         do {
@@ -280,7 +285,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         } catch {
             // A client would take any reply to an acknowledgement for a confirmation.
             if subject.endpoint != .acknowledge {
-                responder.refuse(message, subject.endpoint, in: consumer.account, error)
+                responder.refuse(request.message, subject.endpoint, in: consumer.account, error)
             }
             return false
         }
@@ -288,24 +293,24 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
     }
 
     private func perform(
-        _ message: NATSPublish,
+        _ request: LeaderRequest,
         _ subject: JetStreamSubject,
         _ consumer: ConsumerRunner
     ) {
-        guard admit(message, subject, to: consumer) else { return }
-        let reply = message.reply.map { Array($0) }
+        guard admit(request, subject, to: consumer) else { return }
+        let reply = request.reply.map { Array($0) }
         if subject.endpoint == .acknowledge {
             guard let delivery = AckSubject.parse(subject.rest) else { return }
             consumer.acknowledge(
-                Acknowledgement(payload: message.payload),
+                Acknowledgement(payload: request.payload),
                 of: delivery,
                 reply: reply
             )
         } else if subject.endpoint == .flowControl {
             guard let number = FlowControlSubject.parse(subject.rest) else { return }
-            consumer.confirmFlow(number, storedThrough: Sourcing.lastStored(in: message.payload))
+            consumer.confirmFlow(number, storedThrough: Sourcing.lastStored(in: request.payload))
         } else if let reply {
-            switch PullRequest.parse(message.payload) {
+            switch PullRequest.parse(request.payload) {
             case .success(let request): consumer.pull(request, inbox: reply)
             case .failure(let error): output[consumer.account].send(error.status, to: reply)
             }

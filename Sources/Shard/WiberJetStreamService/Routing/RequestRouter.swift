@@ -118,9 +118,6 @@ package final class RequestRouter {
             )
             return endpoint
         }
-        // From here on, the headers are those that `submit` adds.
-        var message = message
-        message.headers = nil
         var access = permissions.map { TopicAccess($0, groups, in: account) }
         if access != nil, let target = Self.deliverSubject(of: message, endpoint),
             target.utf8.withUnsafeBytes(isPrivate)
@@ -240,9 +237,8 @@ package final class RequestRouter {
         }
         // Without a reply subject, nothing would tell the client about an unknown stream.
         guard message.reply != nil || !subject.endpoint.isDataPath else { return }
-        let (request, endpoint, name) = (
-            StoredRequest(message), subject.endpoint, TopicName(bytes: subject.stream, in: account)
-        )
+        let request = StoredRequest(LeaderRequest(message))
+        let (endpoint, name) = (subject.endpoint, TopicName(bytes: subject.stream, in: account))
         guard lookupBytes + request.byteCount <= Self.lookupBytesMax else {
             return responder.refuse(
                 message,
@@ -291,26 +287,27 @@ package final class RequestRouter {
         _ access: TopicAccess?,
         inbox: UInt64?
     ) {
-        guard let access else { return submit(message, endpoint, slot, inbox: inbox) }
+        guard let access else {
+            return submit(LeaderRequest(message), endpoint, slot, inbox: inbox)
+        }
         guard admit(message, access) else { return }
-        // Only the leader knows a consumer's filters, so it gets the denied patterns as headers.
         let usesFilters =
             [.pull, .consumerCreate, .consumerDurableCreate].contains(endpoint)
             || endpoint == .acknowledge && message.payload.starts(with: "+NXT".utf8)
         let hidden = usesFilters ? access.hidden(in: groups[slot].configuration.name) : []
         Array(hidden.joined(separator: [UInt8(ascii: " ")])).withUnsafeBytes { patterns in
-            var restricted = message
-            restricted.headers = hidden.isEmpty ? nil : patterns
-            submit(restricted, endpoint, slot, inbox: inbox)
+            let request = LeaderRequest(message, deniedPatterns: hidden.isEmpty ? nil : patterns)
+            submit(request, endpoint, slot, inbox: inbox)
         }
     }
 
     private func submit(
-        _ message: NATSPublish,
+        _ request: LeaderRequest,
         _ endpoint: Endpoint,
         _ slot: GroupSlot,
         inbox: UInt64?
     ) {
+        let message = request.message
         if endpoint == .directGet { return directGets.submit(message, slot) }
         if endpoint == .streamSnapshot, !groups[slot].proxiesReads,
             let subject = JetStreamSubject(message.subject)
@@ -318,7 +315,7 @@ package final class RequestRouter {
             return snapshots.begin(APIRequest(subject, message, in: groups[slot].account), slot)
         }
         if let inbox, let reply = message.reply { pulls.remember(reply, inbox: inbox, slot) }
-        publisher.submit(request: message, slot)
+        publisher.submit(request: request, slot)
     }
 
     private func slot(named name: UnsafeRawBufferPointer, in account: AccountName) -> GroupSlot? {

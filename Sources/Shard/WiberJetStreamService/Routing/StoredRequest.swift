@@ -1,15 +1,16 @@
 import WiberBase
+import WiberBroker
 
 /// A copy of a client's request that waits for a later turn.
 struct StoredRequest {
     let subject: [UInt8]
     let reply: [UInt8]?
     let payload: [UInt8]
-    var headers: [UInt8]?
+    var deniedPatterns: [UInt8]?
 
     /// An estimate of the memory that the request uses, in bytes.
     var byteCount: Int {
-        256 + subject.count + (reply?.count ?? 0) + payload.count + (headers?.count ?? 0)
+        256 + subject.count + (reply?.count ?? 0) + payload.count + (deniedPatterns?.count ?? 0)
     }
 
     /// Lends the request to `body` in the form in which it arrived.
@@ -18,25 +19,28 @@ struct StoredRequest {
             (reply ?? []).withUnsafeBytes { reply in
                 payload.withUnsafeBytes { payload in
                     let reply = self.reply == nil ? nil : reply
-                    var message = NATSPublish(subject: subject, reply: reply, payload: payload)
-                    guard let headers else { return body(message) }
-                    return headers.withUnsafeBytes {
-                        message.headers = $0
-                        return body(message)
-                    }
+                    return body(NATSPublish(subject: subject, reply: reply, payload: payload))
                 }
             }
+        }
+    }
+
+    /// Lends the request to `body` in the form in which the leader gets it.
+    func withRequest(_ body: (LeaderRequest) -> Void) {
+        withMessage { message in
+            guard let deniedPatterns else { return body(LeaderRequest(message)) }
+            deniedPatterns.withUnsafeBytes { body(LeaderRequest(message, deniedPatterns: $0)) }
         }
     }
 }
 
 extension StoredRequest {
-    init(_ message: NATSPublish) {
+    init(_ request: LeaderRequest) {
         self.init(
-            subject: Array(message.subject),
-            reply: message.reply.map { Array($0) },
-            payload: Array(message.payload),
-            headers: message.headers.map { Array($0) }
+            subject: Array(request.subject),
+            reply: request.reply.map { Array($0) },
+            payload: Array(request.payload),
+            deniedPatterns: request.deniedPatterns.map { Array($0) }
         )
     }
 }

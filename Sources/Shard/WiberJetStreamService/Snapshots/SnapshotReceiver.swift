@@ -300,7 +300,7 @@ final class SnapshotReceiver: TopicComponent {
         guard let reply = gateway.begin(token) else { return }
         let subject = Array("$JS.API.STREAM.INFO.".utf8) + session.stream.utf8
         StoredRequest(subject: subject, reply: reply, payload: []).withMessage {
-            publisher.submit(request: $0, slot)
+            publisher.submit(request: LeaderRequest($0), slot)
         }
     }
 

@@ -1,4 +1,3 @@
-import WiberAuth
 import WiberBase
 import WiberFrontend
 import WiberMQTT
@@ -41,12 +40,39 @@ final class ConnectedClient {
 
     // MARK: Publishes
 
-    func admit(_ publish: Publish) throws(MQTTError) -> [UInt8] {
-        try Self.admit(publish, from: client)
+    /// Checks a publish, and returns `nil` if a mapping discards it.
+    func admit(_ publish: Publish) throws(MQTTError) -> Clearance? {
+        let subject = try Self.subject(of: publish)
+        let reply = publish.properties.responseTopic.flatMap(TopicMapping.subject) ?? []
+        let outcome = (subject + reply).withUnsafeBytes { parts in
+            var message = NATSPublish(
+                subject: .init(rebasing: parts.prefix(subject.count)),
+                payload: .init(start: nil, count: 0)
+            )
+            if !reply.isEmpty { message.reply = .init(rebasing: parts.suffix(reply.count)) }
+            return Result { () throws(Refusal) in try client.admit(message) }
+        }
+        switch outcome {
+        case .success(let clearance) where !MQTTTopic.isOwn(clearance.subject): return clearance
+        case .failure(.discarded): return nil
+        case .failure(.subject(let mapped)): throw Self.notAuthorized(mapped)
+        case .success, .failure: throw Self.notAuthorized(subject)
+        }
     }
 
-    /// Returns the subject of a publish or a will, if the client may send it.
-    static func admit(_ publish: Publish, from client: RoutedClient) throws(MQTTError) -> [UInt8] {
+    /// Throws unless the client may leave this will.
+    static func check(will: Publish, of client: RoutedClient) throws(MQTTError) {
+        let subject = try subject(of: will)
+        if let denied = client.forbiddenSubject(ofWillOn: subject) { throw notAuthorized(denied) }
+    }
+
+    private static func notAuthorized(_ subject: [UInt8]) -> MQTTError {
+        let text = String(decoding: subject.prefix(200), as: UTF8.self)
+        return MQTTError(.notAuthorized, "This user may not publish to \(text).")
+    }
+
+    /// Returns the subject of a publish or a will, if its fields are valid.
+    private static func subject(of publish: Publish) throws(MQTTError) -> [UInt8] {
         guard let subject = TopicMapping.subject(of: publish.topic),
             subject.withUnsafeBytes(Subject.isLiteral)
         else {
@@ -55,12 +81,7 @@ final class ConnectedClient {
                 "A topic name has at most \(TopicMapping.subjectLengthMax) bytes."
             )
         }
-        guard !MQTTTopic.isOwn(subject), subject.withUnsafeBytes(client.admitPublish) else {
-            throw MQTTError(
-                .notAuthorized,
-                "This user may not publish to \(String(decoding: subject.prefix(200), as: UTF8.self))."
-            )
-        }
+        guard !MQTTTopic.isOwn(subject) else { throw notAuthorized(subject) }
         // Encoding can make a byte three times as long.
         if publish.properties.byteCount > NATSHeaders.lengthMax / 4 {
             var headers = MessageHeaders()
@@ -95,19 +116,13 @@ final class ConnectedClient {
     /// Permissions are checked for each message, because they may have changed since it was stored.
     func publish(
         on subject: UnsafeRawBufferPointer,
+        as knownTopic: [UInt8]? = nil,
         _ headers: MessageHeaders,
         for subscriptions: [Subscription]
     ) -> Publish? {
-        if let permissions = client.permissions {
-            space.context.shard.work.charge(
-                steps: permissions.subscribe.deny.count + (permissions.subscribe.allow?.count ?? 0)
-            )
-            let queue = subscriptions.first?.filter.share
-            guard permissions.maySubscribe(to: subject, queue: queue),
-                !permissions.denies(subject, queue: queue)
-            else { return nil }
-        }
-        guard let topic = TopicMapping.topic(of: subject) else { return nil }
+        guard client.mayReceive(subject, queue: subscriptions.first?.filter.share),
+            let topic = knownTopic ?? TopicMapping.topic(of: subject)
+        else { return nil }
         var publish = Publish(topic: topic)
         publish.properties = headers.properties
         for subscription in subscriptions {
@@ -140,6 +155,7 @@ final class ConnectedClient {
     /// Writes a message up to its payload, or returns `false` if it is too large for the client.
     func writeHead(
         _ publish: inout Publish,
+        sharing properties: [UInt8] = [],
         payloadLength: Int,
         expiresAt: UInt64?,
         into output: inout [UInt8]
@@ -154,7 +170,14 @@ final class ConnectedClient {
         } else if aliases.count < aliasLimit {
             publish.alias = UInt16(aliases.count + 1)
         }
-        guard writer.publishHead(publish, payloadLength: payloadLength, into: &output) else {
+        guard
+            writer.publishHead(
+                publish,
+                sharing: properties,
+                payloadLength: payloadLength,
+                into: &output
+            )
+        else {
             return false
         }
         if known == nil, publish.alias > 0 {

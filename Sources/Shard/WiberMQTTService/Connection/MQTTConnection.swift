@@ -12,7 +12,7 @@ final class MQTTConnection: ClientCodec {
     static let connectSizeMax = 128 << 10
     /// The bytes that a packet may have besides its payload.
     private static let overheadMax = 72 << 10
-    private static let clientIDLengthMax = 1_024
+    static let clientIDLengthMax = 1_024
     private static let connectTimeout = Instant.Span.seconds(10)
 
     private struct Parts {
@@ -201,7 +201,7 @@ final class MQTTConnection: ClientCodec {
             )
         }
         guard let will = connect.will else { return }
-        _ = try ConnectedClient.admit(will, from: client)
+        try ConnectedClient.check(will: will, of: client)
         guard will.payload.count <= client.payloadMax else {
             throw MQTTError(.packetTooLarge, "The will exceeds max_payload.")
         }
@@ -262,6 +262,7 @@ final class MQTTConnection: ClientCodec {
         of message: NATSPublish,
         by target: UnsafeRawBufferPointer,
         sid: [UInt8],
+        cache: inout AnyObject?,
         into output: inout [UInt8]
     ) -> Bool {
         guard let parts, let subscription = parts.subscriptions[sid: sid],
@@ -269,22 +270,21 @@ final class MQTTConnection: ClientCodec {
         else { return false }
         let peer = parts.peer
         context.shard.work.charge(steps: 8)
-        var headers = MessageHeaders(message.headers, wantsProperties: peer.writer.version == .v5)
+        if cache == nil { context.shard.work.charge(bytes: 16 * (message.headers?.count ?? 0)) }
+        let live = LiveMessage.of(message, cache: &cache)
+        let headers = live.headers
         if subscription.usesConsumer, let tag = headers.storedTag,
             tag == space.storedTag(for: target)
         {
             return false
         }
-        headers.qos = .atMostOnce
-        if peer.writer.version == .v5, headers.properties.responseTopic == nil {
-            headers.properties.responseTopic = message.reply.flatMap(TopicMapping.topic)
-        }
-        guard !peer.skips(headers, for: subscription),
-            var publish = peer.publish(on: message.subject, headers, for: [subscription])
+        guard !peer.skips(headers, for: subscription), let topic = live.topic,
+            var publish = peer.publish(on: message.subject, as: topic, headers, for: [subscription])
         else { return false }
         parts.window.retained.noteLive(on: publish.topic, retainedAt: headers.retainedSequence)
         return peer.writeHead(
             &publish,
+            sharing: peer.writer.version == .v5 ? live.properties(of: message) : [],
             payloadLength: message.payload.count,
             expiresAt: headers.expiresAt,
             into: &output
@@ -345,7 +345,9 @@ final class MQTTConnection: ClientCodec {
         stage = .finished
         (parts.peer.fail, parts.peer.didFinishWork) = ({ _ in }, {})
         // The permissions may have changed since CONNECT.
-        if let will = parts.peer.lease.record.will, (try? parts.peer.admit(will.publish)) == nil {
+        if let will = parts.peer.lease.record.will,
+            (try? ConnectedClient.check(will: will.publish, of: client)) == nil
+        {
             parts.peer.lease.record.will = nil
         }
         parts.peer.lease.record.endedAt = context.time

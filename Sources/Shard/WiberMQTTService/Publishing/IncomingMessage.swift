@@ -6,29 +6,32 @@ import WiberShardContext
 
 /// A publish or a will on its way to the subscribers and the topics, with its progress.
 final class IncomingMessage {
+    /// The names of the headers on which a topic acts, except for the message ID.
+    private static let features = Set(
+        PublishOptions.Header.allCases.filter { $0 != .id }.map { Array("\($0.name)".utf8) }
+    )
+
     let publish: Publish
-    /// The subject after the account's mappings; `nil` if there is nothing to deliver.
-    var subject: [UInt8]?
+    /// `nil` if there is nothing to deliver.
+    var clearance: Clearance?
     var headers = MessageHeaders()
     let number: UInt64
     /// Whether the copy for sessions has an ID too, so that it is never stored twice.
     var isUnique: Bool
-    /// Whether the response topic also becomes the reply subject.
-    var hasReplySubject = true
     var failure: MQTTError?
 
     var isRetainedStored = false
     /// Whether the core subscribers have had their chance.
     var isRouted = false
     var isQueued = false
-    /// The topic that captures the subject, until it has the message.
-    var capture: GroupID?
+    /// Whether the topics that capture the subject have the message, or a write is in progress.
+    var isCaptured = false
 
     private let session: UInt64
 
     init(
         _ publish: Publish,
-        to subject: [UInt8]?,
+        with clearance: Clearance?,
         session: UInt64,
         number: UInt64,
         in space: MQTTSpace
@@ -36,7 +39,7 @@ final class IncomingMessage {
         self.publish = publish
         self.session = session
         self.number = number
-        self.subject = subject.flatMap { space.context.routing.map($0, in: space.account) }
+        self.clearance = clearance
         isUnique = publish.qos == .exactlyOnce
         (headers.qos, headers.properties) = (publish.qos, publish.properties)
         headers.expiresAt = publish.properties.expiry.map {
@@ -44,6 +47,9 @@ final class IncomingMessage {
         }
         if publish.isRetained { headers.retainedSequence = 0 }
     }
+
+    /// The subject after the account's mappings; `nil` if there is nothing to deliver.
+    var subject: [UInt8]? { clearance?.subject }
 
     /// The memory that the message uses, in bytes.
     var byteCount: Int {
@@ -66,25 +72,18 @@ final class IncomingMessage {
         }
     }
 
-    /// Lends the message as NATS subscribers get it.
-    func withCoreMessage<Value>(
-        on subject: [UInt8],
-        headers block: [UInt8],
-        _ body: (NATSPublish) -> Value
-    ) -> Value {
-        let reply =
-            hasReplySubject ? publish.properties.responseTopic.flatMap(TopicMapping.subject) : nil
-        return subject.withUnsafeBytes { subject in
-            block.withUnsafeBytes { headers in
-                publish.payload.withUnsafeBytes { payload in
-                    var message = NATSPublish(subject: subject, headers: headers, payload: payload)
-                    guard let reply else { return body(message) }
-                    return reply.withUnsafeBytes { reply in
-                        message.reply = reply
-                        return body(message)
-                    }
-                }
-            }
-        }
+    /// The reason why no topic may store the message, if a user property asks for a feature.
+    ///
+    /// MQTT passes such a property on as data, so the topic would silently ignore it.
+    var unsupportedFeature: MQTTError? {
+        guard
+            let property = publish.properties.user.first(where: { Self.features.contains($0.name) })
+        else { return nil }
+        return MQTTError(
+            .implementationSpecific,
+            "A topic stores this message, and does not support the user property"
+                + " \(String(decoding: property.name, as: UTF8.self)) over MQTT. Remove it, or"
+                + " publish with a NATS client."
+        )
     }
 }

@@ -51,34 +51,21 @@ final class Intake {
             publish.qos == .exactlyOnce ? peer.lease.record.incoming[publish.packetID] : nil
         let number =
             earlier?.number ?? (publish.qos > .atMostOnce ? context.shard.random.next() : 0)
-        let subject = Result { () throws(MQTTError) in try peer.admit(publish) }
+        let clearance = Result { () throws(MQTTError) in try peer.admit(publish) }
         let message = IncomingMessage(
             publish,
-            to: try? subject.get(),
+            with: try? clearance.get(),
             session: record,
             number: number,
             in: peer.space
         )
         if hasNoLocal { message.headers.origin = record }
         if earlier?.isStored == true {
-            message.subject = nil
-        } else if let error = subject.failure {
+            message.clearance = nil
+        } else if let error = clearance.failure {
             message.failure = error
-        } else if let subject = message.subject {
-            if publish.properties.responseTopic != nil {
-                message.hasReplySubject = message.withCoreMessage(
-                    on: subject,
-                    headers: [],
-                    peer.client.admitsReply
-                )
-            }
-            if earlier != nil {
-                message.isRouted = true
-                message.capture = subject.withUnsafeBytes {
-                    context.routing.topic(capturing: $0, in: peer.space.account)
-                }
-            }
         }
+        message.isRouted = earlier != nil
         if publish.qos == .atLeastOnce { unacknowledgedCount += 1 }
         if publish.qos == .exactlyOnce, earlier == nil, message.failure == nil {
             peer.lease.record.incoming[publish.packetID] = SessionRecord.Incoming(number: number)

@@ -98,30 +98,47 @@ final class PublishBurst {
         if isAcknowledged { message.headers.storedTag = subject.withUnsafeBytes(space.storedTag) }
         let block = message.headers.block()
         context.shard.work.charge(bytes: 1_024 + 4 * block.count)
-        if !message.isRouted {
-            message.isRouted = true
-            message.withCoreMessage(on: subject, headers: block) { core in
-                guard
-                    let topic = context.routing.publish(core, in: space.account, from: sender).topic
-                else { return }
-                if isAcknowledged {
-                    message.capture = topic
-                } else {
-                    context.routing.store(core, in: topic)
-                }
-            }
+        if !message.isRouted || isAcknowledged && !message.isCaptured {
+            route(message, block, waitsForTopics: isAcknowledged)
         }
-        if isAcknowledged, !message.isQueued {
+        if isAcknowledged, !message.isQueued, message.failure == nil {
             let id = message.isUnique ? message.id : nil
             write(message, MQTTTopic.messages.prefix + subject, block, id: id, to: queue) { _ in
                 message.isQueued = true
             }
         }
-        if let slot = message.capture.flatMap({ context.groups.slotOfGroup[$0] }) {
-            write(message, subject, block, id: message.chosenID ?? message.id, to: slot) { _ in
-                message.capture = nil
+    }
+
+    /// Passes a message to the core subscribers once, and to the topics until they have it.
+    private func route(_ message: IncomingMessage, _ block: [UInt8], waitsForTopics: Bool) {
+        guard let clearance = message.clearance else { return }
+        let (isRepetition, unsupported) = (message.isRouted, message.unsupportedFeature)
+        (message.isRouted, message.isCaptured) = (true, true)
+        func capture(_ task: TopicWrite) {
+            switch task {
+            case .refused(let text): fail(message, MQTTError(.implementationSpecific, text))
+            case .store(let stored, let slot):
+                if let unsupported { return fail(message, unsupported) }
+                let (subject, headers) = (Array(stored.subject), stored.headers.map(Array.init))
+                write(
+                    message,
+                    subject,
+                    headers ?? block,
+                    id: message.chosenID ?? message.id,
+                    to: slot,
+                    willRepeat: { message.isCaptured = false },
+                    didStore: { _ in }
+                )
             }
         }
+        context.routing.publish(
+            clearance,
+            headers: block,
+            payload: message.publish.payload,
+            from: sender,
+            isRepetition: isRepetition,
+            write: waitsForTopics || unsupported != nil ? capture : nil
+        )
     }
 
     private func write(
@@ -130,6 +147,7 @@ final class PublishBurst {
         _ block: [UInt8],
         id: [UInt8]?,
         to slot: GroupSlot?,
+        willRepeat: @escaping () -> Void = {},
         didStore: @escaping (UInt64) -> Void
     ) {
         pendingCount += 1
@@ -137,7 +155,9 @@ final class PublishBurst {
             [self] result in
             switch result {
             case .success(let sequence): didStore(sequence)
-            case .failure(.temporary) where context.shard.now < deadline: mustRepeat = true
+            case .failure(.temporary) where context.shard.now < deadline:
+                mustRepeat = true
+                willRepeat()
             case .failure(.temporary(let error)), .failure(.permanent(let error)):
                 fail(message, error)
             case .failure(.conflict):
@@ -157,6 +177,6 @@ final class PublishBurst {
             return
         }
         context.counters.refusedPublishes += 1
-        context.warn("retained MQTT message not stored", [("reason", error.text)])
+        context.warn("MQTT message with QoS 0 not stored", [("reason", error.text)])
     }
 }

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberFrontend
 import WiberMQTT
 import WiberShardContext
 import WiberTopic
@@ -202,18 +203,19 @@ final class SessionLease {
     }
 
     private func publish(_ will: SessionRecord.Will, _ completion: @escaping (MQTTError?) -> Void) {
-        guard let subject = TopicMapping.subject(of: will.publish.topic) else {
-            return completion(nil)
-        }
+        // The will has no reply subject, because nothing checks the client's permissions any longer.
+        guard let subject = TopicMapping.subject(of: will.publish.topic),
+            let clearance = try? space.context.routing.admitWill(on: subject, in: space.account),
+            !MQTTTopic.isOwn(clearance.subject)
+        else { return completion(nil) }
         let message = IncomingMessage(
             will.publish,
-            to: subject,
+            with: clearance,
             session: record.id,
             number: will.number,
             in: space
         )
-        // Nothing checks any longer whether the client may ask for replies there.
-        (message.isUnique, message.hasReplySubject) = (true, false)
+        message.isUnique = true
         space.context.counters.wills += 1
         PublishBurst([message], in: space, from: nil) { [self] in
             guard let error = message.failure else { return completion(nil) }

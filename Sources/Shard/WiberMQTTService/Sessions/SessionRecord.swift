@@ -38,6 +38,8 @@ struct SessionRecord {
     }
 
     private static let version: UInt8 = 1
+    /// The limits of a record, which no session can exceed, but a forged record could.
+    private static let limits = (subscriptions: 8_192, filterBytes: 2 << 20, headerBytes: 64 << 10)
 
     /// A random number, which differs from that of an earlier session with the same client ID.
     var id: UInt64 = 0
@@ -165,6 +167,16 @@ struct SessionRecord {
         }
     }
 
+    private static func count(_ reader: inout ByteReader, most: Int) throws(CodecError) -> UInt32 {
+        let count: UInt32 = try reader.integer()
+        guard count <= most else { throw .invalid(field: "count", value: UInt64(count)) }
+        return count
+    }
+
+    private static func blob(_ reader: inout ByteReader, most: Int) throws(CodecError) -> [UInt8] {
+        Array(try reader.slice(Int(try count(&reader, most: most))))
+    }
+
     private mutating func readTimes(_ reader: inout ByteReader) throws(CodecError) {
         let version: UInt8 = try reader.integer()
         guard version == Self.version else {
@@ -178,7 +190,7 @@ struct SessionRecord {
         expiry = try reader.integer()
         guard try reader.integer(UInt8.self) == 1 else { return }
         var publish = Publish(topic: try reader.blob())
-        let headers = try reader.blob().withUnsafeBytes {
+        let headers = try Self.blob(&reader, most: Self.limits.headerBytes).withUnsafeBytes {
             MessageHeaders($0, wantsProperties: true)
         }
         (publish.qos, publish.properties) = (headers.qos, headers.properties)
@@ -189,11 +201,13 @@ struct SessionRecord {
     }
 
     private mutating func readRest(_ reader: inout ByteReader) throws(CodecError) {
-        (clientID, user, nodeName) = (try reader.blob(), try reader.blob(), try reader.blob())
+        clientID = try Self.blob(&reader, most: MQTTConnection.clientIDLengthMax)
+        user = try Self.blob(&reader, most: Int(UInt16.max))
+        nodeName = try Self.blob(&reader, most: Int(UInt16.max))
         hasConsumer = try reader.integer(UInt8.self) == 1
         topic = try reader.identifier()
         sentThrough = try reader.integer()
-        for _ in 0..<(try reader.integer(UInt32.self)) {
+        for _ in 0..<(try Self.count(&reader, most: Int(UInt16.max))) {
             let (packetID, sequence, flags): (UInt16, UInt64, UInt8) = (
                 try reader.integer(), try reader.integer(), try reader.integer()
             )
@@ -207,14 +221,16 @@ struct SessionRecord {
                 )
             )
         }
-        for _ in 0..<(try reader.integer(UInt32.self)) {
+        for _ in 0..<(try Self.count(&reader, most: Int(UInt16.max))) {
             let (packetID, number, flag): (UInt16, UInt64, UInt8) = (
                 try reader.integer(), try reader.integer(), try reader.integer()
             )
             incoming[packetID] = Incoming(number: number, isStored: flag == 1)
         }
-        for _ in 0..<(try reader.integer(UInt32.self)) {
-            var request = SubscriptionRequest(filter: try reader.blob())
+        var bytesLeft = Self.limits.filterBytes
+        for _ in 0..<(try Self.count(&reader, most: Self.limits.subscriptions)) {
+            var request = SubscriptionRequest(filter: try Self.blob(&reader, most: bytesLeft))
+            bytesLeft -= request.filter.count
             let flags: UInt8 = try reader.integer()
             guard let filter = try? TopicFilter(request.filter), let qos = QoS(rawValue: flags >> 3)
             else {

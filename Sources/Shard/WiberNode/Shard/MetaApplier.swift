@@ -10,6 +10,7 @@ import WiberRaft
 import WiberReplica
 import WiberShardContext
 import WiberStorage
+import WiberTextService
 import WiberTopic
 import WiberTransport
 
@@ -27,6 +28,7 @@ final class MetaApplier {
     private let copies: CopyService
     private let jetStream: JetStreamService
     private let frontend: Frontend
+    private let text: TextService
 
     init(_ lower: NodeDependencies) {
         shard = lower.shard
@@ -39,6 +41,7 @@ final class MetaApplier {
         copies = lower.copies
         jetStream = lower.jetStream
         frontend = lower.frontend
+        text = lower.text
     }
 
     /// Applies a committed entry of the meta log.
@@ -116,7 +119,7 @@ final class MetaApplier {
             ]
         )
         replicas.groups.invalidateNameCaches()
-        frontend.startWaitingSubscriptions(slot)
+        text.startWaitingSubscriptions(slot)
         broker.autoCreation.topicCreated(record.configuration.qualifiedName, slot)
     }
 
@@ -137,7 +140,7 @@ final class MetaApplier {
             frontend.router.capture(id, record.configuration)
             replicas.groups.invalidateNameCaches()
         }
-        frontend.topicsChanged()
+        text.topicsChanged()
         shard.trace(.info, "topic updated", [("topic", record.configuration.qualifiedName)])
     }
 
@@ -193,7 +196,7 @@ final class MetaApplier {
         // A checkpoint may show that the topic has left and returned. The removal then dates from
         // before the return, or it would prevent the new replica.
         let returned = record.replicas.first { $0.node == shard.selfID && $0.since > .zero }
-        frontend.proxyReads(slot)
+        text.proxyReads(slot)
         broker.messages.redirectReads(slot)
         let text = "The topic moved to other nodes. Run the backup again."
         broker.backups.failWaiting(of: replicas.groups[slot].id, text)
@@ -215,7 +218,8 @@ final class MetaApplier {
         broker.messages.endReads(of: id, .missing(text))
         broker.backups.failWaiting(of: id, text)
         jetStream.pulls.topicDeleted(slot)
-        frontend.topicDeleted(slot, text)
+        self.text.topicDeleted(slot, text)
+        frontend.router.endCapture(replicas.groups[slot].id)
         replicas.groups.invalidateNameCaches()
         replicas.lifecycle.deleteGroup(slot, at: index)
         shard.trace(

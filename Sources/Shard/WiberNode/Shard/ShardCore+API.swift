@@ -2,12 +2,14 @@ public import WiberAuth
 public import WiberBase
 import WiberClientProtocols
 import WiberCluster
-public import WiberFrontend
+import WiberFrontend
 public import WiberLog
+public import WiberMonitoring
 import WiberPeerProtocol
 import WiberReplica
 public import WiberShardContext
 import WiberStorage
+import WiberTextService
 import WiberTransport
 
 extension ShardCore {
@@ -26,6 +28,12 @@ extension ShardCore {
     public func releaseHTTPBody(_ bytes: Int) {
         frontend.sessions.clientMemory.releaseForHTTP(bytes)
     }
+
+    /// Makes the budgets for work count real time too.
+    ///
+    /// `clock` returns a monotonic time in nanoseconds. It is called for almost every operation, so
+    /// it must be fast, but it may be coarse.
+    public func limitWork(by clock: @escaping () -> UInt64) { shard.work.clock = clock }
 
     /// Records how long the last turn took, for the metrics and the log.
     public func record(_ timing: TurnTiming) { status.turns.record(timing) }
@@ -88,11 +96,11 @@ extension ShardCore {
 
     /// The JSON of `/api/topics`.
     public func topicsJSON(in account: AccountName) -> [UInt8] {
-        frontend.listing.topicsJSON(in: account)
+        text.listing.topicsJSON(in: account)
     }
 
     /// The JSON of `/api/topics/<name>`; `nil` if there is no such topic.
-    public func topicJSON(_ name: TopicName) -> [UInt8]? { frontend.listing.topicJSON(name) }
+    public func topicJSON(_ name: TopicName) -> [UInt8]? { text.listing.topicJSON(name) }
 
     /// One page of the topics whose names contain `search`, and the total number of matches.
     ///
@@ -103,72 +111,29 @@ extension ShardCore {
         offset: Int,
         limit: Int
     ) -> (json: [UInt8], total: Int) {
-        frontend.listing.topicsPage(in: account, search: search, offset: offset, limit: limit)
+        text.listing.topicsPage(in: account, search: search, offset: offset, limit: limit)
     }
 
     /// The topic that stores NATS publishes to a literal subject; `nil` if no topic captures it.
     public func topicName(capturing subject: String, in account: AccountName) -> ByteString? {
-        frontend.topicName(storing: subject, in: account)
+        text.topicName(storing: subject, in: account)
     }
 
     /// A literal subject that the topic captures; `nil` if it has none or does not exist.
     public func defaultSubject(ofTopic name: TopicName) -> ByteString? {
-        frontend.listing.defaultSubject(ofTopic: name)
+        text.listing.defaultSubject(ofTopic: name)
     }
 
-    /// The JSON of `/varz`.
-    public func varzJSON(_ process: ProcessFacts) -> [UInt8] { frontend.monitor.varzJSON(process) }
-
-    /// The totals of `/jsz`, over the topics of which this node has a replica.
-    public func jetStreamSummary() -> JetStreamSummary { frontend.jetStreamMonitor.summary() }
-
-    /// The topics of an account that have consumers, in no particular order.
-    public func consumerCounts(in account: AccountName) -> [ConsumerCount] {
-        frontend.jetStreamMonitor.consumerCounts(in: account)
-    }
-
-    /// The JSON of `/connz`.
-    public func connzJSON(_ query: MonitoringQuery) -> [UInt8] { frontend.monitor.connzJSON(query) }
-
-    /// The JSON of `/subsz`.
-    public func subszJSON(_ query: MonitoringQuery) -> [UInt8] { frontend.monitor.subszJSON(query) }
-
-    /// The JSON of `/accountz`; `nil` if the query names an unknown account.
-    public func accountzJSON(_ query: MonitoringQuery) -> [UInt8]? {
-        frontend.monitor.accounts.accountzJSON(query)
-    }
-
-    /// The JSON of `/accstatz`.
-    public func accstatzJSON(_ query: MonitoringQuery) -> [UInt8] {
-        frontend.monitor.accounts.accstatzJSON(query)
-    }
-
-    /// The users who are connected to this node, in one account or in all.
-    public func connectedUsers(in account: AccountName?) -> [ConnectedUser] {
-        frontend.monitor.accounts.connectedUsers(in: account)
-    }
-
-    /// The JSON of `/gatewayz`.
-    public func gatewayzJSON() -> [UInt8] { frontend.monitor.gatewayzJSON() }
-
-    /// The JSON of `/leafz`.
-    public func leafzJSON(_ query: MonitoringQuery) -> [UInt8] { frontend.monitor.leafzJSON(query) }
-
-    /// The `statsz` object of `$SYS` replies and events.
-    public func statszJSON(_ process: ProcessFacts) -> [UInt8] {
-        frontend.monitor.statszJSON(process)
-    }
+    /// The monitoring pages that nats-server has too.
+    public var reports: NodeReports { NodeReports(monitoring: monitoring) }
 
     /// Returns the new `$SYS` requests that need the host, which asks after each turn.
-    public func takeHostQueries() -> [HostQuery] { frontend.system.host.take() }
+    public func takeHostQueries() -> [HostQuery] { monitoring.system.host.take() }
 
     /// Sends the answer to a query of ``takeHostQueries()``, after which the host must end the turn.
     public func answer(_ token: UInt64, with answer: SystemAnswer, at time: ShardTime) {
         shard.setTime(time)
         shard.markPendingWork()
-        frontend.system.host.answer(token, with: answer)
+        monitoring.system.host.answer(token, with: answer)
     }
-
-    /// The JSON of `/routez`.
-    public func routezJSON() -> [UInt8] { frontend.monitor.routezJSON() }
 }

@@ -1,5 +1,6 @@
 import WiberFrontend
 package import WiberShardContext
+import WiberTextService
 import WiberTransport
 
 extension ShardCore: TunnelDelegate {
@@ -9,7 +10,7 @@ extension ShardCore: TunnelDelegate {
 
     package func tunnel(_ connection: ConnectionID, received bytes: UnsafeRawBufferPointer) {
         guard !frontend.receive(bytes, on: connection) else { return }
-        frontend.receiveProxied(bytes, on: connection)
+        text.receiveProxied(bytes, on: connection)
     }
 
     package func tunnel(_ connection: ConnectionID, hasBacklog bytes: Int) {

@@ -6,12 +6,15 @@ public import WiberDedup
 import WiberDelivery
 import WiberFrontend
 import WiberJetStreamService
+import WiberLeafService
 public import WiberLog
 import WiberMQTTService
+import WiberMonitoring
 import WiberRepair
 import WiberReplica
 public import WiberShardContext
 import WiberStorage
+import WiberTextService
 public import WiberTopic
 import WiberTransport
 
@@ -36,6 +39,9 @@ public final class ShardCore {
     let copies: CopyService
     let jetStream: JetStreamService
     let frontend: Frontend
+    let text: TextService
+    let leaves: LeafService?
+    let monitoring: Monitoring
     let mqtt: MQTTService?
     let applier: MetaApplier
     let shutdown: Shutdown
@@ -84,7 +90,7 @@ public final class ShardCore {
         consumers = ConsumerService(shard, storage, transport, replicas, cluster, broker)
         copies = CopyService(consumers)
         jetStream = .init(shard, storage, transport, replicas, cluster, broker, consumers)
-        frontend = Frontend(
+        let services = FrontendDependencies(
             shard,
             storage,
             transport,
@@ -92,10 +98,12 @@ public final class ShardCore {
             repair,
             cluster,
             broker,
-            consumers,
-            jetStream,
-            seed: seed
+            jetStream
         )
+        frontend = Frontend(services, consumers, seed: seed)
+        text = TextService(services, frontend)
+        leaves = LeafService(services, frontend)
+        monitoring = Monitoring(services, frontend, leaves)
         mqtt = MQTTService(shard, replicas, cluster, broker, jetStream, frontend)
         let lower = NodeDependencies(
             shard: shard,
@@ -110,6 +118,9 @@ public final class ShardCore {
             copies: copies,
             jetStream: jetStream,
             frontend: frontend,
+            text: text,
+            leaves: leaves,
+            monitoring: monitoring,
             mqtt: mqtt
         )
         applier = MetaApplier(lower)
@@ -140,16 +151,16 @@ public final class ShardCore {
         case .peerAccepted(let connection, let address):
             transport.links.accept(connection, from: address)
         case .dialed(let connection): transport.links.connected(connection)
-        case .hubDialed(let connection, let greeting): frontend.leaves?.dialed(connection, greeting)
+        case .hubDialed(let connection, let greeting): leaves?.dialed(connection, greeting)
         case .dialFailed(let connection, let reason):
-            if frontend.leaves?.dialFailed(connection, reason) != true {
+            if leaves?.dialFailed(connection, reason) != true {
                 transport.links.dialFailed(connection, reason)
             }
         case .discovered(let node):
             if cluster.discovery.record(node) { cluster.membership.nodesChanged() }
         case .foundCluster: cluster.discovery.foundCluster()
         case .closed(let connection, let wasReset):
-            if !frontend.closed(connection) {
+            if !frontend.closed(connection), !text.closed(connection) {
                 transport.links.closed(connection, wasReset: wasReset)
             }
         case .inputEnded(let connection): frontend.inputEnded(connection)
@@ -283,7 +294,7 @@ public final class ShardCore {
         copies.endTurn(of: slot)
         broker.endTurn(of: slot)
         jetStream.leader.endTurn(of: slot)
-        frontend.subscriptions.deliver(slot)
+        text.subscriptions.deliver(slot)
     }
 
     private var hasUnfinishedTurn: Bool {

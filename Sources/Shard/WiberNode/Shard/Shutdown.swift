@@ -5,6 +5,7 @@ import WiberDelivery
 import WiberFrontend
 import WiberJetStreamService
 import WiberLog
+import WiberMonitoring
 import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
@@ -28,6 +29,7 @@ final class Shutdown {
     private let consumers: ConsumerService
     private let jetStream: JetStreamService
     private let frontend: Frontend
+    private let monitoring: Monitoring
 
     /// How long a shutdown waits for leadership transfers and outstanding replies.
     private static let drainTimeout = Instant.Span.milliseconds(1_000)
@@ -68,6 +70,7 @@ final class Shutdown {
         consumers = lower.consumers
         jetStream = lower.jetStream
         frontend = lower.frontend
+        monitoring = lower.monitoring
     }
 
     /// Whether the host has been told that it may exit.
@@ -97,7 +100,7 @@ final class Shutdown {
             ]
         )
         shard.emit(.stopListening)
-        frontend.system.events.announceLameDuck()
+        monitoring.system.events.announceLameDuck()
         frontend.announcer.nodesChanged()
         // A single node has no list of nodes that changes, but its clients must learn of the mode.
         frontend.announcer.announceNow()
@@ -141,7 +144,7 @@ final class Shutdown {
     func begin() {
         guard progress == nil else { return }
         shard.trace(.info, "shutting down")
-        frontend.system.events.announceShutdown()
+        monitoring.system.events.announceShutdown()
         for slot in replicas.groups.indices {
             broker.commits.finishChunk(slot)
             consumers.willHandOver(slot)

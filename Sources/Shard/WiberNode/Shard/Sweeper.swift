@@ -8,6 +8,7 @@ import WiberRepair
 import WiberReplica
 import WiberShardContext
 import WiberStorage
+import WiberTextService
 import WiberTopic
 import WiberTransport
 
@@ -26,6 +27,7 @@ final class Sweeper {
     private let copies: CopyService
     private let jetStream: JetStreamService
     private let frontend: Frontend
+    private let text: TextService
     private let topics: TopicComponents
     private let shutdown: Shutdown
 
@@ -41,6 +43,7 @@ final class Sweeper {
         copies = lower.copies
         jetStream = lower.jetStream
         frontend = lower.frontend
+        text = lower.text
         self.topics = topics
         self.shutdown = shutdown
     }
@@ -67,7 +70,7 @@ final class Sweeper {
 
     /// Whether a retry or a timeout is pending, which shortens the interval between sweeps.
     private var hasWork: Bool {
-        replicas.groups.hasRetries || replicas.readIndex.hasRetries || frontend.proxy.hasRetries
+        replicas.groups.hasRetries || replicas.readIndex.hasRetries || text.proxy.hasRetries
             || repair.hasWork
             || broker.autoCreation.isWaiting || broker.messages.isReading || jetStream.isBusy
             || cluster.membership.joining != nil || shard.isStopping
@@ -82,7 +85,7 @@ final class Sweeper {
         frontend.router.resumeStalled()
         frontend.router.sweepRoutes()
         replicas.readIndex.retry()
-        frontend.proxy.retry()
+        text.proxy.retry()
         repair.sweep()
         broker.publisher.expireForwards()
         broker.autoCreation.sweep()

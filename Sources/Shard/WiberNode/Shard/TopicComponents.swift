@@ -7,6 +7,7 @@ import WiberJetStreamService
 import WiberRepair
 import WiberReplica
 import WiberShardContext
+import WiberTextService
 
 /// The one list of all components with state or background work for each topic.
 ///
@@ -17,7 +18,7 @@ struct TopicComponents {
 
     init(_ lower: NodeDependencies) {
         let (replicas, cluster, broker) = (lower.replicas, lower.cluster, lower.broker)
-        let (subscriptions, consumers) = (lower.frontend.subscriptions, lower.consumers)
+        let (subscriptions, consumers) = (lower.text.subscriptions, lower.consumers)
         broker.idle.hasSubscribers = { [unowned subscriptions, unowned consumers] slot in
             !subscriptions.subscribers(slot).isEmpty || consumers[slot]?.count ?? 0 > 0
         }

@@ -2,6 +2,7 @@ public import WiberBase
 import WiberConsumer
 import WiberDelivery
 import WiberFrontend
+import WiberMonitoring
 import WiberRaft
 import WiberReplica
 import WiberShardContext
@@ -88,7 +89,7 @@ public struct LoadReader {
 
     /// Reads the node's own counters.
     public func nodeLoad() -> NodeLoad {
-        let traffic = core.frontend.monitor.ownTraffic
+        let traffic = core.monitoring.pages.ownTraffic
         return NodeLoad(
             now: core.shard.now,
             time: clusterTime,

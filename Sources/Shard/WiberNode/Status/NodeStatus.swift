@@ -7,15 +7,18 @@ import WiberDelivery
 import WiberFrontend
 import WiberJSON
 import WiberJetStreamService
+import WiberLeafService
 import WiberLog
 import WiberMQTTService
 import WiberMeta
+import WiberMonitoring
 import WiberPeerProtocol
 import WiberRaft
 import WiberRepair
 import WiberReplica
 import WiberShardContext
 import WiberStorage
+import WiberTextService
 import WiberTime
 import WiberTopic
 import WiberTransport
@@ -33,7 +36,6 @@ final class NodeStatus {
     private let consumers: ConsumerService
     private let copies: CopyService
     private let jetStream: JetStreamService
-    private let frontend: Frontend
     let turns: TurnMonitor
 
     init(_ lower: NodeDependencies) {
@@ -48,8 +50,7 @@ final class NodeStatus {
         consumers = lower.consumers
         copies = lower.copies
         jetStream = lower.jetStream
-        frontend = lower.frontend
-        turns = TurnMonitor(shard, frontend)
+        turns = TurnMonitor(shard, lower.frontend)
     }
 
     /// The JSON of `/api/stats`.
@@ -65,7 +66,7 @@ final class NodeStatus {
                 "uptime_seconds",
                 shard.now.since(shard.startedAt).nanoseconds / 1_000_000_000
             )
-            frontend.monitor.writeOwnTraffic(into: &json)
+            lower.monitoring.pages.writeOwnTraffic(into: &json)
             json.field("topics", totals.topics)
             json.field("messages", totals.messages)
             json.field("bytes", totals.bytes)
@@ -282,7 +283,9 @@ final class NodeStatus {
     /// All metrics of the shard.
     var metrics: [Metric] {
         let layers = [
-            frontend.metrics, jetStream.metrics, consumers.metrics, copies.metrics, broker.metrics,
+            lower.frontend.metrics, lower.text.metrics, lower.monitoring.pages.accounts.metrics,
+            lower.leaves?.metrics ?? [], jetStream.metrics, consumers.metrics, copies.metrics,
+            broker.metrics,
             cluster.metrics,
             repair.metrics, replicas.metrics,
             transport.metrics, storage.metrics, turns.metrics,
@@ -326,7 +329,7 @@ final class NodeStatus {
             add(
                 "wiber_topic_subscribers",
                 "Connections on this node that are subscribed to the topic.",
-                UInt64(frontend.subscriptions.subscribers(slot).count)
+                UInt64(lower.text.subscriptions.subscribers(slot).count)
             )
         }
         return metrics.sorted { $0.name < $1.name }

@@ -1,6 +1,7 @@
 import WiberBase
 import WiberFrontend
 import WiberJSON
+import WiberLeafService
 import WiberLog
 import WiberPeerProtocol
 import WiberRepair
@@ -34,7 +35,7 @@ struct NodeUsage {
             json.object("corruption", writeCorruption)
             json.field(
                 "hubs_disconnected",
-                UInt64(clamping: lower.frontend.leaves?.disconnectedHubCount ?? 0)
+                UInt64(clamping: lower.leaves?.disconnectedHubCount ?? 0)
             )
         }
         return json.bytes

@@ -3,6 +3,9 @@
 /// The unit is the cost of copying one byte, which is roughly a nanosecond. Each activity has its own
 /// budget, so a flood of one kind cannot starve another. A loop whose length a client can influence
 /// charges what it does, and continues in the next turn once ``isExhausted`` is `true` (decision 48).
+///
+/// With a clock from the host, the meter also counts real time. Work that was not charged then
+/// still uses up the budget (decision 91).
 package final class WorkMeter {
     /// A kind of work, whose raw value names it in the log.
     package enum Activity: String, CaseIterable, Sendable {
@@ -27,12 +30,22 @@ package final class WorkMeter {
     /// The work in one turn that the simulator and the fuzzer report as a fault.
     package static let turnLimit = 256 << 20
 
+    /// The real time that counts as one unit, in nanoseconds, which allows for a slow machine.
+    private static let nanosecondsPerUnit = 2
+
     /// The work after which an activity must yield.
     package let budget: Int
-    /// The work of the current activity in this turn.
+    /// Returns a monotonic time in nanoseconds, which may be coarse; `nil` in a simulation.
+    @exclusivity(unchecked) package var clock: (() -> UInt64)?
+    /// The real time that the meter has counted in place of missing charges, in nanoseconds.
+    @exclusivity(unchecked) package private(set) var unchargedTime = 0
+
+    /// The work of the current activity, as of the last charge or reading of the clock.
     ///
     /// It skips the dynamic exclusivity check, because it is never passed `inout`.
-    @exclusivity(unchecked) package private(set) var used = 0
+    @exclusivity(unchecked) private var counted = 0
+    /// The last reading of the clock, and the value of ``counted`` at that time.
+    @exclusivity(unchecked) private var reading = (time: UInt64(0), counted: 0)
     @exclusivity(unchecked) private var activity = Activity.events
     /// The work of each activity in this turn; the current one's entry is out of date.
     private var totals = [Int](repeating: 0, count: Activity.allCases.count)
@@ -41,17 +54,23 @@ package final class WorkMeter {
 
     package init(budget: Int) { self.budget = budget }
 
+    /// The work of the current activity in this turn.
+    package var used: Int {
+        if let time = clock?(), time != reading.time { countTime(until: time) }
+        return counted
+    }
+
     /// Whether the current activity must leave further work for the next turn.
     package var isExhausted: Bool { used >= budget }
 
     /// Counts bytes that are copied or scanned.
-    package func charge(bytes: Int) { used = used &+ bytes }
+    package func charge(bytes: Int) { counted = counted &+ bytes }
 
     /// Counts steps of ``step`` units each.
-    package func charge(steps: Int) { used = used &+ steps &* Self.step }
+    package func charge(steps: Int) { charge(bytes: steps &* Self.step) }
 
     /// Counts bytes of JSON that are parsed or written.
-    package func charge(formatted bytes: Int) { used = used &+ bytes &* Self.formattedByte }
+    package func charge(formatted bytes: Int) { charge(bytes: bytes &* Self.formattedByte) }
 
     /// Charges the work of `body` to an activity.
     @inline(__always)
@@ -65,7 +84,8 @@ package final class WorkMeter {
     package func change(to next: Activity) -> Activity {
         let previous = activity
         totals[previous.index] = used
-        (activity, used) = (next, totals[next.index])
+        (activity, counted) = (next, totals[next.index])
+        reading.counted = counted
         return previous
     }
 
@@ -80,7 +100,20 @@ package final class WorkMeter {
             totals[activity.index] = 0
         }
         lastTurn = total > 0 ? (total, busiest) : nil
-        used = 0
+        (counted, reading.counted) = (0, 0)
+    }
+
+    /// Ignores the time since the last reading, which the host has spent outside the shard.
+    package func resume() {
+        if let time = clock?() { reading = (time, counted) }
+    }
+
+    private func countTime(until time: UInt64) {
+        let elapsed = Int(clamping: time &- reading.time) / Self.nanosecondsPerUnit
+        let missing = max(0, elapsed - (counted &- reading.counted))
+        counted = counted &+ missing
+        unchargedTime = unchargedTime &+ missing &* Self.nanosecondsPerUnit
+        reading = (time, counted)
     }
 
     private static let activities = Activity.allCases

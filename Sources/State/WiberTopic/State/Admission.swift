@@ -41,6 +41,8 @@ public enum AdmissionRefusal: Equatable, Sendable {
     case quotaOfMessages
     /// The topic would exceed its quota of bytes.
     case quotaOfBytes
+    /// The topic's account would exceed its limit on storage.
+    case accountFull
     /// The subject has reached its limit, and the topic refuses further messages for it.
     case quotaOfSubject
     /// The condition has a wildcard, and the topic has too many subjects to check them all.
@@ -89,6 +91,10 @@ public struct PublishConditions: Equatable, Sendable {
     /// It takes the place of another message, or was checked earlier. If it cannot have its rollup,
     /// it is stored without one.
     public var isExempt = false
+    /// Whether the message that this one should replace is gone, which is a conflict.
+    public var isStale = false
+    /// The reason why the message must not be stored, which does not keep a retry from finding it.
+    public var refusal: AdmissionRefusal?
 
     /// Creates the conditions of an unconditional publish.
     public init() {}

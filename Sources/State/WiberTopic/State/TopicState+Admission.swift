@@ -115,8 +115,10 @@ extension TopicState {
             guard let newest else { return .refused(.wildcardTooCostly) }
             if newest.rawValue != expected { return .conflict(actual: newest) }
         }
+        if let refusal = conditions.refusal { return .refused(refusal) }
         var last = openChunk.next.previous
         if Mutant.conditionOnCommitted.isOn { last = appliedNextSequence.previous }
+        if conditions.isStale { return .conflict(actual: last) }
         if let expected = conditions.lastSequence, last.rawValue != expected {
             return .conflict(actual: last)
         }

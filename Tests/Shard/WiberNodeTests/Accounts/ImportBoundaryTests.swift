@@ -8,20 +8,6 @@ import WiberShardContext
 
 @Suite("What an import does not permit")
 struct ImportBoundaryTests {
-    private static func share(
-        _ kind: SharingKind,
-        _ subject: ByteString,
-        as local: ByteString? = nil,
-        in accounts: inout [String: Account]
-    ) {
-        accounts["A"]?.exports.append(Export(kind, subject))
-        accounts["B"]?.imports.append(Import(kind, subject, from: .tenant("A"), as: local))
-    }
-
-    private func count(_ topic: String, _ harness: NodeHarness) -> UInt64? {
-        harness.machines[0].core?.inspector.view(of: topic)?.messages
-    }
-
     @Test(
         arguments: [SharingKind.stream, .service],
         [
@@ -33,7 +19,7 @@ struct ImportBoundaryTests {
         kind: SharingKind,
         header: String
     ) {
-        let harness = NodeHarness.tenants(nodes: 1) { Self.share(kind, "o.open", in: &$0) }
+        let harness = NodeHarness.tenants(nodes: 1) { $0.share(kind, "o.open") }
         let names = kind == .stream ? ["B", "A"] : ["A", "B"]
         let (owner, outsider) = (harness.tenant(names[0]), harness.tenant(names[1]))
         harness.tenantStream(
@@ -44,19 +30,18 @@ struct ImportBoundaryTests {
         harness.tenantRequest(owner, "o.own")
         harness.tenantRequest(outsider, "o.open", header: "Plain: 1")
         harness.tenantRequest(outsider, "o.open", header: header)
-        #expect(count("\(names[0])/O", harness) == 2)
+        #expect(harness.messageCount("\(names[0])/O") == 2)
     }
 
     @Test func `a wildcard in a request does not widen an exported filter`() {
         let harness = NodeHarness.tenants(nodes: 1) {
-            Self.share(.service, "$JS.API.DIRECT.GET.O.o.*", as: "A.API.DIRECT.GET.O.o.*", in: &$0)
-            Self.share(
+            $0.share(.service, "$JS.API.DIRECT.GET.O.o.*", as: "A.API.DIRECT.GET.O.o.*")
+            $0.share(
                 .service,
                 "$JS.API.CONSUMER.CREATE.O.*.o.*",
-                as: "A.API.CONSUMER.CREATE.O.*.o.*",
-                in: &$0
+                as: "A.API.CONSUMER.CREATE.O.*.o.*"
             )
-            Self.share(.stream, "deliver.>", in: &$0)
+            $0.share(.stream, "deliver.>")
         }
         let (owner, client) = (harness.tenant("A"), harness.tenant("B"))
         harness.tenantStream(owner, "O", #""subjects":["o.>"],"allow_direct":true"#)
@@ -71,12 +56,12 @@ struct ImportBoundaryTests {
                 #""mirror":{"name":"O","filter_subject":"\#(filter)","external":{"api":"A.API"}}"#
             )
         }
-        #expect(count("B/narrow", harness) == 1 && count("B/wide", harness) == 0)
+        #expect(harness.messageCount("B/narrow") == 1 && harness.messageCount("B/wide") == 0)
     }
 
     @Test func `overlapping imports multiply a message only up to a limit`() {
         let harness = NodeHarness.tenants(nodes: 1) {
-            for number in 1...40 { Self.share(.stream, "e", as: "e.\(number)", in: &$0) }
+            for number in 1...40 { $0.share(.stream, "e", as: "e.\(number)") }
             $0["C"]?.imports = [Import(.stream, "e", from: .tenant("A"))]
         }
         let (greedy, other) = (

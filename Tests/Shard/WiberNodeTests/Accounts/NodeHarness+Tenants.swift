@@ -17,6 +17,58 @@ extension NodeHarness {
         return harness
     }
 
+    /// The same with ports for MQTT and leaf nodes, and with `permissions` for `bob` in `B`.
+    static func tenantsWithAllPorts(
+        nodes: Int = 1,
+        permissions: Permissions? = nil,
+        _ change: (inout [String: Account]) -> Void
+    ) -> NodeHarness {
+        let harness = mqtt(nodes: nodes) {
+            $0.leaves = LeafSettings()
+            $0.leaves?.port = LeafSettings.defaultPort
+        }
+        harness.reloadTenants(permissions: permissions, change)
+        return harness
+    }
+
+    /// A leaf node of an account; `fields` are further fields of its CONNECT.
+    func tenantLeaf(_ user: String, at nodeIndex: Int = 0, _ fields: String = "") -> TestClient {
+        let leaf = connect(to: nodeIndex, port: .leaf)
+        say(
+            leaf,
+            #"CONNECT {"name":"edge","headers":true,"user":"\#(user)","pass":"pw"\#(fields)}"#
+        )
+        run(for: .seconds(1))
+        return leaf
+    }
+
+    /// Sends a message as a leaf node.
+    func sendFromLeaf(
+        _ leaf: TestClient,
+        _ address: String,
+        _ body: String = "",
+        header: String? = nil
+    ) {
+        let block = header.map { "NATS/1.0\r\n\($0)\r\n\r\n" } ?? ""
+        let total = block.utf8.count + body.utf8.count
+        let line =
+            header == nil
+            ? "LMSG \(address) \(total)" : "HMSG \(address) \(block.utf8.count) \(total)"
+        say(leaf, "\(line)\r\n\(block)\(body)")
+    }
+
+    /// A connected MQTT client of an account, whose session ends with its connection.
+    func tenantDevice(_ user: String, at nodeIndex: Int = 0) -> Device {
+        let device = Device("device", self, sessionExpiry: 0)
+        device.user = user
+        return device.connect(to: nodeIndex)
+    }
+
+    /// The number of messages in a topic, as the first node sees it.
+    func messageCount(_ topic: String) -> UInt64? {
+        machines[0].core?.inspector.view(of: topic)?.messages
+    }
+
     /// Replaces the accounts on all running nodes.
     func reloadTenants(permissions: Permissions? = nil, _ change: (inout [String: Account]) -> Void)
     {
@@ -91,6 +143,20 @@ extension NodeHarness {
         )
         #expect(response.contains("did_create"), "\(response)")
         run(for: .seconds(1))
+    }
+}
+
+extension [String: Account] {
+    /// Lets one account import the subjects that another one exports.
+    mutating func share(
+        _ kind: SharingKind,
+        _ subject: ByteString,
+        from exporter: String = "A",
+        to importer: String = "B",
+        as local: ByteString? = nil
+    ) {
+        self[exporter]?.exports.append(Export(kind, subject))
+        self[importer]?.imports.append(Import(kind, subject, from: .tenant(exporter), as: local))
     }
 }
 

@@ -4,6 +4,7 @@ import WiberBase
 import WiberFrontend
 import WiberShardContext
 
+@testable import WiberMonitoring
 @testable import WiberNode
 
 @Suite("The system account")
@@ -220,7 +221,7 @@ struct SystemAccountTests {
         #expect(client.isClosed)
 
         func leader() -> Int? {
-            harness.machines.firstIndex { $0.core?.jetStreamSummary().isMetaLeader == true }
+            harness.machines.firstIndex { $0.core?.reports.jetStreamSummary().isMetaLeader == true }
         }
         let (before, stepDown) = (leader(), "$JS.API.META.LEADER.STEPDOWN")
         #expect(!harness.tenantRequest(harness.tenant("A"), stepDown).contains("success"))
@@ -279,25 +280,30 @@ struct SystemAccountTests {
         harness.run(for: .seconds(1))
         let core = try #require(harness.machines[0].core)
         let all = try MonitoringQuery([("subs", "1")])
-        #expect(text(core.subszJSON(all)).contains(#""account":"B","subject":"b""#))
+        #expect(text(core.reports.subszJSON(all)).contains(#""account":"B","subject":"b""#))
         #expect(
-            text(core.subszJSON(try MonitoringQuery([("subs", "1"), ("acc", "A")]))).contains(
-                #""total":0"#
+            text(core.reports.subszJSON(try MonitoringQuery([("subs", "1"), ("acc", "A")])))
+                .contains(
+                    #""total":0"#
+                )
+        )
+        #expect(
+            text(
+                core.reports.connzJSON(
+                    try MonitoringQuery([("acc", "B"), ("filter_subject", "a")])
+                )
             )
+            .contains(#""total":0"#)
         )
+        #expect(!text(core.reports.accstatzJSON(all)).contains(#""acc":"A""#))
         #expect(
-            text(core.connzJSON(try MonitoringQuery([("acc", "B"), ("filter_subject", "a")])))
-                .contains(#""total":0"#)
-        )
-        #expect(!text(core.accstatzJSON(all)).contains(#""acc":"A""#))
-        #expect(
-            text(core.accstatzJSON(try MonitoringQuery([("acc", "A")]))).contains(
+            text(core.reports.accstatzJSON(try MonitoringQuery([("acc", "A")]))).contains(
                 #""received":{"msgs":2,"#
             )
         )
-        #expect(core.accountzJSON(try MonitoringQuery([("acc", "Q")])) == nil)
+        #expect(core.reports.accountzJSON(try MonitoringQuery([("acc", "Q")])) == nil)
         #expect(
-            core.jetStreamSummary().accounts.map { "\($0.account)=\($0.topics.count)" } == [
+            core.reports.jetStreamSummary().accounts.map { "\($0.account)=\($0.topics.count)" } == [
                 "$G=0", "A=1", "B=1", "C=0",
             ]
         )

@@ -5,6 +5,7 @@ import WiberTime
 @testable import WiberFrontend
 @testable import WiberNode
 @testable import WiberShardContext
+@testable import WiberTextService
 
 @Suite("Event-time subscriptions")
 struct EventOrderTests {
@@ -89,7 +90,7 @@ struct EventOrderTests {
         publish(harness, [900, 830, 820, 950, 860], at: nodeIndex)
         #expect(harness.run { client.messages.count == 2 })
         let read = try #require(
-            harness.machines[nodeIndex].core?.frontend.proxy.reads.all.values.first
+            harness.machines[nodeIndex].core?.text.proxy.reads.all.values.first
         )
         harness.kill(harness.replicas("news")[read.replica % 3])
         harness.run(for: .seconds(5))

@@ -6,6 +6,7 @@ import WiberTopic
 
 @testable import WiberFrontend
 @testable import WiberNode
+@testable import WiberTextService
 @testable import WiberTransport
 
 @Suite("Proxied reads on a node without a replica")
@@ -24,7 +25,7 @@ struct ReadProxyTests {
     }
 
     private func current(_ harness: NodeHarness, _ nodeIndex: Int) -> ProxiedRead? {
-        harness.machines[nodeIndex].core?.frontend.proxy.reads.all.values.first
+        harness.machines[nodeIndex].core?.text.proxy.reads.all.values.first
     }
 
     private func served(_ harness: NodeHarness) -> UInt64 {
@@ -108,7 +109,7 @@ struct ReadProxyTests {
         harness.ask(client, "SUB news 2 ORDER 1s")
         #expect(harness.answers(client) == ["OK subscribed to news"])
         for text in ["LATE news 2\r\n", "LATE news 2\r\nMSG news 2 x\r\n"] {
-            let tunnel = try #require(core.frontend.proxy.reads.all.keys.first)
+            let tunnel = try #require(core.text.proxy.reads.all.keys.first)
             Array(text.utf8).withUnsafeBytes { core.tunnel(tunnel, received: $0) }
             harness.resetLinks(between: nodeIndex, try asked(harness, nodeIndex))
             harness.run(for: .seconds(1))

@@ -213,10 +213,9 @@ struct TurnLimitTests {
         for size in [3_300_000, 5_000_000] {
             [UInt8](repeating: 120, count: size).withUnsafeBytes { payload in
                 Array("big".utf8).withUnsafeBytes {
-                    _ = router.route(
+                    _ = router.routeOwn(
                         NATSPublish(subject: $0, payload: payload),
-                        in: router.hub.spaces.global,
-                        from: nil
+                        in: router.hub.spaces.global
                     )
                 }
             }

@@ -4,6 +4,7 @@ import WiberBase
 @testable import WiberFrontend
 @testable import WiberNode
 @testable import WiberShardContext
+@testable import WiberTextService
 
 @Suite("A subscription waits for its topic and never creates it")
 struct WaitingSubscriptionTests {
@@ -59,7 +60,7 @@ struct WaitingSubscriptionTests {
         let closing = subscriber(harness, at: 0, "SUB news")
         harness.disconnect(closing)
         harness.run(for: .milliseconds(100))
-        var waiting = harness.machines[0].core?.frontend.subscriptions.waiting
+        var waiting = harness.machines[0].core?.text.subscriptions.waiting
         #expect(waiting?.take("news").isEmpty == true)
         #expect(harness.publish(node: 0, "news", "one") == 1)
         harness.run(for: .seconds(1))

@@ -9,6 +9,7 @@ import WiberMeta
 @testable import WiberReplica
 @testable import WiberShardContext
 @testable import WiberStorage
+@testable import WiberTextService
 @testable import WiberTransport
 
 /// Short names for the parts of a shard that many tests inspect.
@@ -25,7 +26,7 @@ extension ShardCore {
     var store: LogStore { storage.log.store }
 
     func topicJSON(_ name: String) -> [UInt8]? {
-        frontend.listing.topicJSON(TopicName(qualified: name))
+        text.listing.topicJSON(TopicName(qualified: name))
     }
 
     /// The value of a counter or gauge without labels.

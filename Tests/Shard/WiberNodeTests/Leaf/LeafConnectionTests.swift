@@ -5,6 +5,8 @@ import WiberFrontend
 import WiberNode
 import WiberShardContext
 
+@testable import WiberMonitoring
+
 @Suite("The connections of leaf nodes and hubs")
 struct LeafConnectionTests {
     // MARK: Accepting
@@ -92,10 +94,10 @@ struct LeafConnectionTests {
         let (all, other) = (
             try MonitoringQuery([("subs", "1")]), try MonitoringQuery([("acc", "B")])
         )
-        #expect(page(core.leafzJSON(all)).contains(#""subscriptions_list":["s"]"#))
-        #expect(page(core.leafzJSON(other)).contains(#""leafnodes":0"#))
-        #expect(page(core.connzJSON(all)).contains(#""total":0"#))
-        #expect(page(core.accstatzJSON(all)).contains(#""conns":0,"leafnodes":1"#))
+        #expect(page(core.reports.leafzJSON(all)).contains(#""subscriptions_list":["s"]"#))
+        #expect(page(core.reports.leafzJSON(other)).contains(#""leafnodes":0"#))
+        #expect(page(core.reports.connzJSON(all)).contains(#""total":0"#))
+        #expect(page(core.reports.accstatzJSON(all)).contains(#""conns":0,"leafnodes":1"#))
     }
 
     // MARK: Dialing

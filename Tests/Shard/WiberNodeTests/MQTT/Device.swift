@@ -30,9 +30,12 @@ final class Device {
     /// In seconds.
     var sessionExpiry: UInt32
     var receiveMax: UInt16 = 100
+    var packetSizeMax: UInt32 = 1 << 27
     /// The delay is in seconds.
     var will: (topic: String, delay: UInt32)?
     var user: String?
+    /// The user properties of each publish.
+    var userProperties: [(name: String, value: String)] = []
 
     private unowned let harness: NodeHarness
     private let id: String
@@ -59,7 +62,7 @@ final class Device {
         let flags: UInt8 =
             (isCleanStart ? 2 : 0) | (will == nil ? 0 : 0x0C) | (user == nil ? 0 : 0xC0)
         var body = Self.text("MQTT") + [5, flags, 0, 0]
-        body += [8, 0x11] + Self.number(sessionExpiry)
+        body += [13, 0x27] + Self.number(packetSizeMax) + [0x11] + Self.number(sessionExpiry)
         body += [0x21] + Self.number(receiveMax) + Self.text(id)
         if let will {
             body += [5, 0x18] + Self.number(will.delay) + Self.text(will.topic) + Self.text(id)
@@ -116,7 +119,11 @@ final class Device {
     ) {
         let id = nextID()
         var body = Self.text(topic) + (qos > 0 ? Self.number(id) : [])
-        body += expiry.map { [5, 2] + Self.number($0) } ?? [0]
+        var properties = expiry.map { [2] + Self.number($0) } ?? []
+        for (name, value) in userProperties {
+            properties += [0x26] + Self.text(name) + Self.text(value)
+        }
+        body += Self.packet(0, properties).dropFirst()
         let packet = Self.packet(0x30 | qos << 1 | (retain ? 1 : 0), body + payload.utf8)
         if qos > 0 { unfinished.append((id, packet, false)) }
         if let client, isConnected { harness.send(client, packet) }

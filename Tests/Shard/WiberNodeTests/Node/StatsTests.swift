@@ -2,6 +2,7 @@ import Testing
 import WiberBase
 
 @testable import WiberFrontend
+@testable import WiberMonitoring
 @testable import WiberNode
 @testable import WiberShardContext
 
@@ -123,7 +124,7 @@ struct StatsTests {
         let query = try MonitoringQuery([])
         for isWritable in [false, true] {
             harness.handle(0, .writable(connection, isWritable))
-            #expect(text(core.connzJSON(query)).contains("\"slow\"") == !isWritable)
+            #expect(text(core.reports.connzJSON(query)).contains("\"slow\"") == !isWritable)
             #expect(stat("slow_consumers", harness, 0) == (isWritable ? 0 : 1))
         }
     }

@@ -52,7 +52,7 @@ struct HealthSnapshotTests {
         harness.kill(leader)
         let cores = harness.machines.compactMap(\.core)
         let wasMissing = harness.run(within: .seconds(5)) {
-            cores.contains { $0.consumerCounts(in: .global).isEmpty }
+            cores.contains { $0.reports.consumerCounts(in: .global).isEmpty }
         }
         #expect(!wasMissing && cores.count == 2 && harness.leader("S") != nil)
     }

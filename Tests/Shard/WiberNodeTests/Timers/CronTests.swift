@@ -36,6 +36,16 @@ struct CronTests {
         #expect(Cron("0 0 0 31 4 *".utf8)?.next(after: 0) { _ in 0 } == nil)
     }
 
+    @Test(arguments: ["0 0 0 31 2,4,6,9,11 *", "59 59 23 29 2 *"])
+    func `a search asks for only a few offsets`(text: String) {
+        var count = 0
+        _ = Cron(text.utf8)?.next(after: seconds("2096-03-01T00:00:00Z")) { _ in
+            count += 1
+            return -18_000
+        }
+        #expect(count <= 12)
+    }
+
     @Test func `counter values add like integers`() throws {
         let numbers = [0, 1, -1, 9, -10, 99, 100, -100, 999_999, -1_000_000, 123_456_789]
         for left in numbers {

@@ -1,0 +1,89 @@
+import WiberAuth
+import WiberBase
+import WiberClientProtocols
+import WiberJetStream
+import WiberJetStreamService
+import WiberShardContext
+import WiberSubject
+
+/// Passes the requests of NATS clients and other servers to the JetStream API and the `$SYS` API.
+final class APIDispatcher {
+    /// The router of JetStream requests; `nil` if the API is disabled.
+    let jetStream: RequestRouter?
+    private unowned let router: NATSRouter
+
+    init(_ lower: FrontendDependencies, _ router: NATSRouter) {
+        jetStream = lower.shard.configuration.jetStream.isEnabled ? lower.jetStream.router : nil
+        self.router = router
+    }
+
+    /// Whether a subject may be a request, which is much cheaper to tell than its meaning.
+    @inline(__always)
+    static func mayTake(_ subject: UnsafeRawBufferPointer) -> Bool {
+        subject.first == UInt8(ascii: "$")
+            && (JetStreamSubject.isJetStream(subject) || subject.starts(with: "$SYS.REQ.".utf8))
+    }
+
+    /// Performs a request, or returns `false` if no API of this cluster answers its subject.
+    ///
+    /// Subscribers can watch the traffic of the APIs, as on nats-server.
+    func take(_ admitted: Admitted) -> Bool {
+        guard Self.mayTake(admitted.subject), let (message, client) = admitted.request else {
+            return false
+        }
+        let (space, link) = (admitted.space, admitted.origin.link?.value)
+        if router.system?.take(
+            message,
+            in: space.name,
+            from: client.session,
+            importer: link?.importer
+        ) == true {
+            _ = router.route(admitted.forObservers)
+            return true
+        }
+        guard JetStreamSubject.isJetStream(message.subject), let jetStream,
+            router.isOwnRequest(message.subject, in: space, jetStream),
+            link != nil || !router.isForOtherCluster(message.subject, from: client)
+        else { return false }
+        guard space.hasJetStream else { return jetStream.refuseDisabled(message, in: space.name) }
+        if let link, !["$JS.API.>", "$JS.>", ">"].contains(link.export.subject),
+            jetStream.refuseBeyondExport(message, in: space.name)
+        {
+            return true
+        }
+        guard let endpoint = route(message, from: client, admitted.origin, jetStream) else {
+            return false
+        }
+        if endpoint.isAdministrative {
+            let subject = String(decoding: message.subject, as: UTF8.self)
+            let action = "publish \(subject)" + (link == nil ? "" : " in \(space.name)")
+            router.sessions.accessLog.audit(client.session, action, outcome: "requested")
+        }
+        if link != nil || router.hub.watch.jetStreamCount > 0 {
+            _ = router.route(admitted.forObservers)
+        }
+        return true
+    }
+
+    private func route(
+        _ message: NATSPublish,
+        from client: NATSClient,
+        _ origin: MessageOrigin,
+        _ jetStream: RequestRouter
+    ) -> Endpoint? {
+        let isOwn = origin.link == nil
+        var permissions = client.session.permit?.permissions
+        // The user's other rules name subjects of its own account, and have been checked.
+        if !isOwn, let denied = permissions?.subscribe.deny {
+            permissions = denied.isEmpty ? nil : Permissions(subscribe: SubjectRules(deny: denied))
+        }
+        let reply = isOwn ? message.reply : origin.senderReply
+        return jetStream.route(message, in: origin.space.name, with: permissions) {
+            reply.flatMap { router.subscription(of: client, to: $0)?.rawValue }
+        } isPrivate: {
+            isOwn
+                && (router.isPrivateInbox($0, of: client)
+                    || router.isUnusedInbox($0, beside: reply, of: client))
+        }
+    }
+}

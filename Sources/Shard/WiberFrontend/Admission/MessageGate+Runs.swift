@@ -1,0 +1,116 @@
+import WiberAuth
+import WiberBase
+import WiberBroker
+import WiberClientProtocols
+import WiberJetStream
+import WiberJetStreamService
+import WiberShardContext
+import WiberSubject
+
+/// Consecutive publishes of one client that have the same destination (decision 60).
+///
+/// The publishes borrow the input that is being performed. The buffers are used again.
+struct InputRun {
+    private(set) var messages: [NATSPublish] = []
+    /// The options of each message.
+    private(set) var options: [PublishOptions] = []
+
+    mutating func append(_ message: NATSPublish, _ options: PublishOptions) {
+        messages.append(message)
+        self.options.append(options)
+    }
+
+    mutating func removeAll() {
+        messages.removeAll(keepingCapacity: true)
+        options.removeAll(keepingCapacity: true)
+    }
+}
+
+/// Forms runs of the publishes that no step of the gate would change or refuse.
+extension MessageGate {
+    /// The limits of a run, which bound how far it can exceed the limits of a turn or a client.
+    private static let runMax = (count: 256, bytes: 32 << 10)
+
+    /// Adds the next publishes that go where the first one goes, and returns their size in bytes.
+    ///
+    /// `capture` is the subscription of the topic that alone receives the first one, if any.
+    func extend(
+        _ run: inout InputRun,
+        _ capture: SubscriptionID?,
+        from bytes: UnsafeRawBufferPointer,
+        _ origin: MessageOrigin
+    ) -> Int {
+        var subject = run.messages[0].subject
+        // A permission to reply is used up by each message.
+        guard let client = origin.sender, !client.options.isVerbose,
+            !APIDispatcher.mayTake(subject),
+            origin.permit?.permissions.responses == nil,
+            isOrdinary(run.messages[0], run.options[0], client),
+            let sizeMax = capture == nil ? router.runPayloadMax(subject, in: client.space) : .max,
+            run.messages[0].payload.count <= sizeMax
+        else { return 0 }
+        let (most, permit) = (limits(of: client), origin.permit)
+        let payloadMax = client.session.limits.payloadMax(within: shard.limits.clients)
+        let (window, hasHeaders) = (bytes.prefix(most.bytes), client.options.hasHeaders)
+        let hasManyRules = permit?.hasManyRules == true || client.space.mapper.hasManyRules
+        var (input, size) = (0, 0)
+        while run.messages.count < most.count, !hasManyRules || !shard.work.isExhausted,
+            case .operation(.publish(let next), let consumed) = NATSScanner.next(
+                in: .init(rebasing: window[input...]),
+                takesHeaders: hasHeaders,
+                payloadMax: payloadMax
+            ),
+            next.payload.count <= sizeMax
+        {
+            if !next.subject.isEqual(to: subject) {
+                guard capture != nil, client.space.table.onlyMatch(next.subject) == capture,
+                    !APIDispatcher.mayTake(next.subject), !NATSReserved.isSubject(next.subject),
+                    !client.space.reserves(next.subject), !client.space.mapper.covers(next.subject),
+                    permit?.admitPublish(to: next.subject, at: shard.now) != false
+                else { break }
+                subject = next.subject
+            }
+            let options = PublishOptions(next.headers)
+            guard isOrdinary(next, options, client), next.reply.map(NATSReserved.isReply) != true,
+                permit.map({ router.admitsReply(of: next, from: client, $0) }) != false
+            else { break }
+            run.append(next, options)
+            input += consumed
+            size += next.payload.count + (next.headers?.count ?? 0)
+        }
+        router.didReceive(run.messages.count - 1, bytes: size, from: client)
+        shard.work.charge(bytes: 2 * input)
+        return input
+    }
+
+    /// The most messages in a client's next run, and the most bytes of its input.
+    @inline(__always)
+    private func limits(of client: NATSClient) -> (count: Int, bytes: Int) {
+        let tokens = client.session.share?.tokens(at: shard.now) ?? (messages: .max, bytes: .max)
+        let free = shard.limits.clients.requestsPerConnection - client.acknowledgements.count
+        // A whole run would take several times as long as an account's slice of a turn.
+        let isContended = shard.tenancy.isContended(at: shard.now)
+        let bytes = min(
+            Self.runMax.bytes / (isContended ? 4 : 1),
+            shard.limits.clients.publishBytesPerConnection / 8,
+            tokens.bytes
+        )
+        return (min(Self.runMax.count, free, tokens.messages), bytes)
+    }
+
+    /// Whether a publish draws no warning or refusal, and needs no rewriting.
+    @inline(__always)
+    private func isOrdinary(
+        _ publish: NATSPublish,
+        _ options: PublishOptions,
+        _ client: NATSClient
+    ) -> Bool {
+        if let headers = publish.headers,
+            !StorageRules.isOrdinary(headers, options, isRestricted: client.session.permit != nil)
+        {
+            return false
+        }
+        guard !FastIngestSubject.matches(publish.reply) else { return false }
+        return !client.options.isPedantic || Subject.isLiteral(publish.subject)
+    }
+}

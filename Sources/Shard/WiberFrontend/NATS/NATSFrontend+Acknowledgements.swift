@@ -1,0 +1,144 @@
+import WiberAuth
+import WiberBase
+import WiberBroker
+import WiberClientProtocols
+import WiberCluster
+import WiberReplica
+import WiberShardContext
+import WiberTransport
+
+/// Acknowledges the publishes that a topic captures, once they are committed.
+extension NATSFrontend {
+    /// Refuses a request for a topic that this node knows of but cannot confirm.
+    ///
+    /// - Returns: `false` if there is no such topic.
+    func refuseUnconfirmed(
+        _ publish: NATSPublish,
+        hasReceiver: Bool,
+        from client: NATSClient
+    ) -> Bool {
+        guard let reply = publish.reply,
+            let name = topicSync.unconfirmedTopics?.name(
+                capturing: publish.subject,
+                in: client.space.name,
+                isHeard: hasReceiver
+            )
+        else { return false }
+        publisher.countRefusalWithoutLeader()
+        var json: [UInt8] = []
+        NATSWriter.refusal(name, .noLeader, UnconfirmedTopics.refusal, into: &json)
+        let routing = json.withUnsafeBytes {
+            router.routeOwn(NATSPublish(subject: reply, payload: $0), in: client.space)
+        }
+        if routing.hitCongestedLink { router.stall(client) }
+        return true
+    }
+
+    /// Acknowledges the stored publishes whose outcome is known.
+    ///
+    /// Publishes to one topic do not wait for those to another.
+    func acknowledgeStored(_ client: NATSClient) {
+        var sender = OwnSender(router, in: client.space)
+        while let (before, replies) = client.session.channel.replies.nextPublishes() {
+            var next = before
+            for reply in replies where reply.count > 0 {
+                let numbers = next..<(next + UInt64(reply.count))
+                acknowledge(numbers, with: reply, client, &sender)
+                client.batches?.note(reply, to: numbers)
+                client.acknowledgements.remove(numbers)
+                next = numbers.upperBound
+            }
+        }
+        sender.endRun()
+        router.intake.batches.finish(client)
+        if sender.hitCongestedLink { router.stall(client) }
+        if !hasMuchPending(client) { release(client) }
+        router.hub.touch(client)
+    }
+
+    /// Answers consecutive publishes to one topic that have the same outcome.
+    private func acknowledge(
+        _ numbers: Range<UInt64>,
+        with reply: PublishReply,
+        _ client: NATSClient,
+        _ sender: inout OwnSender
+    ) {
+        let pending = client.acknowledgements
+        let group = pending.group(of: numbers.lowerBound)
+        guard case .stored(let first, _) = reply else {
+            return pending.visitReplies(numbers) { number, inbox in
+                // An unknown outcome gets no reply.
+                var stream = name(of: group)
+                if pending.isDelayed(number) { stream = DelayQueue.name(for: stream) }
+                let json = json(of: reply, at: number - numbers.lowerBound, stream)
+                if !json.isEmpty { json.withUnsafeBytes { sender.reply($0, to: inbox) } }
+            }
+        }
+        let start = acknowledgementStart(group)
+        let capacity = start.count + NATSWriter.acknowledgementEndMax
+        withUnsafeTemporaryAllocation(byteCount: capacity, alignment: 1) { buffer in
+            start.withUnsafeBytes { buffer.copyMemory(from: $0) }
+            pending.visitReplies(numbers) { number, inbox in
+                let sequence = Sequence(first.rawValue &+ (number - numbers.lowerBound))
+                let json = NATSWriter.acknowledgement(sequence, in: buffer, after: start.count)
+                sender.reply(json, to: inbox)
+            }
+        }
+    }
+
+    private func acknowledgementStart(_ group: GroupID) -> [UInt8] {
+        if let start = acknowledgementStarts[group] { return start }
+        if acknowledgementStarts.count >= 4_096 { acknowledgementStarts = [:] }
+        let domain = shard.configuration.jetStream.domain
+        let start = NATSWriter.acknowledgementStart(name(of: group), domain: domain)
+        acknowledgementStarts[group] = start
+        return start
+    }
+
+    /// The name of a topic, which is empty if it has just been deleted.
+    private func name(of group: GroupID) -> ByteString {
+        groups.slotOfGroup[group].map { groups[$0].configuration.name } ?? ""
+    }
+
+    private func json(of reply: PublishReply, at offset: UInt64, _ stream: ByteString) -> [UInt8] {
+        var json: [UInt8] = []
+        func write(
+            _ sequence: UInt64,
+            isDuplicate: Bool,
+            stamp: LogicalTime? = nil,
+            value: String = ""
+        ) {
+            NATSWriter.acknowledgement(
+                stream,
+                Sequence(sequence),
+                isDuplicate: isDuplicate,
+                domain: shard.configuration.jetStream.domain,
+                stamp: stamp,
+                value: value,
+                into: &json
+            )
+        }
+        switch reply {
+        case .stored(let first, _): write(first.rawValue &+ offset, isDuplicate: false)
+        case .duplicate(let first, _): write(first.rawValue &+ offset, isDuplicate: true)
+        case .stamped(let sequence, let isDuplicate, let stamp):
+            write(sequence.rawValue, isDuplicate: isDuplicate, stamp: stamp)
+        case .valued(let sequence, let value, let stamp):
+            write(sequence.rawValue, isDuplicate: false, stamp: stamp, value: value)
+        case .rejected(let error, let text, _):
+            json = NATSWriter.Refusal(error, text).acknowledgement(stream)
+        case .failed(let code, let text, _): NATSWriter.refusal(stream, code, text, into: &json)
+        }
+        return json
+    }
+
+    func hasMuchPending(_ client: NATSClient) -> Bool {
+        let replyBytes = client.acknowledgements.byteCount
+        let fastBytes = client.acknowledgements.isEmpty ? 0 : client.batches?.fastBytes ?? 0
+        return max(replyBytes, fastBytes) >= shard.limits.clients.publishBytesPerConnection
+            || client.acknowledgements.count >= shard.limits.clients.requestsPerConnection
+            || replyBytes >= ClientMemory.allowance
+                && sessions.clientMemory.throttlesPublishes(of: client.session.ledger)
+            || sessions.isCongested(client.session)
+    }
+}

@@ -1,0 +1,162 @@
+package import WiberBase
+import WiberClientProtocols
+import WiberCluster
+import WiberFrontend
+import WiberJSON
+import WiberMeta
+import WiberPeerProtocol
+import WiberRaft
+import WiberRepair
+import WiberReplica
+import WiberShardContext
+import WiberTopic
+import WiberTransport
+
+/// Describes topics as JSON, for `STATS`, `TOPICS` and the HTTP API.
+package final class TopicListing {
+    private let shard: ShardContext
+    private let peers: PeerTable
+    private let groups: GroupTable
+    private let eraser: Eraser
+    private let meta: MetaStore
+    private let reports: TopicReports
+    private let subscriptions: TopicSubscriptions
+
+    init(_ lower: FrontendDependencies, _ subscriptions: TopicSubscriptions) {
+        shard = lower.shard
+        peers = lower.transport.peers
+        groups = lower.replicas.groups
+        eraser = lower.repair.eraser
+        meta = lower.cluster.meta
+        reports = lower.cluster.reports
+        self.subscriptions = subscriptions
+    }
+
+    /// The JSON of `/api/topics`: an array of an account's topics, sorted by name.
+    package func topicsJSON(in account: AccountName) -> [UInt8] {
+        topicsPage(in: account, search: "", offset: 0, limit: .max).json
+    }
+
+    /// One page of the topics whose names contain `search`, as a JSON array sorted by name.
+    ///
+    /// The search is case-sensitive. `total` counts the matching topics on all pages. Without an
+    /// account, the page has the topics of all accounts, sorted by account first.
+    package func topicsPage(
+        in account: AccountName?,
+        search: String,
+        offset: Int,
+        limit: Int,
+        isVisible: (_ slot: GroupSlot) -> Bool = { _ in true }
+    ) -> (json: [UInt8], total: Int) {
+        let wanted = Array(search.utf8)
+        var matches: [(name: TopicName, slot: GroupSlot)] = []
+        for (slot, group) in zip(groups.indices, groups) where group.id != .meta && !group.isVacant
+        {
+            let name = group.nameBytes
+            guard account == nil || group.account == account,
+                name.indices.contains(where: { name[$0...].starts(with: wanted) }),
+                isVisible(slot)
+            else {
+                continue
+            }
+            matches.append((group.qualifiedName, slot))
+        }
+        matches.sort { $0.name < $1.name }
+        var json = JSONWriter()
+        json.array(matches.dropFirst(max(0, offset)).prefix(max(0, limit))) { json, match in
+            status(match.slot).write(into: &json)
+        }
+        shard.work.charge(steps: 8 * groups.count)
+        shard.work.charge(formatted: json.bytes.count)
+        return (json.bytes, matches.count)
+    }
+
+    /// The topic that stores NATS publishes to a literal subject; `nil` if no topic captures it.
+    package func topicName(capturing subject: String, in account: AccountName) -> ByteString? {
+        let slot = meta.state.group(capturing: ByteString(subject), in: account)
+            .flatMap { groups.slotOfGroup[$0] }
+        return slot.map { groups[$0].configuration.name }
+    }
+
+    /// A literal subject that the topic captures: its own name if possible.
+    ///
+    /// - Returns: `nil` if the topic does not exist, or has only wildcard subjects that do not
+    ///   match its name.
+    package func defaultSubject(ofTopic name: TopicName) -> ByteString? {
+        guard let slot = groups.slotOfName[name] else { return nil }
+        let topic = groups[slot].configuration
+        // No group captures a subject with wildcards.
+        return ([topic.ownSubject ?? topic.name] + topic.subjects).first {
+            meta.state.group(capturing: $0, in: name.account) == groups[slot].id
+        }
+    }
+
+    /// The JSON of `/api/topics/<name>`; `nil` if there is no such topic.
+    package func topicJSON(_ name: TopicName) -> [UInt8]? {
+        guard let slot = groups.slotOfName[name] else { return nil }
+        var json = JSONWriter()
+        status(slot).write(into: &json)
+        shard.work.charge(formatted: json.bytes.count)
+        return json.bytes
+    }
+
+    private func status(_ slot: GroupSlot) -> TopicStatus {
+        var status = TopicStatus(configuration: groups[slot].configuration)
+        let group = groups[slot]
+        let leader = reports.leader(slot)
+        status.leader = leader.map { peers.name(of: $0) }
+        status.wantedReplicas = group.configuration.wantedReplicas(default: meta.defaultReplicas)
+        status.isLost = group.isLost
+        let report = reports.current(slot)
+        let members = group.raft == nil ? report?.replicas.map(\.node) : nil
+        status.replicas = (members ?? group.members).map { replica($0, of: group, leader, report) }
+        status.target = meta.state.topic(group.id)?.move?.target.map { peers.name(of: $0) }.sorted()
+        status.term = group.raft?.currentTerm.rawValue ?? report?.term.rawValue ?? 0
+        if group.raft == nil {
+            status.firstSequence = report?.first.rawValue ?? 1
+            status.lastSequence = report?.next.previous.rawValue ?? 0
+            status.messages = report?.messages ?? 0
+            status.bytes = report?.bytes ?? 0
+            status.lastTime = (report?.next ?? Sequence(1)) > Sequence(1) ? report?.lastTime : nil
+        } else {
+            status.commitIndex = group.applied.rawValue
+            status.firstSequence = group.topic.firstSequence.rawValue
+            status.lastSequence = group.topic.appliedNextSequence.previous.rawValue
+            status.messages = group.topic.liveMessages
+            status.bytes = group.topic.countedBytes
+            status.lastTime = group.lastMessageTime
+            status.firstTime = reports.firstTime(slot)
+        }
+        let span = status.lastSequence &+ 1 &- status.firstSequence
+        status.removed = span > status.messages ? span - status.messages : 0
+        status.erasuresPending = UInt64(eraser.pendingCount(slot))
+        status.subjectCount = group.topic.subjectCount.map { UInt64($0) }
+        status.subscribers = UInt64(subscriptions.subscribers(slot).count)
+        status.consumers = UInt64(report?.consumers ?? 0)
+        status.origins = report?.origins ?? []
+        status.archive = report?.archive
+        status.publishRateThousandths = groups.publishRate(slot, at: shard.now)
+        return status
+    }
+
+    private func replica(
+        _ node: NodeID,
+        of group: Group,
+        _ leader: NodeID?,
+        _ report: TopicReport?
+    ) -> TopicStatus.Replica {
+        let known = report?.replicas.first { $0.node == node.node }
+        let isLearner = group.raft?.configuration.learners.contains(node) ?? false
+        let role =
+            leader == node.node
+            ? "leader" : isLearner ? "learner" : leader == nil ? "unknown" : "follower"
+        // The report may be older than the failure of a node.
+        let isUp = peers.isUp(node)
+        return TopicStatus.Replica(
+            node: peers.name(of: node),
+            role: role,
+            matchIndex: known?.match.rawValue ?? (isUp ? nil : 0),
+            isCurrent: leader != nil && isUp && known?.isCurrent ?? false
+        )
+    }
+}

@@ -15,23 +15,14 @@ struct MutantHookTests {
         }
     }
 
-    /// The mutants whose search has not found a seed yet.
-    ///
-    /// Do not add one.
-    static let awaitingSeed: Set<Substring> = [
-        "configurationKept", "doneInTransfer", "exhaustedNotNeeded",
-        "hardStateSyncedOnce", "idsTrimmed", "nodeNumberReused", "progressNotLogged",
-        "snapshotTakenAnyway", "termsShared", "unformedVotes",
-    ]
-
-    @Test func `every other mutant has a recorded seed`() throws {
+    @Test func `every mutant has a recorded seed`() throws {
         let source = try #require(
             Project.swiftFiles(of: "WiberBase").first { $0.name == "Mutant.swift" }
         )
         let file = Project.root.appending(path: "Tests/Simulator/mutant-seeds.txt")
         let recorded = try String(contentsOf: file, encoding: .utf8).matches(of: /(\w+) \d+\n/)
         let missing = Set(source.text.matches(of: /\n    case (\w+)/).map(\.output.1))
-            .subtracting(recorded.map(\.output.1)).subtracting(Self.awaitingSeed)
+            .subtracting(recorded.map(\.output.1))
         #expect(missing.isEmpty, "Run ./dev mutants \(missing.sorted().joined(separator: " "))")
     }
 }

@@ -92,7 +92,8 @@ extension Mutant {
     /// produces many faults of the kind that the mutant needs.
     var testbed: MutantTrial.Testbed {
         switch self {
-        case .oldTermCommitted, .staleCompletionTrusted, .appendTruncates, .changesOverlap:
+        case .oldTermCommitted, .staleCompletionTrusted, .appendTruncates, .changesOverlap,
+            .configurationKept:
             .raft
         case .hardStateOnce, .hardStateSyncedOnce, .cacheTrusted, .failedSyncRetried,
             .diskErrorIgnored, .tailCopiedInPart, .segmentsNotSynced, .nameNotSynced,
@@ -120,7 +121,7 @@ extension Mutant {
         case .idsTrimmed, .snapshotNotSynced, .snapshotTakenAnyway, .appliedPastSnapshot:
             .nodes(.absences)
         case .memberReused, .oldDecisionCarriedOut, .configurationAtCommit, .anyVoteCounts,
-            .configurationKept, .learnerCounts, .placementIgnored, .snapshotOfUncommitted:
+            .learnerCounts, .placementIgnored, .snapshotOfUncommitted:
             .nodes(.moves)
         case .conditionOnCommitted: .nodes(.operations)
         case .delayAssumedSymmetric, .expiryByWallClock, .hlcNotMerged, .lamportNotMerged,
@@ -141,11 +142,11 @@ extension Mutant {
             .copyWithoutJump, .deadDoneWithoutCopy, .deadLoggedAsDone, .deadCopiedBeforeCommit,
             .everyRedeliveryLogged, .refusedUpdateApplied:
             .nodes(.consumers)
-        case .ackLoggedBeforeRemoval, .exhaustedNotNeeded,
+        case .ackLoggedBeforeRemoval,
             .unscannedNotNeeded, .changeNotSwept, .removedBeforeChangeLogged:
             .nodes(.queues)
-        case .ackLoggedBeforeRead: .nodes(.handovers)
-        case .sentBeforeReserved, .keysForgottenOnFailover, .progressNotLogged, .deadlineForgotten,
+        case .ackLoggedBeforeRead, .exhaustedNotNeeded, .progressNotLogged: .nodes(.handovers)
+        case .sentBeforeReserved, .keysForgottenOnFailover, .deadlineForgotten,
             .deadlineRestarted:
             .nodes(.consumers)
         case .timerFiresEarly, .firedMessageKept, .batchInTwoChunks, .counterFromCommitted,

@@ -224,6 +224,11 @@ package final class ShardInspector {
     /// Whether a topic's replicas are moving to other nodes.
     package func isMoving(_ group: GroupID) -> Bool { cluster.meta.state.topic(group)?.move != nil }
 
+    /// The index of the oldest entry whose message ID is in the group's deduplication window.
+    package func oldestIDIndex(_ group: GroupID) -> LogIndex? {
+        replicas.groups.slotOfGroup[group].flatMap { replicas.groups[$0].topic.oldestIDIndex }
+    }
+
     /// Whether this node is the meta leader and finds no nodes for a new topic.
     package func isUnplaced(_ topic: String) -> Bool {
         replicas.groups.meta.isLeader

@@ -36,6 +36,12 @@ struct HarnessChecks {
         if Int(raft.lastIndex.rawValue) < node.log.count {
             fail("node \(node.id): core ends at \(raft.lastIndex), log at \(node.log.count)")
         }
+        if Int(raft.lastIndex.rawValue) == node.log.count,
+            let logged = node.log.last(where: { $0.configuration != nil })?.configuration,
+            logged != raft.configuration
+        {
+            fail("node \(node.id): core uses \(raft.configuration), log has \(logged)")
+        }
         if raft.durableIndex.rawValue > UInt64(node.diskLog.count) {
             fail("node \(node.id): durable \(raft.durableIndex), disk \(node.diskLog.count)")
         }

@@ -85,7 +85,7 @@ final class ConsumerWorker {
     private func sendCommand(_ world: World) {
         switch random.draw(0...19) {
         case 0...3:
-            plan.change(&random)
+            if !world.settings.isFocused { plan.change(&random) }
             put(plan.configuration, action: .update, world)
         case 4:
             var forbidden = plan.configuration
@@ -202,6 +202,13 @@ final class ConsumerWorker {
         checker?.check(delivery, isLate: message.header("Wiber-Late") != nil, world)
         guard plan.configuration.ackPolicy != .none, mode == .random || mode == .draining else {
             return
+        }
+        if world.settings.isFocused, mode == .random, random.chance(perMille: 700) {
+            // The worker reports progress late in its lease, and then abandons the job.
+            return world.after(plan.configuration.ackWait / 10 * 7) { [self, plan] world in
+                guard mode == .random, session.isOpen else { return }
+                answer(delivery, of: plan, delay: nil, pulledBy: checker, world)
+            }
         }
         if world.settings.scenario == .handovers, mode == .random, random.chance(perMille: 700) {
             return world.after(random.draw(0...plan.configuration.ackWait)) { [self, plan] world in

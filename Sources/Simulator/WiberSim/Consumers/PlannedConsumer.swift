@@ -77,6 +77,12 @@ final class PlannedConsumer {
             settings.deliverPolicy =
                 random.pick(ConsumerConfiguration.DeliverPolicy.allCases) ?? .all
         }
+        if world.settings.isFocused, settings.ackPolicy != .none {
+            // With one open message, nothing else makes the leader log its state.
+            (settings.ackPendingMax, settings.deliveriesMax) = (1, 2)
+            (settings.ackWait, settings.backoff) = (1_000_000_000, [])
+            settings.deadLetterTopic = nil
+        }
         switch settings.deliverPolicy {
         case .all, .last, .new: break
         case .byStartSequence:

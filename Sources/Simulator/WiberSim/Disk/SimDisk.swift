@@ -254,7 +254,7 @@ package final class SimDisk: Disk, @unchecked Sendable {
     ///
     /// Directory changes usually survive in order, as with a journal, and sometimes in any
     /// combination. A rename is atomic.
-    func cutPower() {
+    func cutPower(tearingChanges: Bool = false) {
         let isOrdered = random.chance(perMille: 700)
         let kept = random.index(below: pending.count + 1)
         for (position, change) in pending.enumerated() {
@@ -264,7 +264,7 @@ package final class SimDisk: Disk, @unchecked Sendable {
         pending = []
         names = durableNames
         for path in names.keys.sorted() {
-            names[path]?.cutPower(&random)
+            names[path]?.cutPower(&random, tearingChanges: tearingChanges)
             // A file that reappears also restores its removed parent directories.
             var directory = Self.parent(of: path)
             while directories.insert(String(directory)).inserted {

@@ -75,7 +75,9 @@ package final class SimFile {
     }
 
     /// Cuts the power, which leaves each unsynced sector old, new or sometimes torn.
-    func cutPower(_ random: inout RandomSource) {
+    ///
+    /// With `tearingChanges`, each sector that is kept tears in the middle of its changed bytes.
+    func cutPower(_ random: inout RandomSource, tearingChanges: Bool = false) {
         let cache = bytes
         let touched = touchedSectors()
         let size = cache.count
@@ -86,7 +88,10 @@ package final class SimFile {
             let start = sector * Self.sector
             var end = min(start + Self.sector, size)
             guard start < end else { continue }
-            if isTearing, random.chance(perMille: 800) {
+            if tearingChanges {
+                let changed = (start..<end).filter { $0 >= image.count || image[$0] != cache[$0] }
+                if changed.count > 1 { end = changed[changed.count / 2] }
+            } else if isTearing, random.chance(perMille: 800) {
                 end = start + random.index(below: end - start) + 1
             }
             if image.count < end {

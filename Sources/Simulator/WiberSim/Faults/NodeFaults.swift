@@ -1,5 +1,6 @@
 import WiberBase
 import WiberNode
+import WiberRaft
 import WiberShardContext
 
 /// Adds, removes, replaces and loses nodes.
@@ -12,7 +13,12 @@ struct NodeFaults {
     func changeNodes(_ fault: Fault, _ machineIndex: Int, _ random: inout RandomSource) {
         let token = UInt64(fault.number) + 6 << 32
         let others = world.members.filter { $0.index != machineIndex }
-        guard let victim = random.pick(others) else { return }
+        guard var victim = random.pick(others) else { return }
+        if world.settings.isFocused {
+            // Once the newest node has left, no record shows that its number was used.
+            victim = others.max { $0.id < $1.id } ?? victim
+            if random.chance(perMille: 500) { stopMetaLeader(unless: machineIndex) }
+        }
         if fault.kind == .removeNode {
             // A topic with only two replicas cannot tolerate corruption of one.
             if world.settings.scenario == .turnover, world.members.count(where: world.isStaying) < 4
@@ -45,6 +51,14 @@ struct NodeFaults {
         world.promises[token] = .leaves(victim.id)
         world.handle(machineIndex, .admin(token, .replaceNode(victim.name, by: address)))
         startLater(next, &random)
+    }
+
+    /// Makes the meta leader hand over its leadership just as the next command reaches it.
+    private func stopMetaLeader(unless sender: Int) {
+        for machine in world.machines
+        where machine.index != sender && machine.core?.inspector.view(.meta)?.role == .leader {
+            world.handle(machine.index, .shutdown)
+        }
     }
 
     private func isNamed(_ name: String, except other: Machine) -> Bool {

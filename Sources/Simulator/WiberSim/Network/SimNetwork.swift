@@ -119,10 +119,30 @@ package final class SimNetwork {
         if let target = link.ends[1].node {
             world.checker.sent(bytes, by: world.machines[machineIndex], to: target, world)
         }
+        if world.settings.isFocused, world.settings.scenario == .absences {
+            repeatSnapshots(in: bytes, of: world.machines[machineIndex])
+        }
         if plan.losesFrames, !world.areFaultsOver {
             for piece in mangle(bytes) { send(.bytes(piece), on: link, from: side) }
         } else {
             send(.bytes(bytes), on: link, from: side)
+        }
+    }
+
+    /// Sends each snapshot to all peers a little later, so that it reaches replicas that need none.
+    private func repeatSnapshots(in bytes: [UInt8], of machine: Machine) {
+        let links = machine.links.sorted { $0.key < $1.key }.map(\.value)
+        bytes.withUnsafeBytes { raw in
+            FrameWalk.forEach(in: raw) { kind, frame, _ in
+                guard kind == .snapshot else { return }
+                let piece = Array(raw[frame])
+                for (link, side) in links where link.isPeerLink && side == 0 {
+                    world.after(world.random.draw(0...300_000_000)) { world in
+                        guard !world.areFaultsOver, !link.isClosed[0] else { return }
+                        self.send(.bytes(piece), on: link, from: 0)
+                    }
+                }
+            }
         }
     }
 

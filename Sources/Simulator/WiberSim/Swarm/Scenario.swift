@@ -342,12 +342,20 @@ extension Settings {
         // Large messages soon leave the memory, so a new leader must read them from a slow disk.
         workload.padding = 800
         disk.job = 2_000_000...20_000_000
+        guard isFocused else { return }
+        keysPolicy = .interest
+        // With right clocks, true time shows whether a lease ends early.
+        drawRightClocks(&random)
     }
 
     fileprivate mutating func drawForFeatures(_ random: inout RandomSource) {
         drawForConsumers(&random)
         workload.clients = 2
         // With right clocks, true time shows whether a timer fires early.
+        drawRightClocks(&random)
+    }
+
+    private mutating func drawRightClocks(_ random: inout RandomSource) {
         clock = ClockPlan(nodes: nodes)
         clock.offsets = clock.offsets.map { _ in random.draw(within: 3_000_000) }
     }

@@ -115,6 +115,13 @@ package struct Settings {
     /// Whether clients publish with event times and subscribe in event-time order.
     var hasEventTimes = false
 
+    /// Whether the run aims at events that its scenario otherwise produces only rarely.
+    ///
+    /// docs/testing.md lists these events.
+    var isFocused: Bool {
+        seed % 23 == 14 && [.power, .absences, .nodes, .handovers].contains(scenario)
+    }
+
     /// The memory budgets of each node.
     var memory = MemoryLimits()
 

@@ -133,7 +133,7 @@ extension World {
         interruptJobs(machine)
         machine.isSilent = machine.core != nil
         machine.processEnded()
-        machine.disk.cutPower()
+        machine.disk.cutPower(tearingChanges: settings.isFocused)
         machine.bootID = UniqueID(high: random.next(), low: 1)
         restartLater(machineIndex)
     }

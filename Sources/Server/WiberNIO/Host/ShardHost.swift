@@ -123,7 +123,7 @@ public final class ShardHost: @unchecked Sendable {
     /// The connections with more input to expand, of which one continues after each poll.
     var expanding = RingBuffer<WebSocketHandler>()
     var inspections = InspectionQueue()
-    private var timer: (at: Instant, task: Scheduled<Void>)?
+    private let timer = LoopTimer()
 
     /// Takes ownership of a shard, which does not run before ``start(client:peer:isDualStack:)``.
     public init(
@@ -294,7 +294,7 @@ public final class ShardHost: @unchecked Sendable {
         isEnding = true
         watchdog.stop()
         abandonCommands()
-        timer?.task.cancel()
+        timer.cancel()
         for inspection in inspections.waiting { inspection() }
         inspections.waiting = []
         acceptor.stopListening(.client)
@@ -388,19 +388,16 @@ public final class ShardHost: @unchecked Sendable {
         // work would never read its sockets.
         if deadline <= now {
             nextTurn = .afterPoll
-        } else if let timer, timer.at <= deadline {
+        } else if let armed = timer.deadline, armed <= deadline {
             return
         }
-        timer?.task.cancel()
         // NIO polls its sockets only when no task is due, so even an expired deadline must wait.
         let wait = max(Self.delayMin, deadline.since(now).nanoseconds)
-        let task = loop.scheduleTask(in: .nanoseconds(Int64(clamping: wait))) {
-            self.timer = nil
+        timer.set(deadline, after: .nanoseconds(Int64(clamping: wait)), on: loop) {
             if self.nextTurn == .afterPoll { self.nextTurn = .unscheduled }
             self.handle(.tick)
             self.expanding.popFirst()?.continueDecoding()
         }
-        timer = (deadline, task)
     }
 
     private func perform(_ effect: ShardEffect) {

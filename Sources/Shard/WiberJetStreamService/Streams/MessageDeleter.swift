@@ -134,8 +134,10 @@ final class MessageDeleter {
         submit(query.skipsErasure ? .remove(sequence) : .erase(sequence), request, slot) {
             [responder] in
             responder.respond(to: request) { $0.field("success", true) }
-        } refused: { text in
-            .messageDeleteFailed(text)
+        } refused: { [groups, id = group.id] text in
+            // A limit or another request may have removed the message while this one waited.
+            let isLive = groups.slotOfGroup[id].map { groups[$0].topic.isLive(sequence) }
+            return query.skipsErasure && isLive == false ? notFound : .messageDeleteFailed(text)
         }
     }
 

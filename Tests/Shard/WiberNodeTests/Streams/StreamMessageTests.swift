@@ -94,6 +94,15 @@ struct StreamMessageTests {
         #expect(info.contains(#""subjects":{"s.\#(count - 1)":1,"s.\#(count)":1}"#), "\(info)")
     }
 
+    @Test func `a message that disappears while its deletion waits is not found`() {
+        let harness = NodeHarness.stream()
+        harness.store(letters: "abc")
+        let json = #"{"seq":2,"no_erase":true}"#
+        let request = "\r\nPUB $JS.API.STREAM.MSG.DELETE.S done \(json.utf8.count)\r\n\(json)"
+        let replies = harness.say(harness.natsClient(0), "SUB done 9" + request + request)
+        #expect(replies.contains(#""success":true"#) && replies.contains("10043"), "\(replies)")
+    }
+
     @Test func `deleting a message that is not there has nats-server's errors`() {
         let harness = NodeHarness.stream()
         harness.store(letters: "abc")

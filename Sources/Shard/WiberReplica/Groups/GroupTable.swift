@@ -77,15 +77,14 @@ package final class GroupTable {
     package func slot(named name: some Swift.Sequence<UInt8>, in account: AccountName) -> GroupSlot?
     { slotOfName[TopicName(bytes: name, in: account)] }
 
-    /// Whether a topic of this cluster has a source with the name of the topic at `slot`.
+    /// Whether a topic of the same account has a source with the name of the topic at `slot`.
     ///
     /// It visits every topic.
     package func isSourced(_ slot: GroupSlot) -> Bool {
         let (name, account) = (groups[slot].configuration.name, groups[slot].account)
         return slotOfName.values.contains { other in
-            groups[other].configuration.stream.copying.sources.contains {
-                $0.name == name && ($0.isRemote || groups[other].account == account)
-            }
+            groups[other].account == account
+                && groups[other].configuration.stream.copying.sources.contains { $0.name == name }
         }
     }
 

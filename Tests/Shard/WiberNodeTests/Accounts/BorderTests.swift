@@ -75,6 +75,20 @@ struct BorderTests {
         #expect(reply.contains("may not roll up") && harness.messageCount("B/A") == 1)
     }
 
+    @Test func `another account's source does not restrict a rollup`() {
+        let harness = NodeHarness.tenants(nodes: 1)
+        harness.reloadTenants(permissions: Permissions(publish: .allowing(["m.>"]))) { _ in }
+        harness.tenantStream(
+            harness.tenant("B"),
+            "M",
+            #""subjects":["m.>"],"allow_rollup_hdrs":true"#
+        )
+        let source = #""sources":[{"name":"M","external":{"api":"x.API"}}]"#
+        harness.tenantStream(harness.tenant("C"), "S", source)
+        let reply = harness.tenantRequest(harness.tenant("bob"), "m.x", header: "Nats-Rollup: all")
+        #expect(reply.contains(#""seq":1"#), "\(reply)")
+    }
+
     // MARK: Replies
 
     @Test func `an exporter cannot ask for a reply on a third account's service`() {

@@ -60,7 +60,8 @@ package final class MQTTService: RoutedAdapter {
                 )
             else { return nil }
             let name = String(decoding: connect.clientID.prefix(256), as: UTF8.self)
-            return Greeting(login: Self.login(connect, policy), name: name)
+            let login = Self.login(connect, policy)
+            return Greeting(login: login, name: name, clientID: connect.clientID)
         } catch {
             return Greeting(login: nil)
         }

@@ -122,6 +122,12 @@ struct OperatorModeTests {
         #expect(
             try world.logIn(tags, top: #""name":"a b""#, by: key)?.permissions.publish.allow == []
         )
+        for name in ["*", "a.*"] {
+            let wild = try world.logIn(tags, top: #""name":"\#(name)""#, by: key)
+            #expect(wild?.permissions.publish.allow?.isEmpty == true)
+        }
+        let dotted = try world.logIn(tags, top: #""name":"a.b""#, by: key)
+        #expect(dotted?.permissions.mayPublish(to: "a.b.a") == true)
         #expect(try world.logIn(account, by: key) == nil)
         #expect(try world.logIn(tags + #","subs":-1"#, by: key) == nil)
         try world.push(world.root.account(world.team, #""signing_keys":["\#(key.key)"]"#))

@@ -54,6 +54,21 @@ public struct Permissions: Equatable, Sendable {
         if responses != nil, publish.allow == nil { self.publish.allow = [] }
     }
 
+    /// Returns the permissions of one client, with its values for the placeholders of the rules.
+    ///
+    /// The values replace those of an earlier call. `clientID` is `nil` or empty unless an MQTT
+    /// client has sent one. An `allow` rule with a missing or unusable value permits nothing, and
+    /// such a `deny` rule holds for every value (``RuleTemplate``).
+    public func filled(user: [UInt8], clientID: [UInt8]?) -> Permissions {
+        var permissions = self
+        permissions.publish.fill(user: user, clientID: clientID)
+        permissions.subscribe.fill(user: user, clientID: clientID)
+        return permissions
+    }
+
+    /// Whether a rule has the placeholder `{{client-id()}}`.
+    public var usesClientID: Bool { publish.usesClientID || subscribe.usesClientID }
+
     /// Whether everything is permitted.
     public var isUnrestricted: Bool { self == Permissions() }
 

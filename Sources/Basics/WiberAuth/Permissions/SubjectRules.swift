@@ -6,6 +6,14 @@ public struct SubjectRule: Equatable, Sendable, CustomStringConvertible {
     public let subject: [UInt8]
     /// The pattern of the queue groups to which the rule is limited; `nil` for no limit.
     public let queue: [UInt8]?
+    /// Whether the rule comes from a ``RuleTemplate``, so that the next filling replaces it.
+    let isFilled: Bool
+
+    init(subject: [UInt8], queue: [UInt8]?, isFilled: Bool) {
+        self.subject = subject
+        self.queue = queue
+        self.isFilled = isFilled
+    }
 
     /// Parses `subject` or `subject queue`, and returns `nil` unless each is a valid pattern.
     public init?(_ text: String) {
@@ -14,6 +22,7 @@ public struct SubjectRule: Equatable, Sendable, CustomStringConvertible {
         else { return nil }
         subject = words[0]
         queue = words.dropFirst().first
+        isFilled = false
     }
 
     /// The rule as the configuration file gives it.
@@ -53,11 +62,41 @@ public struct SubjectRules: Equatable, Sendable {
     public var allow: [SubjectRule]?
     /// The forbidden subjects.
     public var deny: [SubjectRule]
+    /// The rules with placeholders, which reach ``allow`` and ``deny`` only once they are filled.
+    private var allowTemplates: [RuleTemplate] = []
+    private var denyTemplates: [RuleTemplate] = []
 
     /// Creates the lists, which permit everything by default.
     public init(allow: [SubjectRule]? = nil, deny: [SubjectRule] = []) {
         self.allow = allow
         self.deny = deny
+    }
+
+    /// Creates the lists from rules that may have placeholders, none of which has a value yet.
+    public init(allowTemplates: [RuleTemplate]?, denyTemplates: [RuleTemplate] = []) {
+        allow = allowTemplates?.filter { !$0.hasPlaceholder }.map(\.widest)
+        deny = denyTemplates.filter { !$0.hasPlaceholder }.map(\.widest)
+        self.allowTemplates = allowTemplates?.filter(\.hasPlaceholder) ?? []
+        self.denyTemplates = denyTemplates.filter(\.hasPlaceholder)
+        fill(user: [], clientID: nil)
+    }
+
+    var usesClientID: Bool { (allowTemplates + denyTemplates).contains { $0.usesClientID } }
+
+    /// Replaces the rules from an earlier filling, and keeps all others.
+    mutating func fill(user: [UInt8], clientID: [UInt8]?) {
+        if let old = allow, !allowTemplates.isEmpty {
+            let new: [SubjectRule] = allowTemplates.compactMap {
+                $0.filled(user: user, clientID: clientID, isDeny: false)
+            }
+            allow = old.filter { !$0.isFilled } + new
+        }
+        if !denyTemplates.isEmpty {
+            let new: [SubjectRule] = denyTemplates.compactMap {
+                $0.filled(user: user, clientID: clientID, isDeny: true)
+            }
+            deny = deny.filter { !$0.isFilled } + new
+        }
     }
 
     /// Whether the rules permit some of the subjects that match `pattern`.

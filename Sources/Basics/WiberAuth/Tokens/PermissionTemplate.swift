@@ -21,24 +21,18 @@ struct PermissionTemplate {
     mutating func expand(_ template: String) -> [SubjectRule]? {
         var texts: [[UInt8]] = [[]]
         var rest = Array(template.utf8)[...]
-        while let open = Self.pair(of: "{", in: rest),
-            let close = Self.pair(of: "}", in: rest[open...])
-        {
-            let call = String(
-                decoding: rest[(open + 2)..<close].filter { $0 != 0x20 },
-                as: UTF8.self
-            )
-            let values = values(of: call.lowercased()).map { Array($0.utf8) }
+        while let found = Placeholder(firstIn: rest) {
+            let values = values(of: found.call).map { Array($0.utf8) }
             // A space in a value would turn the rest of the rule into a queue group.
             guard !values.isEmpty, values.count <= remaining / texts.count,
                 values.allSatisfy({ !$0.isEmpty && $0.allSatisfy { $0 > 0x20 } })
             else { return nil }
-            let literal = Array(rest[..<open])
+            let literal = Array(rest[..<found.range.lowerBound])
             let longest = [texts, values].reduce(rest.count) { $0 + ($1.map(\.count).max() ?? 0) }
             remainingBytes -= texts.count * values.count * longest
             guard remainingBytes >= 0 else { return nil }
             texts = texts.flatMap { start in values.map { start + literal + $0 } }
-            rest = rest[(close + 2)...]
+            rest = rest[found.range.upperBound...]
         }
         remaining -= texts.count - 1
         let rules = texts.compactMap { SubjectRule(String(decoding: $0 + rest, as: UTF8.self)) }
@@ -47,9 +41,9 @@ struct PermissionTemplate {
 
     private func values(of call: String) -> [String] {
         switch call {
-        case "name()": return [token.name]
+        case "name()": return Self.literal(token.name)
         case "subject()": return [token.key]
-        case "account-name()": return [issuer.name]
+        case "account-name()": return Self.literal(issuer.name)
         case "account-subject()": return [token.account.description]
         case _: break
         }
@@ -63,8 +57,14 @@ struct PermissionTemplate {
         return []
     }
 
-    private static func pair(of brace: Unicode.Scalar, in bytes: ArraySlice<UInt8>) -> Int? {
-        let byte = UInt8(ascii: brace)
-        return bytes.indices.dropLast().first { bytes[$0] == byte && bytes[$0 + 1] == byte }
+    /// Returns no value for a name with a wildcard token, such as `>`.
+    ///
+    /// Users often choose their own names. Tags come from the issuer, which may mean a wildcard.
+    private static func literal(_ name: String) -> [String] {
+        let tokens = name.utf8.split(separator: UInt8(ascii: "."))
+        let hasWildcard = tokens.contains {
+            $0.elementsEqual("*".utf8) || $0.elementsEqual(">".utf8)
+        }
+        return hasWildcard ? [] : [name]
     }
 }

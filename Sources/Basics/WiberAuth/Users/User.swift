@@ -24,7 +24,7 @@ public struct User: Equatable, Sendable {
     public var proof: Proof
     /// The access to the HTTP API and the console; `nil` for none.
     public var role: Role?
-    /// The subjects that the user may use, on every port.
+    /// The subjects that the user may use on every port, with its name but no client ID filled in.
     public var permissions: Permissions
     /// The JWT from which the user was made; `nil` for a user of the configuration file.
     public var token: UserToken?
@@ -43,7 +43,8 @@ public struct User: Equatable, Sendable {
         self.name = ByteString(name)
         self.proof = proof
         self.role = role
-        self.permissions = permissions ?? (role == .reader ? .readOnly : Permissions())
+        let rules: Permissions = permissions ?? (role == .reader ? .readOnly : Permissions())
+        self.permissions = rules.filled(user: Array(name.utf8), clientID: nil)
     }
 }
 

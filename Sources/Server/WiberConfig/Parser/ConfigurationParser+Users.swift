@@ -205,21 +205,24 @@ extension ConfigurationParser {
 
     private mutating func parseRules(_ node: Node?, _ action: String) -> SubjectRules? {
         guard let node else { return nil }
-        guard node.mapping != nil else { return SubjectRules(allow: parseList(node, action)) }
+        guard node.mapping != nil else {
+            return SubjectRules(allowTemplates: parseList(node, action))
+        }
         let fields = restrictions(node, action, ["allow", "deny"])
         return SubjectRules(
-            allow: fields["allow"].map { parseList($0, action) },
-            deny: fields["deny"].map { parseList($0, action) } ?? []
+            allowTemplates: fields["allow"].map { parseList($0, action) },
+            denyTemplates: fields["deny"].map { parseList($0, action) } ?? []
         )
     }
 
-    private mutating func parseList(_ node: Node, _ action: String) -> [SubjectRule] {
+    private mutating func parseList(_ node: Node, _ action: String) -> [RuleTemplate] {
         let entries = node.scalar != nil && !node.isNull ? [node] : reader.list(node, action) ?? []
+        let allowsQueue = action == "subscribe"
         return entries.compactMap { entry in
             guard let text = reader.text(entry, "\(action) rule", limit: 1_024) else { return nil }
-            if let rule = SubjectRule(text, allowsQueue: action == "subscribe") { return rule }
-            let shown = ConfigurationReader.shown(text)
-            reader.error(entry, "Invalid \(action) rule '\(shown)': \(SubjectRule.syntax).")
+            if let rule = RuleTemplate.parse(text, allowsQueue: allowsQueue) { return rule }
+            let (shown, syntax) = (ConfigurationReader.shown(text), RuleTemplate.syntax(for: text))
+            reader.error(entry, "Invalid \(action) rule '\(shown)': \(syntax).")
             return nil
         }
     }

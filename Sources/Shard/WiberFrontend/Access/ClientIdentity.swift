@@ -17,6 +17,8 @@ package struct ClientIdentity {
     package var origin = Origin.anonymous
     /// `nil` if the connection is not encrypted.
     package var tlsVersion: String?
+    /// The client ID that an MQTT client has sent with its credentials, for its permissions.
+    var clientID: [UInt8]?
 
     /// Whether a later CONNECT may carry `login`, given that a connection never changes its user.
     func accepts(repeated login: Login) -> Bool {

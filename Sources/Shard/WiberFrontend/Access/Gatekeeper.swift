@@ -270,7 +270,9 @@ final class Gatekeeper {
         // Close in batches, so that the end of a flood does not stall other clients.
         for (_, candidate) in due.sorted(by: { $0.key.rawValue < $1.key.rawValue }).prefix(512) {
             let policy = sessions.policy(of: candidate.session)
-            if policy.isEnabled, policy.guest == nil {
+            let needsID =
+                candidate.session.port.isMQTT && policy.guest?.permissions.usesClientID == true
+            if policy.isEnabled, policy.guest == nil || needsID {
                 reject(candidate, .late)
             } else {
                 accept(candidate, as: policy.guest, .anonymous)
@@ -294,6 +296,7 @@ final class Gatekeeper {
         let connection = candidate.session.connection
         closed(connection)
         candidate.session.identity?.origin = origin
+        candidate.session.identity?.clientID = candidate.greeting?.clientID
         candidate.session.assign(user)
         if candidate.greeting != nil { shard.emit(.setReading(connection, true)) }
         guard quotas.admit(candidate.session) else {

@@ -7,13 +7,16 @@ package struct Greeting {
     private(set) var login: Login?
     /// The name and the library of the client.
     private(set) var facts = ClientFacts()
+    /// The whole client ID of an MQTT client.
+    private(set) var clientID: [UInt8]?
 
     /// The length of the `AUTH` or `AUTHKEY` line, or 0 if the client began with something else.
     private(set) var commandLength = 0
 
     /// Creates the greeting of a protocol that has parsed it.
-    package init(login: Login?, name: String = "") {
+    package init(login: Login?, name: String = "", clientID: [UInt8]? = nil) {
         self.login = login
+        self.clientID = clientID
         facts.name = name
     }
 

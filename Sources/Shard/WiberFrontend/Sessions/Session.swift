@@ -77,7 +77,9 @@ package final class Session {
     func assign(_ user: User?) {
         identity?.user = user
         account = user?.account ?? .global
-        guard let permissions = user?.permissions, !permissions.isUnrestricted else {
+        let id = identity?.clientID
+        let filled = user.map { $0.permissions.filled(user: $0.name.utf8, clientID: id) }
+        guard let permissions = filled, !permissions.isUnrestricted else {
             permit = nil
             return
         }

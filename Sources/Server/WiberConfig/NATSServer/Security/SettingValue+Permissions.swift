@@ -19,23 +19,27 @@ extension SettingValue {
     }
 
     private func rules(allowsQueue: Bool) throws -> SubjectRules {
-        guard case .map = self else { return SubjectRules(allow: try ruleList(allowsQueue)) }
-        var rules = SubjectRules()
+        guard case .map = self else {
+            return SubjectRules(allowTemplates: try ruleList(allowsQueue))
+        }
+        var allow: [RuleTemplate]?
+        var deny: [RuleTemplate] = []
         try read { key, value in
             switch key {
-            case "allow": rules.allow = try value.ruleList(allowsQueue)
-            case "deny": rules.deny = try value.ruleList(allowsQueue)
+            case "allow": allow = try value.ruleList(allowsQueue)
+            case "deny": deny = try value.ruleList(allowsQueue)
             case _: return false
             }
             return true
         }
-        return rules
+        return SubjectRules(allowTemplates: allow, denyTemplates: deny)
     }
 
-    private func ruleList(_ allowsQueue: Bool) throws -> [SubjectRule] {
+    private func ruleList(_ allowsQueue: Bool) throws -> [RuleTemplate] {
         try items.map { item in
-            if let rule = SubjectRule(try item.string(), allowsQueue: allowsQueue) { return rule }
-            throw OptionError(SubjectRule.syntax)
+            let text = try item.string()
+            if let rule = RuleTemplate.parse(text, allowsQueue: allowsQueue) { return rule }
+            throw OptionError(RuleTemplate.syntax(for: text))
         }
     }
 

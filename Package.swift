@@ -43,7 +43,7 @@ let libraries = [
     "swift-argument-parser": ["ArgumentParser"],
     "swift-asn1": ["SwiftASN1"],
     "swift-certificates": ["X509"],
-    "swift-crypto": ["Crypto"],
+    "swift-crypto": ["Crypto", "CryptoExtras"],
     "swift-http-types": ["HTTPTypes"],
     "swift-log": ["Logging"],
     "swift-nio": [
@@ -382,7 +382,7 @@ targets += folder(
             "WiberCredentials",
             [
                 "CWiber", "WiberAuth", "WiberBase", "WiberClient", "WiberJSON", "WiberMeta",
-                "WiberNATSProtocol", "WiberSubject", "Crypto",
+                "WiberNATSProtocol", "WiberSubject", "Crypto", "CryptoExtras",
                 "NIOCore", "NIOSSL", "SwiftASN1", "X509",
             ]
         ),

@@ -4,9 +4,9 @@ public import WiberBase
 public struct User: Equatable, Sendable {
     /// How a client proves that it is this user.
     public enum Proof: Equatable, Sendable {
-        /// The user's name and a password, given here as plain text or as a bcrypt hash.
+        /// The user's name and a password, given here as plain text or in a ``HashFormat``.
         case password(Secret)
-        /// A token, given here as plain text or as a bcrypt hash.
+        /// A token, given here as plain text or in a ``HashFormat``.
         case token(Secret)
         /// A signature of the connection's nonce, made with the seed of this public NKey.
         case nkey(String)

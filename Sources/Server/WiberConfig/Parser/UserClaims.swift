@@ -29,9 +29,9 @@ package struct UserClaims {
     private mutating func problem(with proof: User.Proof) -> String? {
         switch proof {
         case .none: nil
-        case .password(let secret): Self.problem(withHash: secret)
+        case .password(let secret): HashFormat.problem(with: secret)
         case .token(let secret):
-            Self.problem(withHash: secret) ?? claim(.token(secret.revealed), "token")
+            HashFormat.problem(with: secret) ?? claim(.token(secret.revealed), "token")
         case .certificate(let name): claim(.certificate(name), "certificate name")
         case .nkey(let text) where NKeyText.seed.decode(text) != nil:
             "The nkey is a seed, which only the client may know. Use the public key, which"
@@ -46,18 +46,5 @@ package struct UserClaims {
     private mutating func claim(_ claim: Claim, _ what: String) -> String? {
         claims.insert(claim).inserted
             ? nil : "An earlier user has the same \(what). Give each user its own"
-    }
-
-    /// A hash is `$2a$`, a cost of two digits, `$`, and 53 characters of salt and digest.
-    private static func problem(withHash secret: Secret) -> String? {
-        guard secret.isHash else { return nil }
-        let parts = secret.revealed.text.split(separator: "$", omittingEmptySubsequences: false)
-        if parts.count == 4, parts[2].count == 2, parts[2].allSatisfy(\.isNumber),
-            4...31 ~= Int(parts[2]) ?? 0, parts[3].count == 53,
-            parts[3].allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "./".contains($0)) })
-        {
-            return nil
-        }
-        return "Invalid bcrypt hash: copy all 60 characters that `wiber passwd` prints"
     }
 }

@@ -1,9 +1,13 @@
 import CWiber
 import Crypto
+import CryptoExtras
+import Foundation
 package import WiberAuth
 import WiberBase
 
-/// Makes and checks bcrypt hashes, which takes about 0.1 s at the default cost.
+/// Makes bcrypt hashes, and checks those of every `HashFormat`.
+///
+/// bcrypt takes about 0.1 s at the default cost.
 package enum PasswordHash {
     /// The default cost, as in the `nats` command; each step doubles the time.
     package static let defaultCost = 11
@@ -23,14 +27,50 @@ package enum PasswordHash {
 
     /// Compares a password with a hash or a plain text, in a time that does not reveal either.
     static func matches(_ password: Secret, _ expected: Secret) -> Bool {
-        let given =
-            expected.isHash
-            ? hash(password, setting: expected.revealed.text).map { ByteString($0) }
-            : password.revealed
-        guard let given else { return false }
+        let given = password.revealed.utf8
+        guard expected.isHash else { return isSame(given, expected.revealed.utf8) }
+        // bcrypt ends a password at NUL, and HMAC ignores NUL at its end.
+        guard let format = HashFormat(expected), !given.contains(0) else { return false }
+        switch format {
+        case .bcrypt:
+            guard let made = hash(password, setting: expected.revealed.text) else { return false }
+            return isSame(Array(made.utf8), expected.revealed.utf8)
+        case .sha512(let saltText, let digestText):
+            guard let salt = decoded(saltText), let digest = decoded(digestText) else {
+                return false
+            }
+            let input: [UInt8] = given + salt
+            return isSame(Array(SHA512.hash(data: input)), digest)
+        case .pbkdf2(let iterations, let saltText, let digestText):
+            guard let salt = decoded(saltText), let digest = decoded(digestText),
+                let made = pbkdf2(given, salt: salt, iterations: iterations)
+            else { return false }
+            return isSame(made, digest)
+        }
+    }
+
+    private static func isSame(_ left: [UInt8], _ right: [UInt8]) -> Bool {
         // Digests compare in constant time.
-        return SHA256.hash(data: Array(given.utf8))
-            == SHA256.hash(data: Array(expected.revealed.utf8))
+        SHA256.hash(data: left) == SHA256.hash(data: right)
+    }
+
+    private static func decoded(_ base64: String) -> [UInt8]? {
+        guard let data = Data(base64Encoded: base64) else { return nil }
+        return [UInt8](data)
+    }
+
+    /// Returns `nil` if the library fails, which only a lack of memory can cause.
+    private static func pbkdf2(_ password: [UInt8], salt: [UInt8], iterations: Int) -> [UInt8]? {
+        // The library needs a buffer that is not empty. HMAC pads its key with zeros anyway.
+        let padded: [UInt8] = password.isEmpty ? [0] : password
+        let key = try? KDF.Insecure.PBKDF2.deriveKey(
+            from: padded,
+            salt: salt,
+            using: .sha512,
+            outputByteCount: 64,
+            unsafeUncheckedRounds: iterations
+        )
+        return key?.withUnsafeBytes { (bytes: UnsafeRawBufferPointer) in [UInt8](bytes) }
     }
 
     private static func hash(_ password: Secret, setting: String) -> String? {

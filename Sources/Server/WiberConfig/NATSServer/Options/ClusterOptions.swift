@@ -157,6 +157,9 @@ package struct ClusterOptions: Equatable, Sendable {
         guard user != nil || password == nil else {
             throw OptionError("`cluster.authorization` has a password, but no user. Add `user`.")
         }
+        if let password, let problem = HashFormat.problem(with: password) {
+            throw OptionError("`cluster.authorization`: \(problem).")
+        }
         configuration.tls.peers = try tls?.settings().clients
         configuration.tls.peerNames = .hosts(checksHosts ? routes.map(\.address.host) : [])
         guard tls == nil, !ClusterConfiguration.isLoopback(host) else { return }

@@ -72,10 +72,9 @@ package final class MQTTService: RoutedAdapter {
         var login = Login()
         let user = connect.user.flatMap { $0.isEmpty ? nil : ByteString(bytes: $0) }
         let secret = connect.password.flatMap { $0.isEmpty ? nil : Secret(ByteString(bytes: $0)) }
-        let hasTokens = policy.users.contains { if case .token = $0.proof { true } else { false } }
         if policy.tokens.operatorMode != nil, secret?.revealed.starts(with: "eyJ") == true {
             login.jwt = secret
-        } else if hasTokens, secret != nil, user.flatMap({ policy[$0] }) == nil {
+        } else if policy.hasTokenUsers, secret != nil, user.flatMap({ policy[$0] }) == nil {
             login.token = secret
         } else {
             (login.user, login.password) = (user, secret)

@@ -22,12 +22,10 @@ public struct AccessPolicy: Equatable, Sendable {
     /// The users, in the order of the file.
     public let users: [User]
     /// The user of the client connections that present no credentials (`no_auth_user`).
-    public let anonymousUser: User?
+    public private(set) var anonymousUser: User?
     /// The time that a connection has to send its credentials (`auth_timeout`).
     public var timeout = Instant.Span.seconds(2)
-    /// Whether a user has an NKey, so that INFO must carry a nonce.
-    public let needsNonce: Bool
-    private let indexOfName: [ByteString: Int]
+    private let lookup: UserIndex
     /// The ports that have a policy of their own.
     private var ports: [PortPolicy] = []
 
@@ -42,8 +40,25 @@ public struct AccessPolicy: Equatable, Sendable {
         protectsData = isEnabled
         self.users = users ?? []
         self.anonymousUser = anonymousUser.flatMap { name in users?.first { $0.name == name } }
-        needsNonce = self.users.contains { if case .nkey = $0.proof { true } else { false } }
-        indexOfName = Dictionary(zip(self.users.map(\.name), 0...)) { first, _ in first }
+        lookup = UserIndex(users ?? [])
+    }
+
+    /// Whether a user has an NKey, so that INFO must carry a nonce.
+    public var needsNonce: Bool { !lookup.nkeys.isEmpty }
+
+    /// Whether a user logs in with a token.
+    public var hasTokenUsers: Bool {
+        !lookup.plainTokens.isEmpty || !lookup.hashedTokenUsers.isEmpty
+    }
+
+    /// A password's hash that takes about as long to check as most others; `nil` if there is none.
+    public var typicalHash: Secret? { lookup.typicalHash }
+
+    /// The users of all ports, among which a user can occur more than once.
+    public var usersOfAllPorts: [User] {
+        var all = users
+        for own in ports where own.policy.users != users { all += own.policy.users }
+        return all
     }
 
     /// The policy for the clients of a port.
@@ -66,9 +81,11 @@ public struct AccessPolicy: Equatable, Sendable {
 
     /// The same users and timeout with another `no_auth_user`; `nil` if no user has that name.
     public func replacingAnonymousUser(with name: String) -> AccessPolicy? {
-        var policy = AccessPolicy(users: users, anonymousUser: name)
-        (policy.timeout, policy.accounts, policy.tokens) = (timeout, accounts, tokens)
-        return policy.anonymousUser == nil ? nil : policy
+        guard let user = self[ByteString(name)] else { return nil }
+        var policy = withoutPorts
+        policy.anonymousUser = user
+        policy.protectsData = true
+        return policy
     }
 
     /// Whether a user's role covers the nodes and all accounts, and not only the user's own account.
@@ -78,7 +95,27 @@ public struct AccessPolicy: Equatable, Sendable {
     }
 
     /// The user with this name.
-    public subscript(name: ByteString) -> User? { indexOfName[name].map { users[$0] } }
+    public subscript(name: ByteString) -> User? { lookup.names[name].map { users[$0] } }
+
+    /// The user with this public NKey.
+    public func user(withNKey key: String) -> User? {
+        lookup.nkeys[ByteString(key)].map { users[$0] }
+    }
+
+    /// The user whom this name in a certificate selects.
+    public func user(withCertificate name: CertificateName) -> User? {
+        lookup.certificates[name].map { users[$0] }
+    }
+
+    /// The users who may have this token, with whose tokens the caller must still compare it.
+    ///
+    /// Their tokens are either all plain text or all hashes.
+    public func candidates(forToken token: Secret) -> [User] {
+        guard let positions = lookup.plainTokens[token.revealed.hashValue] else {
+            return lookup.hashedTokenUsers
+        }
+        return positions.map { users[$0] }
+    }
 
     /// The current form of a user that logged in earlier; `nil` if it is gone or its proof changed.
     public func current(_ user: User) -> User? {

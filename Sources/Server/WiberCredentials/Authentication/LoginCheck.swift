@@ -13,22 +13,32 @@ struct LoginCheck: Sendable {
         self.policy = policy.on(login.port)
     }
 
-    /// Whether ``user`` computes a bcrypt hash.
-    var needsHash: Bool { candidates.contains { $0.expected.isHash } }
+    /// Whether ``user`` computes the hash of a password or token.
+    var needsHash: Bool {
+        guard let first = candidates.first else { return decoy != nil }
+        return Self.expectedSecret(of: first)?.isHash == true
+    }
 
     /// The user, or `nil` if the credentials are wrong.
     ///
     /// Credentials that the client sent take precedence over its certificate.
     var user: User? {
         if let nkey = login.nkey {
-            return login.isSigned(by: nkey) ? policy.users.first { $0.proof == .nkey(nkey) } : nil
+            return login.isSigned(by: nkey) ? policy.user(withNKey: nkey) : nil
         }
         if login.isAnonymous {
-            return login.certificateNames.lazy.compactMap { name in
-                policy.users.first { $0.proof == .certificate(name) }
-            }.first
+            for name in login.certificateNames {
+                if let found = policy.user(withCertificate: name) { return found }
+            }
+            return nil
         }
-        return candidates.first { PasswordHash.matches(secret, $0.expected) }?.user
+        let possible = candidates
+        if possible.isEmpty, let hash = decoy { _ = PasswordHash.matches(secret, hash) }
+        for candidate in possible {
+            guard let expected = Self.expectedSecret(of: candidate) else { continue }
+            if PasswordHash.matches(secret, expected) { return candidate }
+        }
+        return nil
     }
 
     /// The bytes that identify a login by password or token.
@@ -40,21 +50,25 @@ struct LoginCheck: Sendable {
 
     private var secret: Secret { login.token ?? login.password ?? Secret("") }
 
-    private var candidates: [(user: User?, expected: Secret)] {
+    /// The users with whose password or token the client's must be compared.
+    private var candidates: [User] {
         guard login.nkey == nil, !login.isAnonymous else { return [] }
-        if login.token != nil {
-            return policy.users.compactMap {
-                if case .token(let expected) = $0.proof { ($0, expected) } else { nil }
-            }
+        if let token = login.token { return policy.candidates(forToken: token) }
+        guard let named = policy[login.user ?? ""], case .password = named.proof else { return [] }
+        return [named]
+    }
+
+    /// An unknown name costs a hash too, so that timing does not reveal which names exist.
+    private var decoy: Secret? {
+        guard login.nkey == nil, login.token == nil, !login.isAnonymous else { return nil }
+        return policy.typicalHash
+    }
+
+    private static func expectedSecret(of user: User) -> Secret? {
+        switch user.proof {
+        case .password(let secret), .token(let secret): secret
+        case .nkey, .certificate, .none: nil
         }
-        if let user = policy[login.user ?? ""], case .password(let expected) = user.proof {
-            return [(user, expected)]
-        }
-        // An unknown name costs a hash too, so that timing does not reveal which names exist.
-        for user in policy.users {
-            if case .password(let decoy) = user.proof, decoy.isHash { return [(nil, decoy)] }
-        }
-        return []
     }
 }
 

@@ -43,7 +43,7 @@ struct UserRoutes: Sendable {
         let (caller, policy) = (Caller.current, host.authenticator.policy)
         let account = caller.coversAllAccounts ? nil : caller.account
         let (connected, unreachable) = try await everywhere(in: account)
-        let configured = ClientPort.allCases.flatMap { policy.on($0).users }
+        let configured = policy.usersOfAllPorts
             .filter { account ?? $0.account == $0.account }.map { UserEntry($0, in: $0.account) }
         let merged = Dictionary((configured + connected).map { ($0.key, $0) }) { first, next in
             var sum = first

@@ -52,9 +52,7 @@ extension NATSServerOptions {
             isAlone: self.cluster.port == nil
         )
         try leaves.apply(to: &cluster, authorization, mapsCertificates: mapsCertificates)
-        if ClientPort.allCases.flatMap({ cluster.access.on($0).users }).contains(
-            where: Self.hasPlainPassword
-        ) {
+        if cluster.access.usersOfAllPorts.contains(where: Self.hasPlainPassword) {
             cluster.warnings.append("A password is plain text. Use the hash from `wiber passwd`.")
         }
         if cluster.access.protectsData, httpPort != nil {

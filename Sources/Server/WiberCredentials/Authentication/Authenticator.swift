@@ -1,5 +1,4 @@
 import Crypto
-import Dispatch
 import Foundation
 import Synchronization
 public import WiberAuth
@@ -7,54 +6,20 @@ import WiberBase
 
 /// Checks credentials for all ports of a node, away from the event loops.
 ///
-/// One thread computes bcrypt hashes, so wrong passwords can use one core at most. A password that
-/// was accepted before needs no hash, and so does not wait behind them.
+/// Hashes are computed on all cores but one, which stays free for connected clients. A password
+/// that was accepted before needs no hash, and so does not wait behind them.
 public final class Authenticator: Sendable {
-    /// The number of logins that may wait for each of the two threads.
-    static let waitingMax = 1_024
-    /// The longest wait for a thread, after which most clients have given up.
-    private static let waitMax = Duration.seconds(5)
-
-    private typealias Digest = HashedAuthenticationCode<SHA256>
-
     private struct State {
         var policy: AccessPolicy
-        /// The users by a keyed digest of their last accepted password or token on each port.
-        var accepted: [Digest: (user: User, port: ClientPort)] = [:]
-    }
-
-    private struct Job {
-        let login: Login
-        let source: String
-        let since = ContinuousClock.now
-        let completion: @Sendable (Verdict) -> Void
-    }
-
-    /// A thread and the jobs that wait for it.
-    private final class Worker: Sendable {
-        private let queue = DispatchQueue(label: "wiber.authentication")
-        private let jobs = Mutex(FairQueue<Job>(capacity: waitingMax))
-
-        func submit(_ job: Job, perform: @escaping @Sendable (Job) -> Void) {
-            if let evicted = jobs.withLock({ $0.append(job, from: job.source) }) {
-                return evicted.completion(.busy)
-            }
-            queue.async {
-                guard let next = self.jobs.withLock({ $0.popFirst() }) else { return }
-                if next.since + waitMax < .now { next.completion(.busy) } else { perform(next) }
-            }
-        }
-
-        func cancelAll() async {
-            while let job = jobs.withLock({ $0.popFirst() }) { job.completion(.busy) }
-            await withCheckedContinuation { continuation in queue.async { continuation.resume() } }
-        }
+        var accepted = RememberedLogins()
     }
 
     private let state: Mutex<State>
     private let key = SymmetricKey(size: .bits256)
-    private let quickWorker = Worker()
-    private let hashWorker = Worker()
+    private let quickQueue = LoginQueue(threadCount: 1)
+    private let hashQueue = LoginQueue(
+        threadCount: max(1, ProcessInfo.processInfo.activeProcessorCount - 1)
+    )
     private let signer: CalloutSigner
 
     /// Creates an authenticator for the users of `policy`; auth callouts are told about `server`.
@@ -71,11 +36,9 @@ public final class Authenticator: Sendable {
 
     /// Replaces the users, also for the logins that are waiting.
     public func reload(_ policy: AccessPolicy) {
-        state.withLock {
-            let accepted = $0.accepted.compactMapValues { user, port in
-                policy.on(port).current(user).map { (user: $0, port: port) }
-            }
-            $0 = State(policy: policy, accepted: accepted)
+        state.withLock { state in
+            state.policy = policy
+            state.accepted.trim(to: policy)
         }
     }
 
@@ -98,20 +61,7 @@ public final class Authenticator: Sendable {
         from source: String,
         completion: @escaping @Sendable (Verdict) -> Void
     ) {
-        guard policy.tokens.operatorMode == nil else {
-            return checkToken(login, from: source) {
-                if case .verdict(let verdict) = $0 {
-                    completion(verdict)
-                } else {
-                    completion(.rejected)
-                }
-            }
-        }
-        quickWorker.submit(Job(login: login, source: source, completion: completion)) { job in
-            let check = LoginCheck(login: job.login, policy: self.policy)
-            guard check.needsHash, self.remembered(check) == nil else { return self.finish(job) }
-            self.hashWorker.submit(job) { self.finish($0) }
-        }
+        checkCredentials(login, from: source, isWanted: { true }, completion: completion)
     }
 
     /// Checks a login from the IP address `source`.
@@ -122,14 +72,19 @@ public final class Authenticator: Sendable {
     }
 
     /// Checks the login of a client that an auth callout may have to decide about.
+    ///
+    /// The login ends as busy without a check if `isWanted` returns `false` when its turn comes.
     public func decide(
         _ login: Login,
         from source: String,
+        isWanted: @escaping @Sendable () -> Bool,
         completion: @escaping @Sendable (LoginDecision) -> Void
     ) {
         let policy = policy.on(login.port)
         guard policy.tokens.isUsed else {
-            return verify(login, from: source) { completion(.verdict($0)) }
+            return checkCredentials(login, from: source, isWanted: isWanted) {
+                completion(.verdict($0))
+            }
         }
         guard let callout = policy.tokens.callout, login.calloutReply == nil else {
             return checkToken(login, from: source, completion: completion)
@@ -142,7 +97,7 @@ public final class Authenticator: Sendable {
         {
             return checkToken(login, from: source, completion: completion)
         }
-        verify(login, from: source) { verdict in
+        checkCredentials(login, from: source, isWanted: isWanted) { verdict in
             let isSettled =
                 switch verdict {
                 case .accepted(let user): callout.exempts(user)
@@ -157,12 +112,49 @@ public final class Authenticator: Sendable {
         }
     }
 
+    private func checkCredentials(
+        _ login: Login,
+        from source: String,
+        isWanted: @escaping @Sendable () -> Bool,
+        completion: @escaping @Sendable (Verdict) -> Void
+    ) {
+        guard policy.tokens.operatorMode == nil else {
+            return checkToken(login, from: source) {
+                if case .verdict(let verdict) = $0 {
+                    completion(verdict)
+                } else {
+                    completion(.rejected)
+                }
+            }
+        }
+        let request = LoginQueue.Request(
+            login: login,
+            source: source,
+            isWanted: isWanted,
+            completion: completion
+        )
+        quickQueue.submit(request) { request in
+            let check = LoginCheck(login: request.login, policy: self.policy)
+            guard check.needsHash else { return self.finish(request) }
+            if let user = self.remembered(self.digest(check)) {
+                return request.completion(.accepted(user))
+            }
+            self.hashQueue.submit(request) { self.finish($0) }
+        }
+    }
+
     private func checkToken(
         _ login: Login,
         from source: String,
         completion: @escaping @Sendable (LoginDecision) -> Void
     ) {
-        quickWorker.submit(Job(login: login, source: source) { completion(.verdict($0)) }) { _ in
+        let request = LoginQueue.Request(
+            login: login,
+            source: source,
+            isWanted: { true },
+            completion: { completion(.verdict($0)) }
+        )
+        quickQueue.submit(request) { _ in
             let check = TokenCheck(
                 login: login,
                 source: source,
@@ -176,38 +168,33 @@ public final class Authenticator: Sendable {
 
     /// Ends the waiting logins as busy, and returns once no check is running.
     public func cancelAll() async {
-        await quickWorker.cancelAll()
-        await hashWorker.cancelAll()
+        await quickQueue.cancelAll()
+        await hashQueue.cancelAll()
         // A finished hash may have passed its login on.
-        await quickWorker.cancelAll()
+        await quickQueue.cancelAll()
     }
 
-    private func finish(_ job: Job) {
-        let check = LoginCheck(login: job.login, policy: policy)
-        if let user = remembered(check) { return job.completion(.accepted(user)) }
-        guard let user = check.user else { return job.completion(.rejected) }
-        let digest = check.needsHash ? digest(check) : nil
+    private func finish(_ request: LoginQueue.Request) {
+        let port = request.login.port
+        let check = LoginCheck(login: request.login, policy: policy)
+        let code: RememberedLogins.Digest? = check.needsHash ? digest(check) : nil
+        // Another connection may have had the same password accepted during the wait.
+        if let code, let user = remembered(code) { return request.completion(.accepted(user)) }
+        guard let user = check.user else { return request.completion(.rejected) }
         let current: User? = state.withLock { state in
             // A reload may have changed the user during the check.
-            guard let user = state.policy.on(job.login.port).current(user) else { return nil }
-            if let digest {
-                state.accepted = state.accepted.filter {
-                    $0.value.user.name != user.name || $0.value.port != job.login.port
-                }
-                state.accepted[digest] = (user, job.login.port)
-            }
+            guard let user = state.policy.on(port).current(user) else { return nil }
+            if let code { state.accepted.remember(code, for: user, on: port) }
             return user
         }
-        job.completion(current.map { .accepted($0) } ?? .rejected)
+        request.completion(current.map { .accepted($0) } ?? .rejected)
     }
 
-    private func remembered(_ check: LoginCheck) -> User? {
-        guard check.needsHash else { return nil }
-        let digest = digest(check)
-        return state.withLock { $0.accepted[digest]?.user }
+    private func remembered(_ digest: RememberedLogins.Digest) -> User? {
+        state.withLock { $0.accepted.user(for: digest, in: $0.policy) }
     }
 
-    private func digest(_ check: LoginCheck) -> Digest {
+    private func digest(_ check: LoginCheck) -> RememberedLogins.Digest {
         HMAC<SHA256>.authenticationCode(for: check.fingerprint, using: key)
     }
 }

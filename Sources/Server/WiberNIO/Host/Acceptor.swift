@@ -37,8 +37,9 @@ final class Acceptor: @unchecked Sendable {
         for host: ShardHost,
         isIPv6Only: Bool = false
     ) async throws(ListenError) -> Int {
+        // A fleet of devices returns at once. The kernel lowers the backlog to `somaxconn`.
         var bootstrap = ServerBootstrap(group: host.loop)
-            .serverChannelOption(.backlog, value: 1_024)
+            .serverChannelOption(.backlog, value: 16_384)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .serverChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {

@@ -31,13 +31,16 @@ extension ShardHost {
     func post(_ event: ShardEvent) { loop.execute { self.handle(event) } }
 
     func authenticate(_ connection: ConnectionID, _ login: Login) {
-        let source = connections[connection]?.channel?.remoteAddress?.ipAddress ?? ""
+        let channel: (any Channel)? = connections[connection]?.channel
+        let source = channel?.remoteAddress?.ipAddress ?? ""
+        // A client that has only closed its own side still gets its replies.
+        let isWanted: @Sendable () -> Bool = { [weak channel] in channel?.isActive == true }
         var login = login
         if authenticator.policy.tokens.isUsed {
             login.client?.certificate = connections[connection]?.gate?.certificateText
         }
         let check: @Sendable () -> Void = { [login] in
-            self.authenticator.decide(login, from: source) { decision in
+            self.authenticator.decide(login, from: source, isWanted: isWanted) { decision in
                 self.loop.execute { self.finishLogin(connection, decision) }
             }
         }

@@ -1,0 +1,119 @@
+import Dispatch
+import Synchronization
+import WiberAuth
+import WiberBase
+
+/// Threads that check logins, and the logins that wait for them.
+///
+/// A login ends as busy if it is evicted from a full queue, has waited too long, or has lost its
+/// connection.
+final class LoginQueue: Sendable {
+    /// A login with its client.
+    struct Request: Sendable {
+        let login: Login
+        /// The client's IP address.
+        let source: String
+        /// Whether the client is still connected.
+        let isWanted: @Sendable () -> Bool
+        let completion: @Sendable (Verdict) -> Void
+        let since = ContinuousClock.now
+    }
+
+    /// The most logins that wait, which lets a fleet of devices return at once.
+    static let waitingMax = 16_384
+    /// The most bytes that their credentials may have, because MQTT allows 128 KiB for each login.
+    private static let bytesMax = 32 << 20
+    /// The longest wait, after which most MQTT clients have given up.
+    private static let waitMax = Duration.seconds(60)
+
+    /// It is a class, because the queue reserves several slots for each source.
+    private final class Job: Sendable {
+        let request: Request
+        let perform: @Sendable (Request) -> Void
+        let byteCount: Int
+
+        init(_ request: Request, perform: @escaping @Sendable (Request) -> Void) {
+            let login = request.login
+            let secrets: [Secret?] = [login.password, login.token, login.jwt]
+            var count: Int = login.user?.utf8.count ?? 0
+            for secret in secrets { count += secret?.revealed.utf8.count ?? 0 }
+            self.request = request
+            self.perform = perform
+            byteCount = count
+        }
+    }
+
+    private struct State {
+        var jobs = FairQueue<Job>(capacity: LoginQueue.waitingMax)
+        var byteCount = 0
+        /// The indices of the threads that have no work.
+        var idle: [Int]
+
+        /// Adds a job, and returns the jobs that it displaces.
+        mutating func add(_ job: Job) -> [Job] {
+            var evicted: [Job] = []
+            byteCount += job.byteCount
+            var next = jobs.append(job, from: job.request.source)
+            if next == nil, byteCount > LoginQueue.bytesMax { next = jobs.evict() }
+            while let old = next {
+                byteCount -= old.byteCount
+                evicted.append(old)
+                next = byteCount > LoginQueue.bytesMax ? jobs.evict() : nil
+            }
+            return evicted
+        }
+
+        mutating func take() -> Job? {
+            guard let job = jobs.popFirst() else { return nil }
+            byteCount -= job.byteCount
+            return job
+        }
+
+        /// Returns the next job of a thread, or else marks the thread as idle.
+        mutating func take(for thread: Int) -> Job? {
+            let job = take()
+            if job == nil { idle.append(thread) }
+            return job
+        }
+    }
+
+    private let threads: [DispatchQueue]
+    private let state: Mutex<State>
+
+    /// Creates the queue, whose threads exist only while they have work.
+    init(threadCount: Int) {
+        precondition(threadCount > 0, "a login queue has a thread")
+        threads = (0..<threadCount).map { _ in DispatchQueue(label: "wiber.authentication") }
+        state = Mutex(State(idle: Array(0..<threadCount)))
+    }
+
+    /// Calls `perform` on one of the threads, or else ends the request as busy.
+    func submit(_ request: Request, perform: @escaping @Sendable (Request) -> Void) {
+        let job = Job(request, perform: perform)
+        let evicted: [Job] = state.withLock { $0.add(job) }
+        let idle: Int? = state.withLock { $0.idle.popLast() }
+        if let thread = idle { threads[thread].async { self.work(as: thread) } }
+        for old in evicted { old.request.completion(.busy) }
+    }
+
+    /// Ends the waiting logins as busy, and returns once no check is running.
+    func cancelAll() async {
+        while let job = state.withLock({ $0.take() }) { job.request.completion(.busy) }
+        for thread in threads {
+            await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
+                thread.async { continuation.resume() }
+            }
+        }
+    }
+
+    private func work(as thread: Int) {
+        while let job = state.withLock({ $0.take(for: thread) }) {
+            let request = job.request
+            if request.since + Self.waitMax < ContinuousClock.now || !request.isWanted() {
+                request.completion(.busy)
+            } else {
+                job.perform(request)
+            }
+        }
+    }
+}

@@ -1,0 +1,46 @@
+import Crypto
+import WiberAuth
+import WiberBase
+
+/// The last accepted password or token of each user on each port, as a keyed digest.
+struct RememberedLogins: Sendable {
+    typealias Digest = HashedAuthenticationCode<SHA256>
+
+    private struct Owner: Hashable, Sendable {
+        let name: ByteString
+        let port: ClientPort
+    }
+
+    /// The hash that each digest was checked against, with its user.
+    private var entries: [Digest: (owner: Owner, proof: User.Proof)] = [:]
+    private var digests: [Owner: Digest] = [:]
+
+    /// The user of a digest, unless `policy` has removed that user or changed its credentials.
+    func user(for digest: Digest, in policy: AccessPolicy) -> User? {
+        guard let entry = entries[digest], let user = policy.on(entry.owner.port)[entry.owner.name]
+        else { return nil }
+        return user.proof == entry.proof ? user : nil
+    }
+
+    /// Replaces the digest of a user on a port.
+    mutating func remember(_ digest: Digest, for user: User, on port: ClientPort) {
+        let owner = Owner(name: user.name, port: port)
+        // A reload can pass a token on to another user.
+        if let previous = entries[digest]?.owner { digests[previous] = nil }
+        if let old = digests.updateValue(digest, forKey: owner) { entries[old] = nil }
+        entries[digest] = (owner: owner, proof: user.proof)
+    }
+
+    /// Frees the entries of removed users, once there are more entries than `policy` can use.
+    ///
+    /// A reload runs on the event loop, so it must not visit all entries each time.
+    mutating func trim(to policy: AccessPolicy) {
+        var usable = 0
+        for port in ClientPort.allCases { usable += policy.on(port).users.count }
+        guard entries.count > usable else { return }
+        for (owner, digest) in digests where user(for: digest, in: policy) == nil {
+            digests[owner] = nil
+            entries[digest] = nil
+        }
+    }
+}

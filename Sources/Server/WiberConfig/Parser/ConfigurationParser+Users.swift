@@ -11,6 +11,8 @@ extension ConfigurationParser {
     private static let proofKeys = [
         "password", "password_file", "token", "token_file", "nkey", "certificate",
     ]
+    /// The most warnings about single users, so that a fleet's file cannot flood the log.
+    private static let userWarningsMax = 10
 
     /// Reads the users; any `authorization` key requires authentication, even an empty one.
     mutating func parseAccess(_ fields: [String: Node], tls: TLSSettings) -> AccessPolicy {
@@ -41,20 +43,43 @@ extension ConfigurationParser {
         tls: TLSSettings,
         guests: [String?]
     ) -> AccessPolicy {
-        let known = ["users", "no_auth_user", "auth_callout"]
+        let known = ["users", "users_file", "default_permissions", "no_auth_user", "auth_callout"]
         let fields = reader.fields(node, "authorization", known: known, hasSecrets: true) ?? [:]
         let anonymous = reader.text(fields["no_auth_user"], "no_auth_user")
-        let entries = reader.list(fields["users"], "authorization.users") ?? []
+        let standard = fields["default_permissions"].map { parsePermissions($0, role: nil) }
+        let files = parseUserFiles(fields["users_file"], standard: standard)
+        let filed = AccessPolicy(users: files.flatMap { $0.users })
+        let entries =
+            reader.list(fields["users"], "authorization.users", limit: UserClaims.usersMax) ?? []
         var claims = UserClaims()
         var users: [User] = []
+        // The users of the files for which `users` has an entry without credentials.
+        var completed: Set<ByteString> = []
+        var warningCount = 0
         for entry in entries {
-            guard let user = parseUser(entry) else { continue }
+            guard let user = parseUser(entry, filed: filed, standard: standard, &completed) else {
+                continue
+            }
             if let problem = claims.add(user) { reader.error(entry, problem + ".") }
             let isAnonymous = ([anonymous] + guests).contains(user.name.text)
-            check(user, at: entry, isAnonymous: isAnonymous, tls: tls)
+            if let warning = check(user, at: entry, isAnonymous: isAnonymous, tls: tls) {
+                warningCount += 1
+                if warningCount <= Self.userWarningsMax { reader.warn(entry, warning) }
+            }
             users.append(user)
         }
-        if entries.isEmpty {
+        if warningCount > Self.userWarningsMax {
+            let more = Plural.of(warningCount - Self.userWarningsMax, "more user")
+            reader.warn(node, "Plain or missing credentials also affect \(more).")
+        }
+        for file in files {
+            for user in file.users {
+                if completed.remove(user.name) != nil { continue }
+                if let problem = claims.add(user) { reader.error(file.node, problem + ".") }
+                users.append(user)
+            }
+        }
+        if entries.isEmpty, users.isEmpty {
             reader.warn(node, "`authorization` has no users, so every client is refused.")
         }
         if let anonymous, !users.contains(where: { $0.name == anonymous }) {
@@ -63,32 +88,44 @@ extension ConfigurationParser {
         return AccessPolicy(users: users, anonymousUser: anonymous)
     }
 
-    private mutating func check(_ user: User, at node: Node, isAnonymous: Bool, tls: TLSSettings) {
-        let name = ConfigurationReader.shown(user.name.text)
+    /// Reports an error in a user's credentials, and returns a warning about them.
+    private mutating func check(
+        _ user: User,
+        at node: Node,
+        isAnonymous: Bool,
+        tls: TLSSettings
+    ) -> String? {
+        func name() -> String { ConfigurationReader.shown(user.name.text) }
         switch user.proof {
         case .password(let secret) where !secret.isHash:
-            reader.warn(
-                node,
-                "The password of '\(name)' is plain text. Use the hash that `wiber passwd` prints."
-            )
+            return
+                "The password of '\(name())' is plain text. Use the hash that `wiber passwd` prints."
         case .certificate
         where TLSSettings.PortName.allCases.allSatisfy({
             $0 == .peers || tls[$0]?.authorityFile == nil
         }):
             reader.error(
                 node,
-                "The certificate of '\(name)' cannot be verified. Enable `tls` with a `ca_file`."
+                "The certificate of '\(name())' cannot be verified. Enable `tls` with a `ca_file`."
             )
+            return nil
         case .none where !isAnonymous:
-            reader.warn(
-                node,
-                "No client can log in as '\(name)'. Add a password, token, nkey or certificate."
-            )
-        case .password, .token, .nkey, .certificate, .none: break
+            return
+                "No client can log in as '\(name())'. Add a password, token, nkey or certificate."
+        case .password, .token, .nkey, .certificate, .none: return nil
         }
     }
 
-    private mutating func parseUser(_ node: Node) -> User? {
+    /// Reads an entry of `users`.
+    ///
+    /// An entry without credentials takes the password, and by default the account and the
+    /// permissions, of the user with its name in `filed`. That name is added to `completed`.
+    private mutating func parseUser(
+        _ node: Node,
+        filed: AccessPolicy,
+        standard: Permissions?,
+        _ completed: inout Set<ByteString>
+    ) -> User? {
         let known = ["user"] + Self.proofKeys + ["account", "role", "permissions"]
         guard let fields = reader.fields(node, "a user", known: known, hasSecrets: true) else {
             return nil
@@ -97,11 +134,16 @@ extension ConfigurationParser {
             reader.error(node, "Give a user only one of password, token, nkey and certificate.")
         }
         let proof = parseProof(fields)
+        var listed: User?
+        if case .none = proof, let text = fields["user"]?.scalar?.string {
+            listed = filed[ByteString(text)]
+        }
+        if let listed { completed.insert(listed.name) }
         let role = Role.allCases.first { $0.name == fields["role"]?.scalar?.string }
         if role == nil, let given = fields["role"] {
             reader.error(given, "Invalid role: expected admin, operator or reader.")
         }
-        let account = knownAccount(fields["account"]) ?? .global
+        let account: AccountName = knownAccount(fields["account"]) ?? listed?.account ?? .global
         if role == .admin, !account.isGlobal, account != accounts.system {
             reader.error(
                 fields["role"],
@@ -109,17 +151,22 @@ extension ConfigurationParser {
                     + " `role: operator`, or move the user to the system account."
             )
         }
-        let permissions = fields["permissions"].map { parsePermissions($0, role: role) }
+        var permissions: Permissions? = listed?.permissions ?? standard
+        if let own = fields["permissions"] {
+            permissions = parsePermissions(own, role: role)
+        } else if role == .reader, permissions?.publish == SubjectRules() {
+            permissions?.publish = Permissions.readOnly.publish
+        }
         if fields["user"] == nil { reader.error(node, "The user has no name. Add `user: NAME`.") }
         guard let name = reader.text(fields["user"], "user") else { return nil }
         // The text protocol ends a name at a space, and HTTP ends it at a colon.
-        guard !name.utf8.contains(where: " :".utf8.contains) else {
+        guard listed != nil || !name.utf8.contains(where: " :".utf8.contains) else {
             reader.error(fields["user"], "Invalid user name: remove its spaces and colons.")
             return nil
         }
         return User(
             name: name,
-            proof: proof,
+            proof: listed?.proof ?? proof,
             role: role,
             permissions: permissions,
             account: account
@@ -180,7 +227,7 @@ extension ConfigurationParser {
 
     // MARK: Permissions
 
-    private mutating func parsePermissions(_ node: Node, role: Role?) -> Permissions {
+    mutating func parsePermissions(_ node: Node, role: Role?) -> Permissions {
         let fields = restrictions(node, "permissions", ["publish", "subscribe", "allow_responses"])
         // Restricting a reader's subscriptions must not permit it to publish.
         let unstated = role == .reader ? Permissions.readOnly.publish : SubjectRules()

@@ -134,10 +134,10 @@ struct ConfigurationReader {
         return address
     }
 
-    /// A list.
+    /// A list of at most `limit` entries.
     ///
     /// A key without a value counts as an empty list.
-    mutating func list(_ node: Node?, _ what: String) -> [Node]? {
+    mutating func list(_ node: Node?, _ what: String, limit: Int = 10_000) -> [Node]? {
         guard let node else { return nil }
         if let scalar = node.scalar, scalar.style == .plain,
             ["", "~", "null"].contains(scalar.string)
@@ -151,8 +151,8 @@ struct ConfigurationReader {
             )
             return nil
         }
-        guard sequence.count <= 10_000 else {
-            error(node, "`\(what)` has \(sequence.count) entries. The limit is 10000.")
+        guard sequence.count <= limit else {
+            error(node, "`\(what)` has \(sequence.count) entries. The limit is \(limit).")
             return nil
         }
         return Array(sequence)

@@ -13,7 +13,8 @@ enum DuplicateKeys {
     ///
     /// - Returns: `nil` if renaming keys does not make the text valid YAML.
     static func recover(_ data: Data) -> (root: Node, problems: [ConfigurationProblem])? {
-        guard data.count <= YAMLGuard.lengthMax, var text = String(data: data, encoding: .utf8),
+        guard data.count <= YAMLGuard.shortLengthMax,
+            var text = String(data: data, encoding: .utf8),
             YAMLGuard.refusal(of: text) == nil
         else { return nil }
         var problems: [ConfigurationProblem] = []

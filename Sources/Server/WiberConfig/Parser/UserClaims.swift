@@ -12,6 +12,9 @@ package struct UserClaims {
         case certificate(CertificateName)
     }
 
+    /// The most users of a configuration.
+    static let usersMax = 500_000
+
     private var names: Set<ByteString> = []
     private var claims: Set<Claim> = []
 
@@ -20,6 +23,9 @@ package struct UserClaims {
 
     /// Records a user, and returns the reason to refuse it, without a final period.
     package mutating func add(_ user: User) -> String? {
+        guard names.count < Self.usersMax else {
+            return "There are more than \(Self.usersMax) users. Use JWTs or an auth callout"
+        }
         // The name may be an NKey, so it is shown only once it is known not to be a seed.
         if let problem = problem(with: user.proof) { return problem }
         return names.insert(user.name).inserted

@@ -4,8 +4,10 @@
 /// and aliases are therefore counted before the library sees the text. The count ignores quoting,
 /// so it also rejects a string with very many brackets.
 enum YAMLGuard {
-    /// The longest file, in bytes (1 MiB).
-    static let lengthMax = 1 << 20
+    /// The longest configuration file, in bytes, which holds well over 100,000 users.
+    static let lengthMax = 64 << 20
+    /// The longest text that comes from a request, or that is parsed repeatedly, in bytes.
+    static let shortLengthMax = 1 << 20
     /// How many brackets may be open at once.
     static let bracketsMax = 200
     /// How many `-` and `?` may begin a line.
@@ -39,7 +41,7 @@ enum YAMLGuard {
                     line: index + 1,
                     column: 1,
                     text: "The YAML has more than \(aliasesMax) aliases (*name). Write the"
-                        + " values out instead."
+                        + " values out instead, or give many users `default_permissions`."
                 )
             }
         }

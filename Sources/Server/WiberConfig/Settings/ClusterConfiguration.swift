@@ -188,16 +188,26 @@ package struct ClusterConfiguration: Sendable {
         return configuration
     }
 
-    /// Parses YAML or JSON into a tree.
-    static func root(of data: Data, path: String) throws(ConfigurationError) -> Node {
+    /// Parses at most `limit` bytes of YAML or JSON into a tree.
+    static func root(
+        of data: Data,
+        path: String,
+        limit: Int = YAMLGuard.lengthMax
+    ) throws(ConfigurationError) -> Node {
         func failure(_ line: Int, _ column: Int, _ text: String) -> ConfigurationError {
             ConfigurationError(
                 path: path,
                 problems: [ConfigurationProblem(line: line, column: column, text: text)]
             )
         }
-        guard data.count <= YAMLGuard.lengthMax, let text = String(data: data, encoding: .utf8)
-        else { throw failure(1, 1, "The configuration must be UTF-8 text of at most 1 MiB.") }
+        guard data.count <= limit, let text = String(data: data, encoding: .utf8)
+        else {
+            throw failure(
+                1,
+                1,
+                "The configuration must be UTF-8 text of at most \(limit >> 20) MiB."
+            )
+        }
         if let problem = YAMLGuard.refusal(of: text) {
             throw ConfigurationError(path: path, problems: [problem])
         }

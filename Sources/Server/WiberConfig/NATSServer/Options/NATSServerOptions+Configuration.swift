@@ -30,7 +30,9 @@ extension NATSServerOptions {
         var authorization = authorization
         authorization.mappedPorts =
             (mqtt.mapsUsers ? [.mqtt] : []) + (leaves.mapsUsers ? [.leaf] : [])
+        try authorization.readUserFiles()
         cluster.access = try authorization.policy(mapsCertificates: mapsCertificates)
+        authorization.standardPolicy = cluster.access
         if !cluster.access.protectsData, cluster.tls.clients?.requiresCertificate == true,
             httpPort != nil
         {

@@ -9,6 +9,8 @@ struct AccountOptions: Equatable, Sendable {
         var position = ""
         var exportPositions: [String] = []
         var importPositions: [String] = []
+        /// The path of `users_file`.
+        var userFile: String?
     }
 
     /// The value of `system_account`.
@@ -25,6 +27,22 @@ struct AccountOptions: Equatable, Sendable {
 
     /// Whether an account besides the system account is listed.
     var hasTenants: Bool { names.contains { $0 != system } }
+
+    /// Whether an account has users, or a file of them that may be empty.
+    var hasUsers: Bool { !users.isEmpty || entries.contains { $0.userFile != nil } }
+
+    /// Adds the users of each account's `users_file`.
+    mutating func readUserFiles() throws(OptionError) {
+        for entry in entries {
+            guard let path = entry.userFile else { continue }
+            let members = try UserOptions.list(inFile: path)
+            for var user in members {
+                user.account = entry.account.name
+                user.permissions = defaultPermissions[entry.account.name]
+                users.append(user)
+            }
+        }
+    }
 
     /// Reads `accounts`, which is a block of accounts or a list of their names.
     mutating func read(_ value: SettingValue) throws(OptionError) {
@@ -92,6 +110,7 @@ struct AccountOptions: Equatable, Sendable {
         try setting.value.read { key, value in
             switch key {
             case "users": members += try UserOptions.list(value)
+            case "users_file": entry.userFile = try value.nonEmptyString()
             case "default_permissions": permissions = try value.permissions()
             case "exports":
                 entry.account.exports = try value.blocks { try $0.export() }

@@ -13,10 +13,14 @@ struct AuthorizationOptions: Equatable, Sendable {
     /// Users without a password then need a certificate on every port. The others keep their
     /// passwords, and cannot use these ports.
     var mappedPorts: [ClientPort] = []
+    /// The policy of the client port, once it is built; ports with the same users share it.
+    var standardPolicy: AccessPolicy?
     private var callout: CalloutSettings?
     private var single = UserOptions()
     private var token: Secret?
     private var entries: [UserOptions]?
+    /// The path of `users_file`.
+    private var userFile: String?
     private var defaultPermissions: Permissions?
     private var timeout = AccessPolicy().timeout
 
@@ -28,6 +32,7 @@ struct AuthorizationOptions: Equatable, Sendable {
         case "timeout": timeout = try value.duration(or: timeout)
         case "default_permissions": defaultPermissions = try value.permissions()
         case "auth_callout": callout = try value.callout()
+        case "users_file": userFile = try value.nonEmptyString()
         case "users": entries = try UserOptions.list(value)
         case _: return false
         }
@@ -35,7 +40,15 @@ struct AuthorizationOptions: Equatable, Sendable {
     }
 
     /// Whether the file has a list of users.
-    var hasUsers: Bool { entries != nil || !accounts.users.isEmpty }
+    var hasUsers: Bool { entries != nil || accounts.hasUsers }
+
+    /// Adds the users of every `users_file` to their lists.
+    mutating func readUserFiles() throws(OptionError) {
+        try accounts.readUserFiles()
+        guard let userFile else { return }
+        let members = try UserOptions.list(inFile: userFile)
+        entries = (entries ?? []) + members
+    }
 
     /// Checks the users, and returns those that may connect to `port`.
     ///
@@ -44,6 +57,7 @@ struct AuthorizationOptions: Equatable, Sendable {
         mapsCertificates: Bool,
         on port: ClientPort = .standard
     ) throws(OptionError) -> AccessPolicy {
+        if let standardPolicy, hasStandardUsers(on: port) { return standardPolicy }
         guard let settings = try operatorMode.settings(system: accounts.system) else {
             var policy = try userPolicy(mapsCertificates: mapsCertificates, on: port)
             guard var callout else { return policy }
@@ -71,6 +85,16 @@ struct AuthorizationOptions: Equatable, Sendable {
         return policy
     }
 
+    private func hasStandardUsers(on port: ClientPort) -> Bool {
+        guard !mappedPorts.contains(port) else { return false }
+        for list in [entries ?? [], accounts.users] {
+            for entry in list where entry.ports.contains(port) != entry.ports.contains(.standard) {
+                return false
+            }
+        }
+        return true
+    }
+
     private func userPolicy(
         mapsCertificates: Bool,
         on port: ClientPort
@@ -80,7 +104,7 @@ struct AuthorizationOptions: Equatable, Sendable {
             !hasBlock && !mapsCertificates && mappedPorts.isEmpty && single == UserOptions()
             && token == nil
             && entries == nil && anonymousUser == nil
-        if hasNoLogin, accounts.users.isEmpty {
+        if hasNoLogin, !accounts.hasUsers {
             var policy = AccessPolicy()
             policy.accounts = table
             return policy
@@ -164,7 +188,7 @@ struct AuthorizationOptions: Equatable, Sendable {
         return User(
             name: entry.name ?? entry.nkey ?? "",
             proof: proof,
-            role: isUnrestricted ? role : nil,
+            role: isUnrestricted && !entry.isFromFile ? role : nil,
             permissions: entry.permissions,
             account: entry.account
         )

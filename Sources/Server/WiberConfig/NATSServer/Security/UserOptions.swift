@@ -9,6 +9,22 @@ struct UserOptions: Equatable, Sendable {
     var permissions: Permissions?
     var ports = ClientPort.allCases
     var account = AccountName.global
+    /// Whether the user comes from a password file, and so is a device without a role.
+    var isFromFile = false
+
+    /// Reads the users of a password file.
+    static func list(inFile path: String) throws(OptionError) -> [Self] {
+        var users: [Self] = []
+        var user = Self()
+        user.isFromFile = true
+        let file = try PasswordFile.read(path)
+        for entry in file.entries {
+            user.name = entry.name.text
+            user.password = entry.hash
+            users.append(user)
+        }
+        return users
+    }
 
     /// Reads a list of users.
     static func list(_ value: SettingValue) throws(OptionError) -> [Self] {

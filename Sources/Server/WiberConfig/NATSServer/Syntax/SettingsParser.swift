@@ -18,6 +18,8 @@ struct SettingsParser {
     /// The deepest nesting of maps, lists, files and environment variables.
     static let depthMax = 32
     /// The most values in a file, where each use of a variable counts as all its values.
+    ///
+    /// Every four bytes of text permit one more, so that a long list of users can share a variable.
     static let valuesMax = 1_000_000
     /// The most times that a file includes another, directly or not.
     static let includesMax = 1_000
@@ -197,7 +199,10 @@ struct SettingsParser {
 
     private mutating func spend(_ bytes: [UInt8]) throws(OptionError) {
         budget.bytes -= bytes.count
-        guard budget.bytes >= 0 else { throw scanner.failure("the configuration exceeds 8 MiB") }
+        budget.values += bytes.count / 4
+        guard budget.bytes >= 0 else {
+            throw scanner.failure("the configuration exceeds \(SettingsSource.lengthMax >> 20) MiB")
+        }
     }
 
     /// Counts a variable's value as if it were written out, since its readers will walk all of it.

@@ -3,7 +3,7 @@ import Foundation
 /// The files and environment variables that a configuration file can refer to.
 struct SettingsSource {
     /// The total length of a file, its included files and its environment variables, in bytes.
-    static let lengthMax = 8 << 20
+    static let lengthMax = 64 << 20
 
     var environment: [String: String] = [:]
     /// Returns the start of a file, which is longer than ``lengthMax`` if the file is.

@@ -4,6 +4,10 @@ extension OptionBlock {
 
     static let account = OptionBlock([
         .honored("users", "A list of the account's users.", .user),
+        .honored(
+            "users_file",
+            "A password file of Mosquitto, with more users. Only Wiber has this key."
+        ),
         .honored("default_permissions", "The permissions of users that have none.", .permissions),
         .honored("exports", "A list of the subjects that other accounts may import.", .export),
         .honored("imports", "A list of the subjects that come from other accounts.", .importRule),

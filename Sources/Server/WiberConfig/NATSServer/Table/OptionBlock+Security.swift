@@ -35,6 +35,10 @@ extension OptionBlock {
         .honored("token", "The only token, as text or as a bcrypt hash."),
         .honored("users", "A list of users.", .user),
         .honored(
+            "users_file",
+            "A password file of Mosquitto, with more users. Only Wiber has this key."
+        ),
+        .honored(
             "default_permissions default_permission permissions",
             "The permissions of users that have none.",
             .permissions
@@ -50,7 +54,10 @@ extension OptionBlock {
 
     static let user = OptionBlock([
         .honored("user username", "The name."),
-        .honored("password pass", "The password, as text or as a bcrypt hash."),
+        .honored(
+            "password pass",
+            "The password, as text, as a bcrypt hash or as a hash of Mosquitto."
+        ),
         .honored("nkey", "The public NKey, in place of a name and a password."),
         .honored("permissions permission authorization", "The user's subjects.", .permissions),
         .honored(

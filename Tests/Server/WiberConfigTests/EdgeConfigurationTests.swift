@@ -138,6 +138,35 @@ struct EdgeConfigurationTests {
         )
     }
 
+    @Test func `a node can have a plain MQTT port, one for TLS, or both`() throws {
+        let tls = "mqtt: { \(Self.files), verify: true }"
+        let nodes = """
+            nodes:
+              - { id: n1, host: a, port: 1, mqtt_port: 2, mqtt_tls_port: 3 }
+              - { id: n2, host: b, port: 1, mqtt_tls_port: 3 }
+              - { id: n3, host: c, port: 1, mqtt_port: 2 }
+            """
+        let yaml = try parse("\(nodes)\ntls: { \(tls) }")
+        let other = try nats("mqtt { port: 2, tls_port: 3, tls { \(Self.files), verify: true } }")
+        for file in [yaml, other] {
+            let node = try file.node("n1")
+            let numbers: [Int] = file.optionalPorts(of: "n1").map { $0.number }
+            #expect(node.mqtt?.port == 2 && node.mqtt?.tlsPort == 3 && node.tls.mqtt != nil)
+            #expect(numbers == [2, 3])
+            #expect(file.exposureWarnings.contains { $0.contains("only to the TLS port") })
+        }
+        let secure = try nats("mqtt { tls_port: 3, tls { \(Self.files) } }").node("n1")
+        let (second, third) = (try yaml.node("n2"), try yaml.node("n3"))
+        #expect(secure.mqtt?.usesPort == false && second.mqtt?.usesPort == false)
+        #expect(third.mqtt?.tlsPort == nil && third.tls.mqtt != nil)
+    }
+
+    @Test(arguments: [("mqtt_tls_port: 2", "needs a certificate"), ("mqtt_tls_port: 1", "is both")])
+    func `a TLS port needs a certificate and a number of its own`(key: String, text: String) {
+        let message = failure { try parse("nodes: [{ id: n1, host: a, port: 1, \(key) }]") }
+        #expect(message.contains(text))
+    }
+
     @Test func `a reload notices a new password of a remote, but applies new users`() throws {
         func settings(_ password: String, user: String) throws -> [String: Int] {
             try nats(
@@ -174,6 +203,8 @@ struct EdgeConfigurationTests {
 
     @Test(arguments: [
         ("jetstream: false, mqtt { port: 2 }", "Add `jetstream`"),
+        ("mqtt { port: 2, tls_port: 3 }", "needs a `tls` block"),
+        ("mqtt { port: 2, tls_port: 2, tls { \(files) } }", "are the same"),
         ("mqtt { port: 2, js_domain: hub }", "Remove `mqtt.js_domain`"),
         ("mqtt { port: 2, max_ack_pending: 65535 }", "is set to 16384"),
         (users + "mqtt { port: 2, authorization { token: t } }", "Add the user to that list"),

@@ -73,10 +73,13 @@ struct DropInServer {
             let mqtt = try options.mqttAddress.map {
                 try ReservedPort(address($0.host, $0.port, .mqtt))
             }
+            let secure = try options.mqttTLSAddress.map {
+                try ReservedPort(address($0.host, $0.port, .secureMQTT))
+            }
             let leaves = try options.leafAddress.map {
                 try ReservedPort(address($0.host, $0.port, .leaves))
             }
-            defer { withExtendedLifetime((client, http, peer, webSocket, mqtt, leaves)) {} }
+            defer { withExtendedLifetime((client, http, peer, webSocket, mqtt, secure, leaves)) {} }
             try await withStore { folder in
                 var runner = try runner(in: folder, client.address, http?.address, peer?.address)
                 if let bound = webSocket?.address {
@@ -85,6 +88,10 @@ struct DropInServer {
                 if let bound = mqtt?.address {
                     runner.configuration.mqtt?.host = bound.host
                     runner.configuration.mqtt?.port = bound.port
+                }
+                if let bound = secure?.address {
+                    runner.configuration.mqtt?.host = bound.host
+                    runner.configuration.mqtt?.tlsPort = bound.port
                 }
                 runner.configuration.leaves?.host = leaves?.address.host
                 runner.configuration.leaves?.port = leaves?.address.port
@@ -123,14 +130,8 @@ struct DropInServer {
                 let scheme = tls.webSocket == nil ? "ws" : "wss"
                 return [ServerProcess.url(scheme, host: $0.host ?? host, port: $0.port)]
             }
-            urls["mqtt"] = runner.configuration.mqtt.map {
-                [
-                    ServerProcess.url(
-                        tls.mqtt == nil ? "mqtt" : "tls",
-                        host: $0.host ?? host,
-                        port: $0.port
-                    )
-                ]
+            if let mqtt = runner.configuration.mqtt {
+                urls["mqtt"] = Self.urls(of: mqtt, hasTLS: tls.mqtt != nil, host: mqtt.host ?? host)
             }
             if let leaves = runner.configuration.leaves, let port = leaves.port {
                 let scheme = tls.leaf == nil ? "nats" : "tls"
@@ -140,6 +141,16 @@ struct DropInServer {
             }
             try process.writePorts(urls)
         }
+    }
+
+    private static func urls(of mqtt: MQTTSettings, hasTLS: Bool, host: String) -> [String] {
+        var urls: [String] = []
+        if mqtt.usesPort {
+            let scheme = hasTLS && mqtt.tlsPort == nil ? "tls" : "mqtt"
+            urls.append(ServerProcess.url(scheme, host: host, port: mqtt.port))
+        }
+        if let port = mqtt.tlsPort { urls.append(ServerProcess.url("tls", host: host, port: port)) }
+        return urls
     }
 
     private func address(

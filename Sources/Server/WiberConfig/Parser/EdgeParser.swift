@@ -6,7 +6,7 @@ import Yams
 /// Reads the sections `mqtt` and `leafnodes`, after the nodes, the accounts and the users.
 struct EdgeParser {
     /// The keys of a node.
-    static let nodeKeys = ["mqtt_port", "leafnode_port", "leafnode_advertise"]
+    static let nodeKeys = ["mqtt_port", "mqtt_tls_port", "leafnode_port", "leafnode_advertise"]
     private static let mqttKeys = [
         "max_ack_pending", "ack_wait", "replicas", "max_session_expiry", "reject_qos2_publish",
         "downgrade_qos2_subscribe", "no_auth_user",
@@ -38,7 +38,11 @@ struct EdgeParser {
             if let number { claims.append(NodeClaims.Port(key: key, number: number)) }
             return number
         }
-        var ports = EdgeSettings.Ports(mqtt: port("mqtt_port"), leaf: port("leafnode_port"))
+        var ports = EdgeSettings.Ports(
+            mqtt: port("mqtt_port"),
+            mqttTLS: port("mqtt_tls_port"),
+            leaf: port("leafnode_port")
+        )
         let advertised = fields["leafnode_advertise"]
         if advertised != nil, fields["leafnode_port"] == nil {
             reader.error(advertised, "`leafnode_advertise` needs `leafnode_port`.")
@@ -57,6 +61,14 @@ struct EdgeParser {
         into configuration: inout ClusterConfiguration,
         _ parser: inout ConfigurationParser
     ) {
+        let needsTLS = configuration.edge.ports.values.contains { $0.mqttTLS != nil }
+        if needsTLS, configuration.tls.mqtt == nil {
+            parser.reader.error(
+                fields["tls"] ?? fields["nodes"],
+                "`mqtt_tls_port` needs a certificate. Add `cert_file` and `key_file` to `tls` or"
+                    + " `tls.mqtt`."
+            )
+        }
         var edge = EdgeParser(parser: parser)
         if let node = fields["mqtt"] { edge.parseMQTT(node, into: &configuration) }
         edge.parseLeaves(fields["leafnodes"], into: &configuration)

@@ -20,6 +20,7 @@ extension ClusterConfiguration {
     package var exposureWarnings: [String] {
         var warnings = webSocketWarnings
         if edge.hasMQTTPort { warnings += edgeWarnings("MQTT", .mqtt, edge.mqtt.host, tls.mqtt) }
+        if edge.hasBothMQTTPorts { warnings += plainMQTTWarnings }
         if edge.hasLeafPort {
             warnings += edgeWarnings("leaf node", .leaf, edge.leaves.host, tls.leaf)
         }
@@ -73,6 +74,26 @@ extension ClusterConfiguration {
             warnings.append(
                 "The WebSocket port is open to clients without a certificate. Require TLS with"
                     + " `verify` on it, or add `authorization`."
+            )
+        }
+        return warnings
+    }
+
+    /// The warnings about an MQTT port without TLS, beside one with TLS.
+    private var plainMQTTWarnings: [String] {
+        let hosts: [String] = edge.mqtt.host.map { [$0] } ?? nodes.map(\.listen)
+        guard !hosts.allSatisfy(Self.isLoopback) else { return [] }
+        var warnings: [String] = []
+        if access.on(.mqtt).protectsData {
+            warnings.append(
+                "The plain MQTT port accepts credentials without encryption. Remove it once all"
+                    + " devices use TLS."
+            )
+        }
+        if tls.mqtt?.requiresCertificate == true {
+            warnings.append(
+                "The plain MQTT port accepts clients without a certificate, because `verify` applies"
+                    + " only to the TLS port. Remove the plain port if all clients need one."
             )
         }
         return warnings

@@ -101,8 +101,11 @@ package struct ClusterConfiguration: Sendable {
     /// The ports of a node for WebSocket, MQTT and leaf nodes, as far as it has them.
     package func optionalPorts(of node: String) -> [(name: String, number: Int)] {
         let own = edge.ports[node]
-        return [("WebSocket", webSocketPorts[node]), ("MQTT", own?.mqtt), ("leaf node", own?.leaf)]
-            .compactMap { name, number in number.map { (name, $0) } }
+        let ports: [(String, Int?)] = [
+            ("WebSocket", webSocketPorts[node]), ("MQTT", own?.mqtt), ("MQTT TLS", own?.mqttTLS),
+            ("leaf node", own?.leaf),
+        ]
+        return ports.compactMap { name, number in number.map { (name, $0) } }
     }
 
     /// Overrides the address that a node listens on.

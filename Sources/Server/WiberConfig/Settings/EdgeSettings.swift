@@ -8,6 +8,8 @@ package struct EdgeSettings: Sendable {
     package struct Ports: Sendable {
         /// The MQTT port; `nil` for none.
         package var mqtt: Int?
+        /// The MQTT port for TLS, beside which ``mqtt`` is not encrypted; `nil` for none.
+        package var mqttTLS: Int?
         /// The port for leaf nodes; `nil` for none.
         package var leaf: Int?
         /// The address at which leaves reach that port, if it differs from the bound one.
@@ -24,7 +26,9 @@ package struct EdgeSettings: Sendable {
     /// The ports of each node, by node ID.
     package var ports: [String: Ports] = [:]
 
-    var hasMQTTPort: Bool { ports.values.contains { $0.mqtt != nil } }
+    var hasMQTTPort: Bool { ports.values.contains { $0.mqtt != nil || $0.mqttTLS != nil } }
+    /// Whether a node has an MQTT port without TLS beside one with TLS.
+    var hasBothMQTTPorts: Bool { ports.values.contains { $0.mqtt != nil && $0.mqttTLS != nil } }
     var hasLeafPort: Bool { ports.values.contains { $0.leaf != nil } }
 
     /// A hash of ``leaves`` with its secrets, comparable within one process.
@@ -38,9 +42,10 @@ package struct EdgeSettings: Sendable {
     /// Gives a node its part of the settings.
     func apply(to node: inout NodeConfiguration) {
         let own = ports[node.nodeName] ?? Ports()
-        if let port = own.mqtt {
+        if own.mqtt != nil || own.mqttTLS != nil {
             node.mqtt = mqtt
-            node.mqtt?.port = port
+            node.mqtt?.port = own.mqtt ?? 0
+            node.mqtt?.tlsPort = own.mqttTLS
         } else {
             node.tls.mqtt = nil
         }

@@ -94,7 +94,8 @@ final class Acceptor: @unchecked Sendable {
     ) throws {
         let (port, role, tls): (ClientPort, TLSGate.Role, TLSPort?) =
             switch purpose {
-            case .mqtt: (.mqtt, .mqtt, mqttTLS)
+            case .mqtt, .secureMQTT: (.mqtt, .mqtt, mqttTLS)
+            case .plainMQTT: (.mqtt, .mqtt, nil)
             case .leaves: (.leaf, .leaf, leafTLS)
             case .webSocket: (.webSocket, .webSocket, webSocket?.tls)
             case .clients, .nodes, .http: (.standard, .client, clientTLS)

@@ -13,8 +13,12 @@ public struct ListenAddress: Sendable, CustomStringConvertible {
         case http
         /// Clients that use WebSocket.
         case webSocket
-        /// MQTT clients.
+        /// MQTT clients on their only port, which uses TLS if MQTT has TLS settings.
         case mqtt
+        /// MQTT clients without TLS, beside ``secureMQTT``.
+        case plainMQTT
+        /// MQTT clients with TLS, on a port of their own.
+        case secureMQTT
         /// Leaf nodes.
         case leaves
 
@@ -25,7 +29,8 @@ public struct ListenAddress: Sendable, CustomStringConvertible {
             case .nodes: "rpc_port"
             case .http: "http_port"
             case .webSocket: "websocket_port"
-            case .mqtt: "mqtt_port"
+            case .mqtt, .plainMQTT: "mqtt_port"
+            case .secureMQTT: "mqtt_tls_port"
             case .leaves: "leafnode_port"
             }
         }

@@ -152,11 +152,7 @@ struct RunningNode: Sendable {
             )
         }
         if let webSocket { try await listenForWebSockets(webSocket) }
-        if let mqtt {
-            let bound = try await listen(mqtt.host, mqtt.port, for: .mqtt)
-            let scheme = host.tls.settings.mqtt == nil ? "mqtt" : "tls"
-            logger.info("Listening for MQTT clients on \(scheme)://\(bound)")
-        }
+        if let mqtt { try await listenForMQTT(mqtt) }
         if let port = leaves?.port {
             let bound = try await listen(leaves?.host, port, for: .leaves)
             logger.info("Listening for leafnode connections on \(bound)")
@@ -183,6 +179,20 @@ struct RunningNode: Sendable {
         let wanted = ListenAddress(host: ip ?? address.listen, port: port, purpose: purpose)
         let port = try await host.listen(on: wanted, isDualStack: listeners.isDualStack)
         return HostPort(host: wanted.host, port: port)
+    }
+
+    private func listenForMQTT(_ settings: MQTTSettings) async throws {
+        if settings.usesPort {
+            let purpose: ListenAddress.Purpose = settings.tlsPort == nil ? .mqtt : .plainMQTT
+            let bound = try await listen(settings.host, settings.port, for: purpose)
+            let isPlain = settings.tlsPort != nil || host.tls.settings.mqtt == nil
+            let scheme = isPlain ? "mqtt" : "tls"
+            logger.info("Listening for MQTT clients on \(scheme)://\(bound)")
+        }
+        if let port = settings.tlsPort {
+            let bound = try await listen(settings.host, port, for: .secureMQTT)
+            logger.info("Listening for MQTT clients on tls://\(bound)")
+        }
     }
 
     private func listenForWebSockets(_ settings: WebSocketSettings) async throws {

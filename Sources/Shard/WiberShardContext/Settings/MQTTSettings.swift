@@ -7,8 +7,12 @@ public struct MQTTSettings: Equatable, Sendable {
 
     /// The address to bind; `nil` for that of the client port.
     public var host: String?
-    /// The port to bind.
+    /// The port to bind, which uses the TLS settings of MQTT unless there is a ``tlsPort``.
+    ///
+    /// Beside a ``tlsPort``, it is never encrypted, and 0 stands for no port.
     public var port = 0
+    /// A port of its own for TLS (`mqtt_tls_port`); `nil` for none.
+    public var tlsPort: Int?
     /// The unacknowledged messages in each direction of a connection (`max_ack_pending`).
     public var inFlightMax = 1_024
     /// The time after which a message of a shared subscription goes to another member, if the node
@@ -25,4 +29,7 @@ public struct MQTTSettings: Equatable, Sendable {
 
     /// Creates the default settings.
     public init() {}
+
+    /// Whether the node listens on ``port``.
+    public var usesPort: Bool { tlsPort == nil || port != 0 }
 }

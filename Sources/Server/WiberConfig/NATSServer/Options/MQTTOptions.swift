@@ -12,7 +12,12 @@ struct MQTTOptions: Equatable, Sendable {
     private var exceedsInFlightLimit = false
 
     /// Whether a client's certificate selects one of the server's users.
-    var mapsUsers: Bool { settings.port != 0 && tls.mapsUsers }
+    var mapsUsers: Bool { (address ?? tlsAddress) != nil && tls.mapsUsers }
+
+    /// The address of `tls_port`; `nil` for none.
+    var tlsAddress: HostPort? {
+        settings.tlsPort.map { HostPort(host: settings.host ?? "0.0.0.0", port: $0) }
+    }
 
     /// The address of the port; `nil` for none.
     var address: HostPort? {
@@ -24,6 +29,9 @@ struct MQTTOptions: Equatable, Sendable {
         switch key {
         case "listen": (settings.host, settings.port) = try value.address()
         case "port": settings.port = try value.port()
+        case "tls_port":
+            let number = try value.port()
+            settings.tlsPort = number == 0 ? nil : number
         case "host": settings.host = try value.host()
         case "tls":
             tls.isEnabled = true
@@ -50,7 +58,7 @@ struct MQTTOptions: Equatable, Sendable {
         mapsCertificates: Bool,
         isAlone: Bool
     ) throws(OptionError) {
-        guard let address else { return }
+        guard let host = (address ?? tlsAddress)?.host else { return }
         guard cluster.jetStream.isEnabled else {
             throw OptionError(
                 "MQTT keeps its sessions in this server's JetStream. Add `jetstream`."
@@ -62,12 +70,14 @@ struct MQTTOptions: Equatable, Sendable {
             )
         }
         let port = try tls.further(in: &cluster.tls)
+        try checkTLSPort(hasTLS: port != nil)
         cluster.tls.mqtt = port
         cluster.edge.mqtt = settings
-        cluster.edge.mqtt.host = address.host
+        cluster.edge.mqtt.host = host
         if isAlone { cluster.edge.mqtt.replicas = nil }
         for node in cluster.nodes {
-            cluster.edge.ports[node.name, default: .init()].mqtt = address.port
+            cluster.edge.ports[node.name, default: .init()].mqtt = address?.port
+            cluster.edge.ports[node.name]?.mqttTLS = settings.tlsPort
         }
         cluster.startupSettings["mqtt"] = "\(settings) \(tls)".hashValue
         if exceedsInFlightLimit {
@@ -83,5 +93,19 @@ struct MQTTOptions: Equatable, Sendable {
             mapsCertificates: mapsCertificates,
             names: ("mqtt", "MQTT")
         )
+    }
+
+    private func checkTLSPort(hasTLS: Bool) throws(OptionError) {
+        guard let tlsPort = settings.tlsPort else { return }
+        guard hasTLS else { throw OptionError("`mqtt.tls_port` needs a `tls` block in `mqtt`.") }
+        guard tlsPort != settings.port || tlsPort == NATSServerOptions.anyPort else {
+            throw OptionError("`mqtt.port` and `mqtt.tls_port` are the same. Change one of them.")
+        }
+        guard settings.port == 0 || !tls.mapsUsers else {
+            throw OptionError(
+                "With `verify_and_map`, no client can log in on the plain MQTT port. Remove"
+                    + " `mqtt.port`, or use `verify`."
+            )
+        }
     }
 }

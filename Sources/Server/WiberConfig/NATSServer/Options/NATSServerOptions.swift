@@ -106,6 +106,9 @@ package struct NATSServerOptions: Equatable, Sendable {
     /// The address of the MQTT port, whose number may be ``anyPort``; `nil` for none.
     package var mqttAddress: HostPort? { mqtt.address }
 
+    /// The same for a port of its own for MQTT with TLS.
+    package var mqttTLSAddress: HostPort? { mqtt.tlsAddress }
+
     /// The address of the port for leaf nodes, whose number may be ``anyPort``; `nil` for none.
     package var leafAddress: HostPort? { leaves.address }
 

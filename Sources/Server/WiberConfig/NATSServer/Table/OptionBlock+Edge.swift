@@ -3,6 +3,10 @@ extension OptionBlock {
     static let mqtt = OptionBlock([
         .honored("listen", "The port, as `HOST:PORT` or `PORT`."),
         .honored("port", "The port. `-1` picks a free port."),
+        .honored(
+            "tls_port",
+            "A port for TLS, beside which `port` is plain. Only Wiber has this key."
+        ),
         .honored("host net", "The address to bind, by default 0.0.0.0."),
         .honored(
             "tls",

@@ -63,6 +63,20 @@ struct EdgeConfigurationTests {
         #expect(yaml.leaves == other.leaves && yaml.leaves?.remotes.first?.tls?.isFirst == true)
     }
 
+    @Test func `the size of a session's queue has a default, and can be unlimited`() throws {
+        let sizes: [(String, UInt64)] = [("2MiB", 2 << 20), ("none", .max), ("0", .max)]
+        for (text, size) in sizes {
+            let keys = "max_queued_bytes: \(text), ack_denied_publishes: true"
+            let yaml = try parse(Self.node + "mqtt: { \(keys) }")
+            let other = try nats("mqtt { port: 2, \(keys) }")
+            for settings in [yaml.edge.mqtt, other.edge.mqtt] {
+                #expect(settings.queuedBytesMax == size && settings.acknowledgesDeniedPublishes)
+            }
+        }
+        let standard = try parse(Self.node + "mqtt: { replicas: 1 }").edge.mqtt
+        #expect(standard.queuedBytesMax == nil && !standard.acknowledgesDeniedPublishes)
+    }
+
     @Test func `a URL gives the transport and the credentials`() throws {
         let urls = try #require(
             try remote(#"urls: ["wss://u:p%40@h:443/a/", "leaf://[::1]", "nats://t@h:1"]"#)

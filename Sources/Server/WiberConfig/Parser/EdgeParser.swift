@@ -9,7 +9,7 @@ struct EdgeParser {
     static let nodeKeys = ["mqtt_port", "mqtt_tls_port", "leafnode_port", "leafnode_advertise"]
     private static let mqttKeys = [
         "max_ack_pending", "ack_wait", "replicas", "max_session_expiry", "reject_qos2_publish",
-        "downgrade_qos2_subscribe", "no_auth_user",
+        "downgrade_qos2_subscribe", "max_queued_bytes", "ack_denied_publishes", "no_auth_user",
     ]
     private static let leafKeys = [
         "users", "account", "no_advertise", "isolate", "reconnect", "remotes",
@@ -95,6 +95,14 @@ struct EdgeParser {
         .map { Instant.Span(nanoseconds: $0) }
         settings.rejectsQoS2Publish = flag(fields, "reject_qos2_publish")
         settings.downgradesQoS2Subscribe = flag(fields, "downgrade_qos2_subscribe")
+        let queued = fields["max_queued_bytes"]
+        let text = queued?.scalar?.string ?? ""
+        if text == "none" || Quantities.bytes(text) == 0 {
+            settings.queuedBytesMax = UInt64.max
+        } else {
+            settings.queuedBytesMax = reader.bytes(queued, "max_queued_bytes")
+        }
+        settings.acknowledgesDeniedPublishes = flag(fields, "ack_denied_publishes")
         configuration.edge.mqtt = settings
         // A reload applies `no_auth_user`.
         configuration.startupSettings["mqtt"] = "\(settings)".hashValue

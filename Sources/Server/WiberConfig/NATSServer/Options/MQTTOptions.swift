@@ -46,6 +46,11 @@ struct MQTTOptions: Equatable, Sendable {
         case "consumer_inactive_threshold": settings.sessionExpiryMax = try value.lifetime()
         case "reject_qos2_publish": settings.rejectsQoS2Publish = try value.flag()
         case "downgrade_qos2_subscribe": settings.downgradesQoS2Subscribe = try value.flag()
+        case "max_queued_bytes":
+            var size = 0
+            if value != .text("none") { size = try value.integer(in: 0...Int.max) }
+            settings.queuedBytesMax = size == 0 ? UInt64.max : UInt64(size)
+        case "ack_denied_publishes": settings.acknowledgesDeniedPublishes = try value.flag()
         case _: return try login.set(key, to: value)
         }
         return true

@@ -32,6 +32,14 @@ extension OptionBlock {
         ),
         .honored("reject_qos2_publish", "Disconnect a client that publishes with QoS 2."),
         .honored("downgrade_qos2_subscribe", "Grant subscriptions at most QoS 1."),
+        .honored(
+            "max_queued_bytes",
+            "The size of a session's queue, or `none`. Only Wiber has this key."
+        ),
+        .honored(
+            "ack_denied_publishes",
+            "Acknowledge and discard forbidden publishes of MQTT 3.1.1. Only Wiber has this key."
+        ),
         .ignored("consumer_replicas", "Sessions have the replicas of `stream_replicas`."),
         .ignored("consumer_memory_storage", "Sessions are always stored on disk."),
         .ignored("js_api_timeout api_timeout", "MQTT does not use the JetStream API."),

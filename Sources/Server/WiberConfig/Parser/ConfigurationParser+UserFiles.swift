@@ -10,7 +10,7 @@ extension ConfigurationParser {
         let users: [User]
     }
 
-    /// Reads one file or a list of them, whose users get `standard` unless the file has permissions.
+    /// Reads one file or a list of them, whose users get `standard` by default.
     mutating func parseUserFiles(_ node: Node?, standard: Permissions?) -> [UserFile] {
         guard let node else { return [] }
         let entries: [Node] = node.sequence == nil ? [node] : reader.list(node, "users_file") ?? []

@@ -31,8 +31,8 @@ public struct MQTTSettings: Equatable, Sendable {
     /// `nil` stands for a tenth of the account's storage limit, or of the disk if the account has
     /// none. `UInt64.max` stands for no limit.
     public var queuedBytesMax: UInt64?
-    /// Whether a forbidden publish of an MQTT 3.1.1 client is acknowledged and discarded, instead of
-    /// closing the connection (`ack_denied_publishes`).
+    /// Whether a forbidden publish of an MQTT 3.1.1 client is acknowledged and discarded, instead
+    /// of closing the connection (`ack_denied_publishes`).
     public var acknowledgesDeniedPublishes = false
 
     /// Creates the default settings.

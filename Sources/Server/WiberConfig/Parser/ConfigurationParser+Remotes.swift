@@ -84,12 +84,18 @@ extension ConfigurationParser {
         if (fields["user"] == nil) != (fields["password"] == nil) {
             reader.error(node, "Give a remote both `user` and `password`, or neither.")
         }
-        if let user = credential(fields, "user"), let password = credential(fields, "password") {
+        if let user = ProofParser.credential(fields, "user", &reader),
+            let password = ProofParser.credential(fields, "password", &reader)
+        {
             return .password(user: user, Secret(password))
         }
-        if let token = credential(fields, "token") { return .token(Secret(token)) }
-        if let path = credential(fields, "nkey_file") { return .nkey(path: path) }
-        return credential(fields, "creds_file").map { .credentials(path: $0) }
+        if let token = ProofParser.credential(fields, "token", &reader) {
+            return .token(Secret(token))
+        }
+        if let path = ProofParser.credential(fields, "nkey_file", &reader) {
+            return .nkey(path: path)
+        }
+        return ProofParser.credential(fields, "creds_file", &reader).map { .credentials(path: $0) }
     }
 
     mutating func parseClientTLS(_ node: Node) -> RemoteSettings.TLS? {

@@ -27,7 +27,7 @@ extension ConfigurationParser {
         if let response = reader.choice(fields["response"], "response", among: replies) {
             export.allowsSeveralReplies = response != "singleton"
         }
-        if let lifetime = parseTimeout(fields["response_threshold"], "response_threshold") {
+        if let lifetime = reader.timeout(fields["response_threshold"], "response_threshold") {
             export.replyLifetime = lifetime
         }
         if kind == .stream, let other = fields["response"] ?? fields["response_threshold"] {

@@ -17,7 +17,7 @@ extension ConfigurationParser {
         if !isDefault, ports.allSatisfy({ fields[$0] == nil }) {
             reader.error(node, "`tls` needs `cert_file` and `key_file`.")
         }
-        tls.timeout = parseTimeout(fields["timeout"], "tls.timeout") ?? tls.timeout
+        tls.timeout = reader.timeout(fields["timeout"], "tls.timeout") ?? tls.timeout
         let clientKeys = ["verify", "handshake_first", "allow_non_tls"]
         if let own = section(fields, "clients", keys: clientKeys, isDefault: isDefault) {
             tls.clients = parsePort("clients", own, shared: shared, at: node)

@@ -30,7 +30,9 @@ extension ConfigurationParser {
         }
         let account: AccountName = knownAccount(fields["account"]) ?? .global
         var permissions = standard
-        if let own = fields["permissions"] { permissions = parsePermissions(own, role: nil) }
+        if let own = fields["permissions"] {
+            permissions = PermissionsParser.parse(own, role: nil, &reader)
+        }
         guard let path = reader.text(fields["path"], "users_file", limit: 1_024) else { return [] }
         let file: PasswordFile
         do {

@@ -33,7 +33,7 @@ extension ConfigurationParser {
         configuration.webSocket = parseWebSocketSettings(fields)
         // A reload applies the other keys of the section.
         configuration.startupSettings["websocket"] = "\(configuration.webSocket)".hashValue
-        let interval = parseTimeout(fields["ping_interval"], "websocket.ping_interval")
+        let interval = reader.timeout(fields["ping_interval"], "websocket.ping_interval")
         if let interval, interval < .milliseconds(100) {
             reader.error(fields["ping_interval"], "`ping_interval` must be from 100ms to 24h.")
         }
@@ -62,7 +62,7 @@ extension ConfigurationParser {
         }
         settings.requiresSameOrigin = reader.flag(fields["same_origin"], "same_origin") == true
         settings.compresses = reader.flag(fields["compression"], "compression") == true
-        if let timeout = parseTimeout(fields["handshake_timeout"], "handshake_timeout") {
+        if let timeout = reader.timeout(fields["handshake_timeout"], "handshake_timeout") {
             settings.handshakeTimeout = timeout
         }
         settings.userCookie = reader.text(fields["user_cookie"], "user_cookie")

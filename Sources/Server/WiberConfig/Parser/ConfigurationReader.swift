@@ -214,4 +214,14 @@ struct ConfigurationReader {
         }
         return value
     }
+
+    /// Reads a duration that cannot overflow a deadline.
+    mutating func timeout(_ node: Node?, _ what: String) -> Instant.Span? {
+        guard let nanoseconds = duration(node, what) else { return nil }
+        let span = Instant.Span(nanoseconds: nanoseconds)
+        if span < .milliseconds(1) || span > .seconds(86_400) {
+            error(node, "`\(what)` must be from 1ms to 24h.")
+        }
+        return span
+    }
 }

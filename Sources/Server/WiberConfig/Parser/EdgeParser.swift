@@ -85,7 +85,7 @@ struct EdgeParser {
         settings.inFlightMax =
             reader.integer(fields["max_ack_pending"], "max_ack_pending", in: inFlight)
             ?? settings.inFlightMax
-        settings.ackWait = parser.parseTimeout(fields["ack_wait"], "ack_wait") ?? settings.ackWait
+        settings.ackWait = reader.timeout(fields["ack_wait"], "ack_wait") ?? settings.ackWait
         let replicas = 1...max(1, configuration.nodes.count)
         settings.replicas = reader.integer(fields["replicas"], "mqtt.replicas", in: replicas)
         settings.sessionExpiryMax = reader.duration(
@@ -132,7 +132,7 @@ struct EdgeParser {
         settings.advertisesNodes = !flag(fields, "no_advertise")
         settings.isolatesLeaves = flag(fields, "isolate")
         settings.reconnectWait =
-            parser.parseTimeout(fields["reconnect"], "reconnect") ?? settings.reconnectWait
+            reader.timeout(fields["reconnect"], "reconnect") ?? settings.reconnectWait
         settings.remotes = list(fields, "remotes").compactMap { parseRemote($0) }
         if !configuration.edge.hasLeafPort, fields["remotes"] == nil {
             let text =
@@ -199,7 +199,7 @@ struct EdgeParser {
         remote.deniedExports = subjects(fields, "deny_exports")
         remote.keepsOrder = flag(fields, "no_randomize")
         remote.firstInfoTimeout =
-            parser.parseTimeout(fields["first_info_timeout"], "first_info_timeout")
+            reader.timeout(fields["first_info_timeout"], "first_info_timeout")
             ?? remote.firstInfoTimeout
         return remote
     }

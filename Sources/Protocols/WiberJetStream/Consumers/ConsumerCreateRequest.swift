@@ -40,7 +40,7 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
     }
 
     /// The maximum length of a request about a consumer, in bytes.
-    public static let payloadLengthMax = 256 << 10
+    public static let payloadLengthMax = 768 << 10
 
     /// The settings with their defaults; the name is empty if the server must choose one.
     public var configuration: ConsumerConfiguration

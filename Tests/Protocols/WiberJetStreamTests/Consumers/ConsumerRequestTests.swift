@@ -39,7 +39,7 @@ struct ConsumerRequestTests {
             (4_096, 10_112, { #""deliver_subject":"\#(letters($0))""# }),
             (4_096, 10_003, { #""deliver_group":"\#(letters($0))""# }),
             (64 << 10, 10_003, { #""filter_subject":"\#(letters($0))""# }),
-            (1_024, 10_003, { #""filter_subjects":\#(list($0) { "\"\($0)\"" })"# }),
+            (16_384, 10_003, { #""filter_subjects":\#(list($0) { "\"\($0)\"" })"# }),
             (1_024, 10_003, { #""backoff":\#(list($0) { _ in "1" })"# }),
             (3, 10_126, { #""num_replicas":\#($0)"# }),
             (
@@ -51,7 +51,7 @@ struct ConsumerRequestTests {
             #expect(code(config(limit)) == 0, "\(config(1))")
             #expect(code(config(limit + 1)) == expected, "\(config(1))")
         }
-        #expect(code(#""unknown":"\#(letters(256 << 10))""#) == 10_003)
+        #expect(code(#""unknown":"\#(letters(768 << 10))""#) == 10_003)
     }
 
     @Test func `unknown fields are ignored, and settings that need a push consumer are refused`() {

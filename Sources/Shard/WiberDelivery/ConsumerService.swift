@@ -205,6 +205,9 @@ package final class ConsumerService: InterestOracle, TopicComponent {
 
     // MARK: - Metrics
 
+    /// The number of times that any consumer has run, which idle ones must not raise.
+    package var runCount: UInt64 { context.counters.runs }
+
     /// An estimate of the memory that all consumers use, in bytes.
     package var memoryBytes: Int { context.memory.used }
 
@@ -245,6 +248,11 @@ package final class ConsumerService: InterestOracle, TopicComponent {
                 "wiber_consumer_exhausted_total",
                 "Messages that reached max_deliver without an acknowledgement.",
                 counters.exhausted
+            ),
+            .counter(
+                "wiber_consumer_dropped_total",
+                "Queued messages that MQTT sessions dropped, because they reached max_queued_bytes.",
+                counters.dropped
             ),
             .counter(
                 "wiber_consumer_checkpoints_total",

@@ -34,6 +34,8 @@ final class DeliveryContext {
         var redeliveries: UInt64 = 0
         var acknowledgements: UInt64 = 0
         var exhausted: UInt64 = 0
+        var dropped: UInt64 = 0
+        var runs: UInt64 = 0
         var deadLetters: UInt64 = 0
         var deadLetterFailures: UInt64 = 0
         var deadLettersLost: UInt64 = 0

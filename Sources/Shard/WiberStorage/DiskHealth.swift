@@ -154,6 +154,9 @@ package final class DiskHealth {
         }
     }
 
+    /// The quota, or else the size of the file system once that is known, in bytes.
+    package var size: UInt64? { shard.configuration.diskQuota ?? diskSpace?.size }
+
     /// The free space below which publishes are refused, in bytes.
     private var diskReserve: UInt64 {
         shard.configuration.diskReserve ?? min(256 << 20, (diskSpace?.size ?? 0) / 20)

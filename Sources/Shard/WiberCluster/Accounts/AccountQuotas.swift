@@ -265,6 +265,13 @@ package final class AccountQuotas {
         )
     }
 
+    /// The size that a topic could reach if it were its account's only one; `nil` without a limit.
+    package func sizeLimit(_ slot: GroupSlot) -> UInt64? {
+        storageLimit(slot).map {
+            $0.bytes / UInt64($0.pool.copies(ofReplicas: groups[slot].configuration.replicas))
+        }
+    }
+
     /// Updates the account's total, after messages were admitted within an ``allowance(_:)``.
     package func didGrow(_ slot: GroupSlot) {
         guard let (pool, _) = storageLimit(slot) else { return }

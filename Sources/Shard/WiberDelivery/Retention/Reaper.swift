@@ -27,6 +27,8 @@ final class Reaper: Job {
     /// The finished messages whose size must be read before they can be removed.
     private var unsized = Heap<Sequence>()
     private var plan = SweepPlan()
+    /// The removals that are not applied yet, and whose messages no consumer holds.
+    private var removed = SequenceBitmap()
     /// The sequence after the last new message that was checked, or that a sweep will check.
     private var checkedEnd: Sequence
     /// The first message that may wait for a change of a consumer to reach the log, if there is one.
@@ -65,7 +67,7 @@ final class Reaper: Job {
         consumer.takeFinished(into: &messages)
         for message in messages where mayRemove(message.sequence) {
             if message.length > 0 {
-                context.lower.broker.purger.remove(message.sequence, length: message.length, slot)
+                remove(message.sequence, length: message.length)
             } else {
                 unsized.insert(message.sequence)
                 context.scheduler.wake(self)
@@ -80,7 +82,10 @@ final class Reaper: Job {
         schedule(from: checkedEnd, to: sequence)
         checkedEnd = sequence.next
         guard !awaitsLog(sequence) else { return true }
-        if let isWanted = topic.hasConsumer(for: sequence, subject: subject) { return isWanted }
+        if let isWanted = topic.hasConsumer(for: sequence, subject: subject) {
+            if !isWanted { noteRemoval(of: sequence) }
+            return isWanted
+        }
         schedule(from: sequence, to: sequence.next)
         return true
     }
@@ -91,6 +96,17 @@ final class Reaper: Job {
         checkedEnd = max(checkedEnd, end)
         if plan.current != nil { context.scheduler.wake(self) }
     }
+
+    /// Returns how many of the messages that an applied chunk deletes are known to have no holder.
+    func takeRemovedCount(in chunk: Chunk) -> UInt64 {
+        let before = removed.count
+        removed.remove(from: .zero, to: chunk.header.firstSequence)
+        for removal in chunk.removals { removed.remove(from: removal.first, to: removal.end) }
+        return before - removed.count
+    }
+
+    /// Notes that a consumer is new or has new filters, and so may find a message that is going.
+    func forgetRemoved() { if !removed.isEmpty { removed = SequenceBitmap() } }
 
     /// Stops removing, because a consumer was deleted, reset or given other filters.
     ///
@@ -232,7 +248,18 @@ final class Reaper: Job {
             context.cache.retryLater(self)
             return false
         }
-        context.lower.broker.purger.remove(sequence, length: UInt32(clamping: length), slot)
+        remove(sequence, length: UInt32(clamping: length))
         return true
+    }
+
+    private func remove(_ sequence: Sequence, length: UInt32) {
+        noteRemoval(of: sequence)
+        context.lower.broker.purger.remove(sequence, length: length, slot)
+    }
+
+    private func noteRemoval(of sequence: Sequence) {
+        // In a work queue, a consumer whose filters have changed can share messages with another.
+        guard interest != nil, groups.withTopic(slot, { $0.isLive(sequence) }) else { return }
+        removed.insert(sequence)
     }
 }

@@ -45,6 +45,8 @@ package final class ConsumerRunner: Job {
     var isNew = false
     /// Whether the consumer is in its topic's list of those that wait for messages.
     var isWaitingForMessages = false
+    /// Whether the consumer is in its topic's list of those that may hold messages.
+    var isListedAsHolder = false
     /// Whether the consumer is in the list of those with changes to log or to copy.
     var isListedAsChanged = false
 
@@ -203,6 +205,12 @@ package final class ConsumerRunner: Job {
         context.scheduler.wake(self)
     }
 
+    /// Makes the reader that resumes after a sequence ask again, if its request is waiting.
+    package func endResumingPulls(hasLeft: Bool) {
+        dispatcher.endResumingPulls(hasLeft: hasLeft, host)
+        context.scheduler.wake(self)
+    }
+
     /// Publishes an advisory about this consumer.
     package func report(_ event: ConsumerEvent) { host.report(event) }
 
@@ -212,8 +220,11 @@ package final class ConsumerRunner: Job {
         guard topic.mayDeliver else {
             return scheduler.wake(self, by: context.shard.now + .milliseconds(50))
         }
+        context.counters.runs += 1
         dispatcher.run(host)
+        if dispatcher.hasBacklogToLimit { limitBacklog() }
         host.endRun()
+        if !isListedAsHolder, holdsMessages { topic.noteHolder(self) }
         meter.observe(dispatcher.reading, at: context.shard.now)
         chargePulls()
         topic.reaper?.collect(from: self)
@@ -221,7 +232,9 @@ package final class ConsumerRunner: Job {
         switch dispatcher.stop {
         case .inactive: return topic.remove(self)
         case .yielded: scheduler.yield(self)
-        case .caughtUp, .standingBy, .committing, .paused: topic.waitForMessages(self)
+        case .caughtUp, .standingBy, .committing, .paused:
+            // A match wakes its consumer, so a commit costs nothing for those that it does not match.
+            if dispatcher.followsEveryCommit { topic.waitForMessages(self) }
         case .memoryFull: scheduler.wake(self, by: context.shard.now + .seconds(1))
         case .congested:
             scheduler.waitUntilWritable(self)
@@ -236,6 +249,16 @@ package final class ConsumerRunner: Job {
         if dispatcher.urgency > .whenever { topic.noteChanges(of: self) }
         if !isCommitting, let end = dispatcher.uncommittedReservations { commit(before: end) }
         charge()
+    }
+
+    private func limitBacklog() {
+        guard let limit = topic.backlogLimit.current(context, topic.slot) else { return }
+        let (steps, dropped, hasMore) = dispatcher.limitBacklog(to: limit, host)
+        context.scheduler.charge(steps: 4 * steps)
+        if dropped > 0 {
+            topic.backlogLimit.didDrop(dropped, of: definition.configuration, context, topic.slot)
+        }
+        if hasMore { context.scheduler.requeue(self) }
     }
 
     /// Commits the reservations so far, and then lets their messages go out.
@@ -256,6 +279,7 @@ package final class ConsumerRunner: Job {
 
     func addMatch(_ sequence: Sequence, subject: UnsafeRawBufferPointer) {
         dispatcher.addMatch(sequence, subject: subject)
+        topic.noteHolder(self)
         topic.reaper?.interest?.didGain(self, from: sequence)
         context.scheduler.wake(self)
     }
@@ -263,6 +287,7 @@ package final class ConsumerRunner: Job {
     /// Adds matches that a search has found, which then calls ``advanceScan(to:)``.
     func addMatches(_ bits: UInt64, inWord word: UInt64) {
         dispatcher.addMatches(bits, inWord: word)
+        topic.noteHolder(self)
     }
 
     func advanceScan(to position: Sequence) {
@@ -361,6 +386,7 @@ package final class ConsumerRunner: Job {
     }
 
     func prepareHandover() {
+        dispatcher.skipUnmatched(host)
         dispatcher.prepareHandover()
         context.scheduler.wake(self)  // The handover may fail.
     }

@@ -22,6 +22,8 @@ package final class TopicConsumers {
     private var lastFound: ConsumerRunner?
     /// The consumers that run at the next commit, because a client waits for messages.
     private var waiting: [ConsumerRunner] = []
+    /// The consumers that must learn of deletions, and some that no longer hold any message.
+    private var holders: [ConsumerRunner] = []
     /// The consumers without filters.
     private var unfiltered: [UInt64: ConsumerRunner] = [:]
     /// The lowest cursor that these had when it was last computed; `nil` if it is out of date.
@@ -36,6 +38,9 @@ package final class TopicConsumers {
     package private(set) var storedCount: UInt64 = 0
     /// The recent arrivals, which the consumers without filters share.
     private(set) var inflow = Inflow()
+    /// The number of messages after the last applied chunk.
+    private var liveCount: UInt64
+    var backlogLimit = BacklogLimit()
 
     // Most topics have no consumers, so these parts are made on first use.
     private var writer: StateWriter?
@@ -55,6 +60,7 @@ package final class TopicConsumers {
         account = context.lower.replicas.groups[slot].account
         groups = context.lower.replicas.groups
         firstSequence = groups.withTopic(slot) { $0.firstSequence }
+        liveCount = groups.withTopic(slot) { $0.liveMessages }
         let last = context.lower.broker.consumerLog.lastEntry(slot)
         let isHandover = last?.isHandover(at: context.shard.clock.estimate) == true
         for stored in logged.all { insert(stored, origin: isHandover ? .handover : .failover) }
@@ -221,6 +227,11 @@ package final class TopicConsumers {
         consumer.isWaitingForMessages = true
     }
 
+    func noteHolder(_ consumer: ConsumerRunner) {
+        if !consumer.isListedAsHolder { holders.append(consumer) }
+        consumer.isListedAsHolder = true
+    }
+
     func noteChanges(of consumer: ConsumerRunner) {
         guard consumer.isVolatile else { return writer?.noteChanges(of: consumer) ?? () }
         copies?.noteChanges(of: consumer, isDefinition: false)
@@ -302,6 +313,11 @@ package final class TopicConsumers {
         let first = firstSequence
         firstSequence = header.firstSequence
         storedCount &+= UInt64(header.count)
+        let goneCount = liveCount &+ UInt64(header.count) &- header.liveMessages
+        liveCount = header.liveMessages
+        let hasDeletions = header.firstSequence > first || header.removalCount > 0
+        // No consumer holds a message that the reaper has removed.
+        let mayAffectHolders = hasDeletions && reaper?.takeRemovedCount(in: chunk) != goneCount
         if header.count > 0 { reaper?.didApply(through: header.nextSequence) }
         if header.liveMessages == 0 { reaper?.interest?.clearLists() }
         if header.firstSequence > first, filters != nil {
@@ -311,7 +327,7 @@ package final class TopicConsumers {
         let deleted = header.firstSequence.rawValue - min(first, header.firstSequence).rawValue
         inflow.add(arrived: UInt64(header.count), deleted: deleted, at: context.shard.now)
         filters?.didApply(chunk)
-        if header.firstSequence > first || header.removalCount > 0 { reportDeletions(of: chunk) }
+        if mayAffectHolders { reportDeletions(of: chunk) }
         guard header.kind != .state || header.awaitsTimeEntry else { return }
         for consumer in waiting {
             consumer.isWaitingForMessages = false
@@ -324,8 +340,12 @@ package final class TopicConsumers {
         let (scheduler, removals) = (context.scheduler, chunk.removals)
         let start = removals.lazy.map(\.first).min() ?? .zero
         let end = removals.lazy.map(\.end).max() ?? .zero
-        context.shard.work.charge(steps: ordered.count)
-        for consumer in ordered where !consumer.isCancelled && consumer.holdsMessages {
+        context.shard.work.charge(steps: holders.count)
+        holders.removeAll { consumer in
+            consumer.isListedAsHolder = !consumer.isCancelled && consumer.holdsMessages
+            return !consumer.isListedAsHolder
+        }
+        for consumer in holders {
             consumer.didDelete(from: .zero, to: chunk.header.firstSequence)
             guard removals.count <= 1 || scheduler.hasInlineBudget else {
                 consumer.didDeleteSome(in: start..<end)
@@ -362,7 +382,7 @@ package final class TopicConsumers {
             consumer.close(isDeleted: false)
         }
         (consumers, ordered, waiting, lastFound) = ([:], [], [], nil)
-        unfiltered = [:]
+        (unfiltered, holders) = ([:], [])
         if let reaper = reaper.take() { context.scheduler.cancel(reaper) }
         copies?.close()
         filters?.close()
@@ -378,6 +398,7 @@ package final class TopicConsumers {
         nextID = max(nextID, stored.definition.id &+ 1)
         consumers[consumer.nameBytes] = consumer
         ordered.append(consumer)
+        noteHolder(consumer)
         consumer.listFinished(reaper != nil)
         if !consumer.isVolatile {
             addToWriter(consumer)
@@ -414,10 +435,12 @@ package final class TopicConsumers {
         guard ordered.count > 2 * consumers.count else { return }
         ordered.removeAll(where: \.isCancelled)
         waiting.removeAll(where: \.isCancelled)
+        holders.removeAll(where: \.isCancelled)
     }
 
     private func index(_ consumer: ConsumerRunner) {
         reaper?.interest?.add(consumer)
+        reaper?.forgetRemoved()
         guard !consumer.definition.configuration.filters.isEmpty else {
             unfiltered[consumer.number] = consumer
             unfilteredStart = unfilteredStart.map { min($0, consumer.cursor) }

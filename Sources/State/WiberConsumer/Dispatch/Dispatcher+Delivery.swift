@@ -39,6 +39,7 @@ extension Dispatcher {
     public mutating func run(_ host: any DispatchHost) {
         let now = host.now
         if !pulls.isEmpty || push?.isBound == true { lastActive = now }
+        if pulls.deadline <= now || push != nil { skipUnmatched(host) }
         let last = heartbeatPosition
         if ackDeadline <= now { expireDeliveries(host) }
         if pulls.deadline <= now { pulls.runTimers(host, last: last) }

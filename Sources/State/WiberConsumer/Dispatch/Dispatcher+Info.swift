@@ -24,7 +24,11 @@ extension Dispatcher {
         info.waiting = UInt64(pulls.count)
         info.pending = pendingCount(host)
         info.deadLetters.waiting = UInt64(tracker.progress.deadCount)
-        info.deadLetters.counts = tracker.progress.deadLetterCounts
+        if configuration.deadLetterTopic == nil {
+            info.dropped = tracker.progress.deadLetterCounts.lost
+        } else {
+            info.deadLetters.counts = tracker.progress.deadLetterCounts
+        }
         info.isPushBound = push?.isBound ?? false
         info.pin = priority.pin
         info.condition = condition(info, host)

@@ -74,6 +74,8 @@ public struct Dispatcher {
     var order: EventTimeOrder?
     var keys: KeyOrder?
     var priority = PriorityGroup()
+    /// `nil` unless the unread messages are being measured against a limit.
+    var sizes: BacklogSizes?
     /// The messages to deliver again, and some that were acknowledged meanwhile.
     var due = Heap<Sequence>()
     /// No acknowledgement is overdue before this time.
@@ -137,7 +139,7 @@ public struct Dispatcher {
     public var memoryBytes: Int {
         tracker.memoryBytes + pulls.memoryBytes + (backlog?.memoryBytes ?? 0)
             + (order?.memoryBytes ?? 0) + (keys?.memoryBytes ?? 0) + due.count * 8
-            + Int(reservations.count) * 8
+            + Int(reservations.count) * 8 + (sizes?.memoryBytes ?? 0)
     }
 
     /// Returns the number of waiting pull requests that were looked at since the last call.
@@ -155,6 +157,7 @@ public struct Dispatcher {
     ///
     /// Other filters apply from the cursor on.
     public mutating func update(_ new: ConsumerConfiguration, _ host: any DispatchHost) {
+        skipUnmatched(host)
         let old = configuration
         definition.configuration = new
         isDefinitionLogged = false
@@ -181,6 +184,14 @@ public struct Dispatcher {
     /// Ends the pin of the pinned client, if there is one.
     public mutating func unpin(_ host: any DispatchHost) {
         priority.unpin(isTimeout: false, &pulls, host)
+    }
+
+    /// Ends the requests that have ``PullRequest/resumeAfter``, so that their reader asks again.
+    ///
+    /// If that reader `hasLeft`, its unacknowledged messages are due again at once.
+    public mutating func endResumingPulls(hasLeft: Bool, _ host: any DispatchHost) {
+        pulls.endResuming(host)
+        if hasLeft { abandonDeliveries(host) }
     }
 
     /// Tells the waiting clients that the consumer no longer exists.
@@ -245,6 +256,20 @@ public struct Dispatcher {
     /// The first sequence that must still be searched for matching messages, if any.
     public var scanPosition: Sequence? { backlog?.scanPosition }
 
+    /// Whether any commit can change the outcome of a run, and not only one with a match.
+    public var followsEveryCommit: Bool { backlog == nil || order != nil || pulls.hasNoWait }
+
+    /// Moves the cursor of a consumer that waits for a match, as a run after each commit would have.
+    public mutating func skipUnmatched(_ host: any DispatchHost) {
+        guard stop == .caughtUp, let backlog, backlog.scanPosition == nil, order == nil else {
+            return
+        }
+        let next = backlog.candidates.first ?? host.nextSequence
+        if tracker.progress.marks.cursor < next {
+            tracker.updateMarks(.whenever) { $0.cursor = next }
+        }
+    }
+
     /// Adds a message that matches the filters.
     ///
     /// `subject` is `nil` if the caller has already chosen the latest messages.
@@ -302,6 +327,7 @@ public struct Dispatcher {
 
     private mutating func restartScan(_ host: any DispatchHost) {
         let marks = tracker.progress.marks
+        sizes = nil
         guard !configuration.filters.isEmpty else {
             backlog = nil
             return

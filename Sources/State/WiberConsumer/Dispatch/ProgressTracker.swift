@@ -119,6 +119,21 @@ struct ProgressTracker {
 
     mutating func countCopiedDeadLetter() { progress.deadLetterCounts.copied &+= 1 }
 
+    /// Moves the cursor past an unread message that will never be delivered.
+    mutating func drop(unread sequence: Sequence) {
+        progress.marks.cursor = sequence.next
+        progress.deadLetterCounts.lost &+= 1
+        finished?.append(FinishedMessage(sequence: sequence, length: 0))
+        raise(to: .soon)
+    }
+
+    /// Gives up on a message that was delivered, and is not acknowledged.
+    mutating func drop(open sequence: Sequence) {
+        guard finish(from: sequence, to: sequence.next) else { return }
+        doneCount &-= 1
+        progress.deadLetterCounts.lost &+= 1
+    }
+
     /// Makes the open and exhausted messages in `start..<end` done.
     ///
     /// - Returns: Whether there were any.

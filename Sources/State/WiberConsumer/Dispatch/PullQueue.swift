@@ -221,6 +221,20 @@ struct PullQueue {
         }
     }
 
+    /// Whether a request ends as soon as the messages that were published before it are applied.
+    var hasNoWait: Bool { noWaitCount > 0 }
+
+    /// Ends the requests of a consumer's only reader, as if they had expired.
+    mutating func endResuming(_ host: any DispatchHost) {
+        // Such a request has replaced all others.
+        guard pulls.first?.request.resumeAfter != nil else { return }
+        removeAll { pull in
+            guard pull.request.resumeAfter != nil else { return false }
+            host.send(.timeout(pull.remainder), to: pull.inbox)
+            return true
+        }
+    }
+
     /// Drops the requests whose inbox has no subscriber.
     mutating func dropAbandoned(_ host: any DispatchHost) {
         removeAll { host.reach(of: $0.inbox, .anyone) == .none }

@@ -74,6 +74,8 @@ public struct ConsumerInfo: Equatable, Sendable {
     public var waiting: UInt64 = 0
     /// The number of matching messages that have not been delivered yet.
     public var pending: UInt64 = 0
+    /// The number of messages that the consumer has dropped, because its backlog was full.
+    public var dropped: UInt64 = 0
     /// Whether a client subscribes to the deliver subject of a push consumer.
     public var isPushBound = false
     /// The pinned client, if there is one.

@@ -38,6 +38,8 @@ public struct DeadLetterCounts: Equatable, Sendable {
     /// The number of messages whose copy the dead-letter topic has confirmed.
     public var copied: UInt64 = 0
     /// The number of messages that their topic deleted before a copy was confirmed.
+    ///
+    /// Without a dead-letter topic, it counts the messages that the limit on the backlog has dropped.
     public var lost: UInt64 = 0
 
     /// Creates counts of zero.

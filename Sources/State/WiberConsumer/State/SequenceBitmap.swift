@@ -1,9 +1,9 @@
-import WiberBase
+package import WiberBase
 
 /// An ordered set of sequences, which mostly grows at its end and shrinks at its start.
 ///
 /// It takes 16 bytes for each group of 64 sequences that has a member.
-struct SequenceBitmap: Sendable {
+package struct SequenceBitmap: Sendable {
     private struct Word {
         /// The first sequence of the group, divided by 64.
         let key: UInt64
@@ -15,9 +15,11 @@ struct SequenceBitmap: Sendable {
     private var room = CapacityEstimate()
     private var head = 0
     private var emptyCount = 0
-    private(set) var count: UInt64 = 0
+    package private(set) var count: UInt64 = 0
 
-    var isEmpty: Bool { count == 0 }
+    package init() {}
+
+    package var isEmpty: Bool { count == 0 }
     var memoryBytes: Int { room.slots(for: words.count) * MemoryLayout<Word>.stride }
 
     var first: Sequence? {
@@ -41,6 +43,13 @@ struct SequenceBitmap: Sendable {
         return index < words.count && words[index].key == key ? words[index].bits : 0
     }
 
+    /// The number of members in `start..<end`.
+    func count(from start: Sequence, to end: Sequence) -> UInt64 {
+        words[position(of: start.word)...].prefix { $0.key << 6 < end.rawValue }.reduce(0) {
+            $0 + UInt64(($1.bits & Self.mask($1.key, from: start, to: end)).nonzeroBitCount)
+        }
+    }
+
     /// Whether the `most` first members lie within `span` sequences.
     func isDense(_ most: Int, within span: UInt64) -> Bool {
         var found = 0
@@ -52,7 +61,9 @@ struct SequenceBitmap: Sendable {
         return false
     }
 
-    mutating func insert(_ sequence: Sequence) { insert(sequence.bit, inWord: sequence.word) }
+    package mutating func insert(_ sequence: Sequence) {
+        insert(sequence.bit, inWord: sequence.word)
+    }
 
     mutating func insert(_ bits: UInt64, inWord key: UInt64) {
         guard bits != 0 else { return }
@@ -69,7 +80,7 @@ struct SequenceBitmap: Sendable {
 
     /// Removes the members in `start..<end`, and returns whether there were any.
     @discardableResult
-    mutating func remove(from start: Sequence, to end: Sequence) -> Bool {
+    package mutating func remove(from start: Sequence, to end: Sequence) -> Bool {
         let before = count
         _ = remove(from: start, to: end) { _ in .max }
         return count < before

@@ -39,6 +39,7 @@ package final class Broker {
     package let admin: AdminService
     package let copies: CopyWriter
     package var republisher: Republisher { admission.republisher }
+    package var fences: FenceTable { admission.fences }
 
     /// Creates the components on top of the lower layers.
     package init(

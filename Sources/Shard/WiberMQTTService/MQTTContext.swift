@@ -20,6 +20,7 @@ final class MQTTContext {
     let publisher: InternalPublisher
     let requests: RequestRouter
     let routing: SubjectRouting
+    let sessions: SessionTable
     let steps: StepQueue
     let counters = MQTTCounters()
     /// Identifies this node until it stops.
@@ -34,7 +35,7 @@ final class MQTTContext {
         _ meta: MetaStore,
         _ broker: Broker,
         _ requests: RequestRouter,
-        _ routing: SubjectRouting
+        _ frontend: Frontend
     ) {
         self.settings = settings
         self.shard = shard
@@ -42,7 +43,7 @@ final class MQTTContext {
         self.meta = meta
         publisher = broker.internalPublisher.makeSibling(publishesMax: 1 << 18)
         self.requests = requests
-        self.routing = routing
+        (routing, sessions) = (frontend.routing, frontend.sessions)
         steps = StepQueue(shard)
         node = shard.random.next()
     }

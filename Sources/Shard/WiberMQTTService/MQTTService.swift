@@ -40,7 +40,7 @@ package final class MQTTService: RoutedAdapter {
             cluster.meta,
             broker,
             jetStream.router,
-            routing
+            frontend
         )
         frontend.install(mqtt: self)
         jetStream.commands.mqtt = self

@@ -9,7 +9,7 @@ final class MQTTSpace {
     let context: MQTTContext
     let inbox: ReplyInbox
     let store: MQTTStore
-    let consumers: SessionConsumers
+    let setup: TopicSetup
     let leases = LeaseTable()
     let pendingFilters = PendingFilters()
     private(set) lazy var monitor = SessionMonitor(self)
@@ -21,7 +21,7 @@ final class MQTTSpace {
         self.context = context
         inbox = ReplyInbox(account, context)
         store = MQTTStore(inbox)
-        consumers = SessionConsumers(store)
+        setup = TopicSetup(store)
         inbox.evict = { [unowned leases] number, reason, completion in
             guard let lease = leases[number] else { return completion() }
             lease.evict(because: reason, then: completion)

@@ -106,6 +106,11 @@ extension Mutant {
         case .ingestAckedEarly: "invariant: Fast ingest"
         case .routedAccountLost, .lookupIgnoresAccount, .relayAccountLost, .withdrawnImportKept:
             "invariant: Isolated accounts"
+        case .oldTokenAdmitted, .fenceEpochIgnored, .requestsNotFenced: "invariant: Fenced sessions"
+        case .burstRepeatedOutOfOrder, .unknownWriteAcknowledged, .publishIDNotRecorded,
+            .releasedBeforeRecorded:
+            "invariant: MQTT deliveries"
+        case .willLostInTakeover: "invariant: Wills"
         }
     }
 }

@@ -141,7 +141,7 @@ struct PacketReaderTests {
             .unsupportedVersion,
             [
                 (nil, "10 'MQTT 06 02 00 00 'a"), (nil, "10 'MQTT 03 02 00 00 'a"),
-                (nil, "10 'MQIsdp 04 02 00 00 'a"), (nil, "10 'MQTT 84 02 00 00 'a"),
+                (nil, "10 'MQIsdp 04 02 00 00 'a"), (nil, "10 'MQTT 85 02 00 00 'a"),
             ]
         )
         let wrong = [

@@ -262,6 +262,9 @@ export interface MqttSession {
   expires_at?: string;
   will: boolean;
   consumer?: string;
+  /** Both are absent without a consumer, or if its leader has not answered. */
+  queued?: number;
+  dropped?: number;
 }
 
 export interface MqttSessionPage {

@@ -76,6 +76,14 @@ const columns: Column<MqttSession>[] = [
     isSecondary: true,
     cell: (row) => formatCount(row.subscriptions),
   },
+  {
+    title: "Queued",
+    sortKey: (row) => row.queued,
+    isNumeric: true,
+    cell: ({ queued, dropped }) => (
+      <>{formatCount(queued)}{dropped ? <small>{formatCount(dropped)} dropped</small> : null}</>
+    ),
+  },
   { title: "Will", sortKey: ({ will }) => will, isSecondary: true, cell: ({ will }) => (will ? "Yes" : "No") },
   { title: "Expires", sortKey: expiryTime, isSecondary: true, cell: describeExpiry },
   {

@@ -346,6 +346,25 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// An import stays in effect after a reload has withdrawn it.
     case withdrawnImportKept
 
+    // MARK: MQTT (decisions 78 and 91)
+
+    /// A leader admits a write whose fencing token is older than one that it has seen.
+    case oldTokenAdmitted
+    /// A new leader admits a writer that has not checked its lease since the election.
+    case fenceEpochIgnored
+    /// A leader checks the fences of publishes, but not those of requests about consumers.
+    case requestsNotFenced
+    /// A message whose write has failed is repeated after the later ones of its burst.
+    case burstRepeatedOutOfOrder
+    /// A publish is acknowledged although the outcome of its write is unknown.
+    case unknownWriteAcknowledged
+    /// A publish with QoS 2 is stored before the session has recorded its message ID.
+    case publishIDNotRecorded
+    /// PUBREL is sent before the session has recorded PUBREC.
+    case releasedBeforeRecorded
+    /// A connection that takes a session over forgets the will of the one before.
+    case willLostInTakeover
+
     #if Mutants
     /// The active mutant, which is set once at startup.
     ///

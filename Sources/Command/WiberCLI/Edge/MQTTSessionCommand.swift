@@ -24,8 +24,8 @@ struct MQTTSessionCommand: ParsableCommand {
             commandName: "sessions",
             abstract: "List the MQTT sessions of the cluster, with or without a connection.",
             discussion: """
-                To see how many messages wait for a session, pass its consumer to \
-                `wiber consumer info '$MQTT_msgs'`.
+                QUEUED counts the messages that wait for the client. DROPPED counts those that the \
+                session has lost, because its queue reached `mqtt.max_queued_bytes`.
 
                 Examples:
                   wiber mqtt sessions
@@ -52,18 +52,26 @@ struct MQTTSessionCommand: ParsableCommand {
                     )
                 }
                 guard !sessions.isEmpty else { return Terminal.say("No MQTT sessions found.") }
-                let heading = ["CLIENT ID", "USER", "NODE", "SUBS", "WILL", "EXPIRES", "CONSUMER"]
+                let heading = [
+                    "CLIENT ID", "USER", "NODE", "SUBS", "QUEUED", "DROPPED", "WILL", "EXPIRES",
+                    "CONSUMER",
+                ]
                 Table(
-                    columns: [.text, .text, .text, .number, .label, .label, .label],
+                    columns: [
+                        .label, .label, .label, .number, .number, .number, .label, .label, .label,
+                    ],
                     rows: [heading] + sessions.map(Self.row)
                 ).print()
             }
         }
 
         private static func row(_ session: MQTTSession) -> [String] {
-            [
+            let unknown = session.consumer == nil ? "-" : "?"
+            return [
                 session.clientID, session.user ?? "-", session.connected ? session.node : "offline",
-                session.subscriptions.map { Units.count($0) } ?? "-", session.will ? "yes" : "no",
+                session.subscriptions.map { Units.count($0) } ?? "-",
+                session.queued.map { Units.count($0) } ?? unknown,
+                session.dropped.map { Units.count($0) } ?? unknown, session.will ? "yes" : "no",
                 expiry(of: session), session.consumer ?? "-",
             ]
         }

@@ -32,6 +32,10 @@ public enum AcknowledgementKind: UInt8, Sendable {
 public struct Connect: Equatable, Sendable {
     /// The version of the protocol.
     public var version: MQTTVersion
+    /// Whether the client is a broker of version 3 that has set the highest bit of its version.
+    ///
+    /// Mosquitto does so for a bridge, whose subscriptions have No Local and Retain As Published.
+    public var isBridge = false
     /// The client ID, which is empty if the server is to assign one.
     public var clientID: [UInt8] = []
     /// Whether an existing session is discarded.

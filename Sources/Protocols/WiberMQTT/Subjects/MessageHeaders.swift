@@ -34,8 +34,8 @@ public struct MessageHeaders: Equatable, Sendable {
 
     /// Reads a header block, and ignores the values that MQTT cannot carry.
     ///
-    /// Without `wantsProperties`, ``properties`` stays empty. In the reply to a direct get, which
-    /// `isStored`, the headers that the server has added are no user properties.
+    /// Without `wantsProperties`, ``properties`` stays empty. In a copy that `isStored`, the
+    /// headers that the server has added are no user properties.
     public init(_ block: UnsafeRawBufferPointer?, wantsProperties: Bool, isStored: Bool = false) {
         guard let block else { return }
         var start = 0

@@ -14,7 +14,7 @@ public enum PacketReader {
     public static func version(in bytes: UnsafeRawBufferPointer) -> MQTTVersion? {
         guard bytes.first == 0x10, let layout = try? layout(of: bytes) else { return nil }
         var reader = FieldReader(.init(rebasing: bytes[layout.header...]))
-        return try? version(&reader)
+        return try? start(&reader).version
     }
 
     /// Parses the packet at the start of `bytes`, or returns `nil` if it is incomplete.
@@ -110,21 +110,25 @@ public enum PacketReader {
 
     // MARK: CONNECT
 
-    private static func version(_ reader: inout FieldReader) throws(MQTTError) -> MQTTVersion {
+    /// Reads the name and the version of the protocol.
+    private static func start(_ reader: inout FieldReader) throws(MQTTError) -> Connect {
         let (name, level) = (try reader.binary(), try reader.byte())
         guard name.elementsEqual("MQTT".utf8) || name.elementsEqual("MQIsdp".utf8) else {
             throw .malformed("The name of the protocol is not MQTT.")
         }
-        // Bridges set the highest bit, and try again without it when they are refused.
-        guard let version = MQTTVersion(rawValue: level), (version == .v31) == (name.count == 6)
+        let isBridge = level == 0x83 || level == 0x84
+        guard let version = MQTTVersion(rawValue: isBridge ? level & 0x7f : level),
+            (version == .v31) == (name.count == 6)
         else {
             throw MQTTError(.unsupportedVersion, "Use version 3.1, 3.1.1 or 5 of MQTT.")
         }
-        return version
+        var connect = Connect(version: version)
+        connect.isBridge = isBridge
+        return connect
     }
 
     private static func connect(_ reader: inout FieldReader) throws(MQTTError) -> Connect {
-        var connect = Connect(version: try version(&reader))
+        var connect = try start(&reader)
         let (flags, isV5) = (try reader.byte(), connect.version == .v5)
         let (hasWill, hasPassword, hasUser) = (flags & 4 != 0, flags & 64 != 0, flags & 128 != 0)
         guard flags & 1 == 0, let willQoS = QoS(rawValue: flags >> 3 & 3),

@@ -18,9 +18,13 @@ package struct MQTTSession: Codable, Sendable {
     package let disconnectedAt, expiresAt: String?
     /// The consumer of the topic `$MQTT_msgs` that queues the session's messages.
     package let consumer: String?
+    /// The messages that wait for the client, and those that `max_queued_bytes` has dropped.
+    ///
+    /// They are `nil` without a consumer, or if its leader has not answered.
+    package let queued, dropped: UInt64?
 
     private enum CodingKeys: String, CodingKey {
-        case id, user, connected, persistent, will, node, subscriptions, consumer
+        case id, user, connected, persistent, will, node, subscriptions, consumer, queued, dropped
         case clientID = "client_id"
         case expirySeconds = "expiry_seconds"
         case disconnectedAt = "disconnected_at"

@@ -16,6 +16,16 @@ package final class InternalPublisher {
         case failed(ErrorCode, String)
     }
 
+    /// The result of an ordered batch.
+    package enum BatchOutcome {
+        /// This many of the first messages are committed, of which the last new one has `last`.
+        case stored(count: Int, last: Sequence)
+        /// The leader has refused the fence, and has this epoch.
+        case fenced(epoch: UInt64)
+        /// No message was stored or, with the code `unknown`, some first ones may have been.
+        case failed(ErrorCode, String)
+    }
+
     private let connection: ConnectionID
     private let publishesMax: Int
     private let clients: ClientTable
@@ -25,7 +35,7 @@ package final class InternalPublisher {
     private let channel: ReplyChannel
 
     /// The completions, by the number of earlier publishes.
-    private var completions: [UInt64: (Outcome) -> Void] = [:]
+    private var completions: [UInt64: (PublishReply, _ offset: UInt64) -> Void] = [:]
     private var publishCount: UInt64 = 0
 
     init(
@@ -67,9 +77,33 @@ package final class InternalPublisher {
         _ slot: GroupSlot,
         completion: @escaping (Outcome) -> Void
     ) {
+        queue(body, slot) { completion(Self.outcome($0, $1)) }
+    }
+
+    /// Publishes an ordered batch, like ``publish(_:_:completion:)`` does with one message.
+    package func publish(
+        _ batch: BatchEnvelope,
+        behind fence: Fence?,
+        _ slot: GroupSlot,
+        completion: @escaping (BatchOutcome) -> Void
+    ) {
+        (fence?.encoded ?? []).withUnsafeBytes { encoded in
+            batch.withPublish(of: batch.count) { envelope in
+                var body = envelope
+                if fence != nil { body.internalID = encoded }
+                queue(body, slot) { reply, _ in completion(Self.outcome(ofBatch: reply)) }
+            }
+        }
+    }
+
+    private func queue(
+        _ body: MessageBody,
+        _ slot: GroupSlot,
+        completion: @escaping (PublishReply, _ offset: UInt64) -> Void
+    ) {
         guard completions.count < publishesMax else {
             let text = "This node is copying too many messages. The message was not stored."
-            return completion(.failed(.overloaded, text))
+            return completion(.failed(.overloaded, text, count: 1), 0)
         }
         completions[publishCount] = completion
         publishCount += 1
@@ -106,7 +140,7 @@ package final class InternalPublisher {
             var number = before
             for reply in replies {
                 for offset in 0..<UInt64(reply.count) {
-                    completions.removeValue(forKey: number)?(Self.outcome(reply, offset))
+                    completions.removeValue(forKey: number)?(reply, offset)
                     number += 1
                 }
             }
@@ -122,5 +156,15 @@ package final class InternalPublisher {
         case .rejected(_, let text, _): .failed(.rejected, text)
         case .failed(let code, let text, _): .failed(code, text)
         }
+    }
+
+    private static func outcome(ofBatch reply: PublishReply) -> BatchOutcome {
+        if case .valued(let last, let text, _) = reply, let count = Int(text), count >= 0 {
+            return count == 0 ? .fenced(epoch: last.rawValue) : .stored(count: count, last: last)
+        }
+        guard case .failed(let code, let text) = outcome(reply, 0) else {
+            return .failed(.unknown, CommitQueue.outcomeUnknown)
+        }
+        return .failed(code, text)
     }
 }

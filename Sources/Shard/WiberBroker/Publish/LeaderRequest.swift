@@ -3,7 +3,8 @@ package import WiberBase
 /// A JetStream request on its way to the leader of its topic, whose parts are borrowed.
 ///
 /// In an outbox and between nodes, a request has the encoding of a `MessageBody`. Its reply subject
-/// takes the place of the ID, and ``deniedPatterns`` that of the headers. Only this type knows that.
+/// takes the place of the ID, ``deniedPatterns`` that of the headers, and ``fence`` that of the
+/// internal ID. Only this type knows that.
 package struct LeaderRequest {
     package let subject: UnsafeRawBufferPointer
     package let reply: UnsafeRawBufferPointer?
@@ -12,6 +13,8 @@ package struct LeaderRequest {
     ///
     /// Only the leader knows the filters of a consumer, so it compares them with these.
     package let deniedPatterns: UnsafeRawBufferPointer?
+    /// The encoded ``Fence`` of a request that this node makes under a lease.
+    package var fence: UnsafeRawBufferPointer?
 
     /// Creates the request that a message makes, without the message's headers.
     package init(_ message: NATSPublish, deniedPatterns: UnsafeRawBufferPointer? = nil) {
@@ -26,6 +29,7 @@ package struct LeaderRequest {
         }
         self.subject = subject
         (reply, payload, deniedPatterns) = (body.id, body.payload, body.headers)
+        fence = body.internalID
     }
 
     /// The request as the client has published it, without headers.
@@ -37,6 +41,7 @@ package struct LeaderRequest {
     var encodable: MessageBody {
         var body = MessageBody(payload: payload)
         (body.subject, body.id, body.headers) = (subject, reply, deniedPatterns)
+        body.internalID = fence
         return body
     }
 }

@@ -17,6 +17,9 @@ extension PublishAdmission {
         _ context: inout Context,
         _ outcomes: inout PublishOutcomes
     ) throws(PublishRefusal) {
+        if let fence = envelope.internalID, let epoch = fences.refusal(of: fence, context.slot) {
+            return outcomes.recordStored(Sequence(epoch), wantsStamp: false, value: "0")
+        }
         guard let opened = BatchEnvelope.open(envelope) else { throw PublishRefusal(.tooLarge) }
         var run = opened.run
         _ = prepare(&run, context, mayWait: false)

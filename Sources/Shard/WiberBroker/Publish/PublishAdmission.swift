@@ -33,6 +33,7 @@ final class PublishAdmission: TopicComponent {
     private let lastIDs: LastIDLoader
     let rewriter: PublishRewriter
     let republisher: Republisher
+    let fences: FenceTable
 
     private var counters = Counters()
 
@@ -72,6 +73,7 @@ final class PublishAdmission: TopicComponent {
         lastIDs = LastIDLoader(lower, commits)
         rewriter = PublishRewriter(lower)
         republisher = Republisher(lower)
+        fences = FenceTable(shard)
     }
 
     // MARK: - Admitting publishes
@@ -220,7 +222,7 @@ final class PublishAdmission: TopicComponent {
         let digester = shard.digester
         groups.withTopic(context.slot) { topic in
             for publish in run.publishes {
-                let digest = kind.digest(of: publish.body, digester)
+                let digest = publish.body.isBatch ? nil : kind.digest(of: publish.body, digester)
                 if let digest { topic.prefetch(digest) }
                 run.keys.append(PublishRun.Key(digest: digest))
             }
@@ -422,12 +424,15 @@ final class PublishAdmission: TopicComponent {
 
     // MARK: - Lifecycle and metrics
 
-    func stopLeading(_ slot: GroupSlot) { republisher.stopLeading(slot) }
+    func stopLeading(_ slot: GroupSlot) {
+        republisher.stopLeading(slot)
+        fences.drop(slot)
+    }
 
     /// Clears the state of a slot that now holds another group, or none.
     func reset(_ slot: GroupSlot) {
         rewriter.mapper.reset(slot)
-        republisher.stopLeading(slot)
+        stopLeading(slot)
     }
 
     /// Abandons the search for the last ID of a retired replica.

@@ -26,8 +26,6 @@ package final class RoutedClient {
     package var account: AccountName { client.space.name }
     /// The address and the name, for the log.
     package var label: String { client.label }
-    /// `nil` without authentication.
-    package var user: ByteString? { client.session.identity?.user?.name }
     package var session: Session { client.session }
     /// `nil` if the client may use every subject.
     package var permissions: Permissions? { client.session.permit?.permissions }

@@ -119,9 +119,8 @@ final class ConsumerAPI {
             ackPendingMax: quotas.limits(slot)?.ackPending,
             isDurable: { topic[$0]?.definition.configuration.isDurable == true }
         )
-        // Validation has compared each filter with all others.
-        let filters = wanted.configuration.filters
-        shard.work.charge(bytes: filters.count * filters.reduce(0) { $0 + $1.utf8.count } / 2)
+        // Validation has compared the filters with each other.
+        shard.work.charge(steps: wanted.configuration.filters.reduce(0) { $0 + $1.utf8.count })
         try identities.check(wanted, horizon: request.horizon, slot)
         let request = wanted.sourcing == nil ? request : identities.identifying(request, slot)
         let name = wanted.configuration.name

@@ -18,6 +18,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
     private let groups: GroupTable
     private let readIndex: ReadIndex
     private let publisher: Publisher
+    private let fences: FenceTable
     private let consumers: ConsumerService
     private let output: ClientOutput
     private let responder: Responder
@@ -65,6 +66,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         groups = lower.replicas.groups
         readIndex = lower.replicas.readIndex
         publisher = lower.broker.publisher
+        fences = lower.broker.fences
         consumers = lower.consumers
         output = lower.output
         budget = SharedBudget(limit: Self.waitingBytesMax, shard.tenancy)
@@ -76,7 +78,9 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
     // MARK: - RequestHandler
 
     package func perform(_ request: LeaderRequest, _ slot: GroupSlot) {
-        guard let subject = JetStreamSubject(request.subject) else { return }
+        guard let subject = JetStreamSubject(request.subject), passesFence(request, slot) else {
+            return
+        }
         if subject.endpoint == .directGet {
             return consumers.directGets.perform(request.message, slot)
         }
@@ -233,7 +237,9 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
 
     private func performConfirmed(_ sent: LeaderRequest, horizon: Sequence, _ slot: GroupSlot) {
         let message = sent.message
-        guard let subject = JetStreamSubject(message.subject) else { return }
+        guard let subject = JetStreamSubject(message.subject), passesFence(sent, slot) else {
+            return
+        }
         guard !subject.endpoint.isDataPath else {
             if let consumer = consumers[slot]?[subject.consumer] {
                 return perform(sent, subject, consumer)
@@ -263,7 +269,25 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         {
             return
         }
+        // A reader with an older lease must not get the messages of new filters.
+        // A lease asks for the state of its consumer only when its reader has left.
+        if sent.fence != nil {
+            topic[request.consumer]?.endResumingPulls(hasLeft: request.endpoint == .consumerInfo)
+        }
         consumerAPI.perform(request, topic, slot)
+    }
+
+    /// Refuses a request whose sender may have lost its lease.
+    private func passesFence(_ request: LeaderRequest, _ slot: GroupSlot) -> Bool {
+        if Mutant.requestsNotFenced.isOn { return true }
+        guard let fence = request.fence, let epoch = fences.refusal(of: fence, slot) else {
+            return true
+        }
+        if let reply = request.reply {
+            let status = Array("NATS/1.0 \(Fence.refusal)\(epoch)\r\n\r\n".utf8)
+            output[groups[slot].account].send(headers: status, to: Array(reply))
+        }
+        return false
     }
 
     /// Refuses a request if the consumer's filters overlap its denied patterns.

@@ -1,6 +1,6 @@
 package import WiberAuth
 package import WiberBase
-import WiberBroker
+package import WiberBroker
 import WiberClientProtocols
 import WiberCluster
 import WiberConsumer
@@ -210,6 +210,23 @@ package final class RequestRouter {
         guard let reply = gateway.begin(token) else { return }
         StoredRequest(subject: subject, reply: reply, payload: payload).withMessage { message in
             _ = route(message, in: account, with: nil, inbox: { nil }, isPrivate: { _ in false })
+        }
+    }
+
+    /// Passes a request of this node to a topic's leader, which performs it unless it refuses the fence.
+    ///
+    /// A refusal is answered with the status ``Fence/refusal``.
+    package func submit(
+        _ message: NATSPublish,
+        behind fence: Fence,
+        _ slot: GroupSlot,
+        inbox: UInt64?
+    ) {
+        guard let endpoint = JetStreamSubject(message.subject)?.endpoint else { return }
+        fence.encoded.withUnsafeBytes { encoded in
+            var request = LeaderRequest(message)
+            request.fence = encoded
+            submit(request, endpoint, slot, inbox: inbox)
         }
     }
 

@@ -7,6 +7,7 @@ struct StoredRequest {
     let reply: [UInt8]?
     let payload: [UInt8]
     var deniedPatterns: [UInt8]?
+    var fence: [UInt8]?
 
     /// An estimate of the memory that the request uses, in bytes.
     var byteCount: Int {
@@ -28,8 +29,14 @@ struct StoredRequest {
     /// Lends the request to `body` in the form in which the leader gets it.
     func withRequest(_ body: (LeaderRequest) -> Void) {
         withMessage { message in
-            guard let deniedPatterns else { return body(LeaderRequest(message)) }
-            deniedPatterns.withUnsafeBytes { body(LeaderRequest(message, deniedPatterns: $0)) }
+            (deniedPatterns ?? []).withUnsafeBytes { denied in
+                (fence ?? []).withUnsafeBytes { fence in
+                    let patterns = deniedPatterns == nil ? nil : denied
+                    var request = LeaderRequest(message, deniedPatterns: patterns)
+                    if self.fence != nil { request.fence = fence }
+                    body(request)
+                }
+            }
         }
     }
 }
@@ -40,7 +47,8 @@ extension StoredRequest {
             subject: Array(request.subject),
             reply: request.reply.map { Array($0) },
             payload: Array(request.payload),
-            deniedPatterns: request.deniedPatterns.map { Array($0) }
+            deniedPatterns: request.deniedPatterns.map { Array($0) },
+            fence: request.fence.map { Array($0) }
         )
     }
 }

@@ -12,12 +12,19 @@ final class SessionListing {
     private static let readsMax = 64
     private static let timeout = Instant.Span.seconds(8)
 
+    private struct Row {
+        let record: SessionRecord
+        let id: ArraySlice<UInt8>
+        /// The messages that wait, and those that were dropped; `nil` if they are not known.
+        var counts: (queued: UInt64, dropped: UInt64)?
+    }
+
     private let space: MQTTSpace
     private let prefix: [UInt8]
     private let limit: Int
     private let deadline: Instant
     private let completion: (AdminOutcome) -> Void
-    private var rows: [[UInt8]] = []
+    private var rows: [Row] = []
     private var readCount = 0
 
     init(
@@ -71,7 +78,9 @@ final class SessionListing {
                 record.clientID.starts(with: prefix)
             else { continue }
             guard rows.count < limit else { return finish(next: sequence) }
-            rows.append(Self.row(record, id: subject.dropFirst(SessionLease.subjectPrefix.count)))
+            rows.append(
+                Row(record: record, id: subject.dropFirst(SessionLease.subjectPrefix.count))
+            )
         }
         guard hasMore else { return finish(next: nil) }
         guard readCount < Self.readsMax, space.context.shard.now < deadline else {
@@ -80,12 +89,36 @@ final class SessionListing {
         read(from: next)
     }
 
+    /// Asks the consumers of the sessions for their counts, and then answers.
     private func finish(next: UInt64?) {
-        space.context.shard.work.charge(formatted: rows.reduce(0) { $0 + $1.count })
-        completion(Self.page(rows, total: space.monitor.sessionCount, next: next))
+        var pendingCount = 1
+        func didCount() {
+            pendingCount -= 1
+            guard pendingCount == 0 else { return }
+            let encoded = rows.map(Self.encode)
+            space.context.shard.work.charge(formatted: encoded.reduce(0) { $0 + $1.count })
+            completion(Self.page(encoded, total: space.monitor.sessionCount, next: next))
+        }
+        for (index, row) in rows.enumerated() where row.record.hasConsumer {
+            pendingCount += 1
+            let name = SessionConsumers.name(ofSession: row.record.id)
+            let endpoint = "CONSUMER.INFO.\(MQTTTopic.messages.name).\(name)"
+            space.store.call(endpoint, [], until: space.context.shard.now) { [self] result in
+                if case .success(let info) = result {
+                    func count(_ field: String) -> UInt64 {
+                        APIFailure.number(at: [field], in: info) ?? 0
+                    }
+                    let queued = count("num_pending") &+ count("num_ack_pending")
+                    rows[index].counts = (queued, count("wiber_dropped"))
+                }
+                didCount()
+            }
+        }
+        didCount()
     }
 
-    private static func row(_ record: SessionRecord, id: ArraySlice<UInt8>) -> [UInt8] {
+    private static func encode(_ row: Row) -> [UInt8] {
+        let (record, id) = (row.record, row.id)
         func text(_ bytes: some Collection<UInt8>) -> String {
             String(decoding: bytes, as: UTF8.self)
         }
@@ -111,6 +144,10 @@ final class SessionListing {
             json.field("will", record.will != nil)
             if record.hasConsumer {
                 json.field("consumer", SessionConsumers.name(ofSession: record.id))
+            }
+            if let (queued, dropped) = row.counts {
+                json.field("queued", queued)
+                json.field("dropped", dropped)
             }
         }
         return json.bytes

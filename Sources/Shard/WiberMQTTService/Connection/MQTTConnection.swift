@@ -159,8 +159,8 @@ final class MQTTConnection: ClientCodec {
 
     private func open(_ packet: Connect) throws(MQTTError) {
         stage = .opening(PacketWriter(for: packet))
-        try check(packet)
         var (connect, welcome) = (packet, PacketWriter.Welcome())
+        try check(&connect)
         if connect.clientID.isEmpty {
             let id = UniqueID(high: context.shard.random.next(), low: context.shard.random.next())
             connect.clientID = Array("wiber\(id)".utf8.prefix(23))
@@ -174,7 +174,7 @@ final class MQTTConnection: ClientCodec {
         welcome.packetSizeMax = UInt32(clamping: client.payloadMax + Self.overheadMax)
         welcome.aliasMax = Intake.aliasMax
         if context.settings.rejectsQoS2Publish { welcome.qosMax = .atLeastOnce }
-        SessionOpening(connect, user: client.user, in: space) { [client] in
+        SessionOpening(connect, of: client.session, in: space) { [client] in
             !client.isClosing
         } completion: { [self, connect, welcome] result in
             switch result {
@@ -184,7 +184,7 @@ final class MQTTConnection: ClientCodec {
         }.start()
     }
 
-    private func check(_ connect: Connect) throws(MQTTError) {
+    private func check(_ connect: inout Connect) throws(MQTTError) {
         guard !connect.hasAuthenticationMethod else {
             throw MQTTError(
                 .badAuthenticationMethod,
@@ -201,7 +201,14 @@ final class MQTTConnection: ClientCodec {
             )
         }
         guard let will = connect.will else { return }
-        try ConnectedClient.check(will: will, of: client)
+        do { try ConnectedClient.check(will: will, of: client) } catch {
+            guard error.reason == .notAuthorized, context.settings.acknowledgesDeniedPublishes
+            else {
+                throw error
+            }
+            context.warn("MQTT will ignored", [("client", client.label), ("reason", error.text)])
+            connect.will = nil
+        }
         guard will.payload.count <= client.payloadMax else {
             throw MQTTError(.packetTooLarge, "The will exceeds max_payload.")
         }
@@ -237,7 +244,7 @@ final class MQTTConnection: ClientCodec {
             peer: peer,
             intake: Intake(peer),
             window: window,
-            subscriptions: SubscriptionSet(peer, window)
+            subscriptions: SubscriptionSet(peer, window, isBridge: connect.isBridge)
         )
         stage = .open(parts)
         peer.fail = fail
@@ -344,12 +351,6 @@ final class MQTTConnection: ClientCodec {
         guard let parts, parts.intake.isIdle, !parts.subscriptions.isBusy else { return }
         stage = .finished
         (parts.peer.fail, parts.peer.didFinishWork) = ({ _ in }, {})
-        // The permissions may have changed since CONNECT.
-        if let will = parts.peer.lease.record.will,
-            (try? ConnectedClient.check(will: will.publish, of: client)) == nil
-        {
-            parts.peer.lease.record.will = nil
-        }
         parts.peer.lease.record.endedAt = context.time
         parts.peer.lease.release()
     }

@@ -1,6 +1,7 @@
 import WiberAuth
 import WiberBase
 import WiberFrontend
+import WiberJetStream
 import WiberMQTT
 import WiberShardContext
 import WiberTopic
@@ -11,11 +12,9 @@ import WiberTopic
 /// NATS clients. The record names a consumer before it is created and until it is deleted, so that
 /// a node's failure leaves none behind.
 final class SubscriptionSet {
-    /// The limits of a consumer's filters, which apply to the subscriptions with QoS 1 or 2.
-    private static let filtersMax = (count: 1_024, bytes: 64 << 10)
     private static let sharesMax = 256
     /// The size of all subscriptions of a persistent session, which each write repeats, in bytes.
-    private static let recordBytesMax = 256 << 10
+    private static let recordBytesMax = 768 << 10
 
     /// The sizes that the limits apply to.
     private struct Usage {
@@ -37,13 +36,15 @@ final class SubscriptionSet {
 
     private let peer: ConnectedClient
     private let window: SendWindow
+    private let isBridge: Bool
     private var usage = Usage()
     /// The subscriptions by the IDs of their core subscriptions.
     private var bySID: [[UInt8]: Subscription] = [:]
     private var isConsumerCurrent = false
     private(set) var isBusy = false
 
-    init(_ peer: ConnectedClient, _ window: SendWindow) {
+    init(_ peer: ConnectedClient, _ window: SendWindow, isBridge: Bool) {
+        self.isBridge = isBridge
         self.peer = peer
         self.window = window
     }
@@ -87,7 +88,7 @@ final class SubscriptionSet {
             return subscribe(packetID, zip(requests, filters), since: 0)
         }
         // A consumer that is behind would also bring older messages that match a new filter.
-        peer.space.store.lastSequence { [self, filters] result in
+        lease.writer.fence(.messages, until: peer.space.store.deadline) { [self, filters] result in
             switch result {
             case .success(let sequence):
                 subscribe(packetID, zip(requests, filters), since: sequence)
@@ -180,6 +181,7 @@ final class SubscriptionSet {
     ) -> ReasonCode {
         guard isPermitted(filter) else { return .notAuthorized }
         var request = wanted
+        if isBridge { (request.isNoLocal, request.keepsRetainFlag) = (filter.share == nil, true) }
         // QoS 2 would tie a message to one member, however long that stays away.
         if filter.share != nil || peer.space.context.settings.downgradesQoS2Subscribe {
             request.qos = min(request.qos, .atLeastOnce)
@@ -188,9 +190,12 @@ final class SubscriptionSet {
         var new = usage
         if let old { new.add(old.request, filter, times: -1) }
         new.add(request, filter, times: 1)
-        guard new.filters.count <= Self.filtersMax.count,
-            new.filters.bytes <= Self.filtersMax.bytes, new.shares <= Self.sharesMax,
-            new.recordBytes <= Self.recordBytesMax || !lease.record.isPersistent,
+        let fitsRecord =
+            new.recordBytes <= Self.recordBytesMax
+            && (old != nil || lease.record.subscriptions.count < SessionRecord.subscriptionsMax)
+        guard new.filters.count <= ConsumerFilters.countMax,
+            new.filters.bytes <= ConsumerFilters.lengthMax, new.shares <= Self.sharesMax,
+            fitsRecord || !lease.record.isPersistent,
             old != nil || peer.client.admit(subscriptionCount: bySID.count + filter.subjects.count)
         else {
             peer.space.context.warn(
@@ -286,7 +291,7 @@ final class SubscriptionSet {
     private func leave(_ shares: ArraySlice<Subscription>, then next: @escaping () -> Void) {
         guard let share = shares.first else { return next() }
         window.stopReading(for: share)
-        peer.space.consumers.leave(share, as: lease.record.id) { [self] error in
+        lease.consumers.leave(share, as: lease.record.id) { [self] error in
             guard error == nil else { return finish(error) {} }
             lease.record.subscriptions[share.request.filter] = nil
             leave(shares.dropFirst(), then: next)
@@ -311,9 +316,10 @@ final class SubscriptionSet {
         let all = lease.record.subscriptions.values.filter(\.usesConsumer).sorted {
             $0.request.filter.lexicographicallyPrecedes($1.request.filter)
         }
-        window.subscriptions = all.filter(\.usesOwnConsumer)
         if lease.record.hasConsumer, !isConsumerCurrent {
-            return peer.space.consumers.configureOwn(of: lease.record, for: window.subscriptions) {
+            let own = all.filter(\.usesOwnConsumer)
+            window.subscriptions = SubscriptionIndex(own, seed: peer.space.context.node)
+            return lease.consumers.configureOwn(of: lease.record, for: own) {
                 [self] error in
                 guard error == nil else { return completion(error) }
                 isConsumerCurrent = true
@@ -326,7 +332,7 @@ final class SubscriptionSet {
                 $0.share != nil && !window.reads($0) && bySID[sids(of: $0)[0]] != nil
             })
         else { return completion(nil) }
-        peer.space.consumers.join(share, as: lease.record.id, until: peer.space.store.deadline) {
+        lease.consumers.join(share, as: lease.record.id) {
             [self] result in
             guard case .success(let consumer) = result else { return completion(result.failure) }
             window.startReading(consumer, for: share)

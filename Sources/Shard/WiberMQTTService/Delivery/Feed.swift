@@ -12,6 +12,7 @@ import WiberShardContext
 final class Feed {
     private struct Pull {
         let listener: UInt64
+        let attempt: FencedWriter.Attempt
         /// The messages and the bytes that may still come; no limit on bytes is the maximum.
         var left: (messages: Int, bytes: Int)
         var deadline: Instant
@@ -30,6 +31,7 @@ final class Feed {
     /// The messages that the connection has taken, and not acknowledged yet.
     var heldCount = 0
 
+    private let writer: FencedWriter
     private let inbox: ReplyInbox
     private let subject: [UInt8]
     private let ackPrefixLength: Int
@@ -47,12 +49,13 @@ final class Feed {
         _ consumer: String,
         share: Subscription?,
         batchMax: Int,
-        _ inbox: ReplyInbox,
+        _ writer: FencedWriter,
         _ window: SendWindow
     ) {
         self.share = share
         self.batchMax = batchMax
-        self.inbox = inbox
+        self.writer = writer
+        inbox = writer.store.inbox
         self.window = window
         subject = Array("$JS.API.CONSUMER.MSG.NEXT.\(MQTTTopic.messages.name).\(consumer)".utf8)
         ackPrefixLength =
@@ -67,6 +70,12 @@ final class Feed {
         let batch = isNextLarge ? 1 : batchMax - (share == nil ? 0 : heldCount)
         guard pull == nil, !isPaused, !isStopped, batch > 0, isNextLarge || 2 * batch >= batchMax
         else { return }
+        guard case .success(let attempt) = writer.attempt(in: writer.store.slot(of: .messages))
+        else {
+            stop()
+            // A lease that is lost ends the connection by itself.
+            return writer.failure == nil ? window.consumerWasDeleted() : ()
+        }
         var request = PullRequest()
         (request.batch, request.expiry) = (UInt64(batch), Self.expiry.nanoseconds)
         request.bytesMax = isNextLarge ? 0 : UInt64(Self.bytesMax)
@@ -75,12 +84,13 @@ final class Feed {
         let deadline = (share == nil ? now : now + Self.expiry) + Self.timeout
         pull = Pull(
             listener: listener,
+            attempt: attempt,
             left: (batch, isNextLarge ? .max : Self.bytesMax),
             deadline: deadline
         )
         (reader, isNextLarge) = (reader ?? listener, false)
         inbox.context.shard.work.charge(steps: 64)
-        inbox.submit(subject, request.json, replyingTo: listener, reader: reader)
+        inbox.submit(subject, request.json, as: attempt, replyingTo: listener, reader: reader)
     }
 
     private func receive(_ message: NATSPublish) {
@@ -109,6 +119,9 @@ final class Feed {
         if reply.status == 100 {
             pull?.expected = reply.number("Nats-Last-Consumer").map { $0 &+ 1 }
             pull?.deadline = now + Self.expiry + Self.timeout
+        } else if let epoch = reply.refusingEpoch, let refused = pull.take() {
+            inbox.stopListening(refused.listener)
+            recover(from: refused.attempt, epoch: epoch)
         } else if reply.status == 503 || line.starts(with: "409 Consumer Deleted".utf8) {
             stop()
             window.consumerWasDeleted()
@@ -123,10 +136,22 @@ final class Feed {
         if let ended = pull.take() { inbox.stopListening(ended.listener) }
         guard pausing else { return window.wake() }
         isPaused = true
-        inbox.context.steps.add(after: .milliseconds(100), for: inbox.account) { [self] in
-            isPaused = false
-            if !isStopped { window.wake() }
+        inbox.context.steps.add(after: .milliseconds(100), for: inbox.account, unpause)
+    }
+
+    /// Checks the lease, and asks again even if that fails, because the leader then refuses again.
+    private func recover(from attempt: FencedWriter.Attempt, epoch: UInt64) {
+        isPaused = true
+        inbox.context.steps.add(for: inbox.account) { [self] in
+            writer.recover(from: attempt, epoch: epoch, until: writer.store.deadline) { _ in
+                self.unpause()
+            }
         }
+    }
+
+    private func unpause() {
+        isPaused = false
+        if !isStopped { window.wake() }
     }
 
     /// Replaces a request that the leader has not answered in time.

@@ -91,11 +91,10 @@ struct FlightTable {
 
     /// The deliveries that a later connection must continue.
     ///
-    /// An inherited one is left out if its source has passed it, because the message was deleted.
-    func unfinished(readThrough: UInt64, readsRetained: Bool) -> [SessionRecord.Outgoing] {
+    /// An inherited retained message is left out once all retained messages are read.
+    func unfinished(readsRetained: Bool) -> [SessionRecord.Outgoing] {
         sorted.compactMap { packetID, flight in
-            let isPassed =
-                Self.isRetained(packetID) ? !readsRetained : flight.sequence <= readThrough
+            let isPassed = Self.isRetained(packetID) && !readsRetained
             guard !Self.sharedIDs.contains(packetID), flight.stage != .completed,
                 flight.stage != .inherited || !isPassed
             else { return nil }

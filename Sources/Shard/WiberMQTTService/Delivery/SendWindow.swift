@@ -39,7 +39,7 @@ final class SendWindow {
 
     let retained: RetainedReader
     /// The subscriptions for which the session's own consumer collects messages.
-    var subscriptions: [Subscription] = []
+    var subscriptions = SubscriptionIndex()
 
     private let peer: ConnectedClient
     private let limit: Int
@@ -50,8 +50,8 @@ final class SendWindow {
     private var waiting = RingBuffer<Item>()
     private var waitingBytes = 0
     private var flights: FlightTable
-    /// The last message of the session's consumer that this connection has dealt with.
-    private var readThrough: UInt64 = 0
+    /// The deliveries of the session's consumer that an earlier connection has left open, oldest first.
+    private var inherited: ArraySlice<SessionRecord.Outgoing>
     private var isScheduled = false
     private var isClosed = false
     private var nextProgressReport = Instant.zero
@@ -63,6 +63,7 @@ final class SendWindow {
         limit = min(Int(receiveMax), peer.space.context.settings.inFlightMax)
         retained = RetainedReader(peer.space.store)
         flights = FlightTable(outgoing)
+        inherited = outgoing.filter { !$0.isReceived && !FlightTable.isRetained($0.packetID) }[...]
         receivedRetained = Set(
             outgoing.filter { $0.isReceived && FlightTable.isRetained($0.packetID) }.map(\.sequence)
         )
@@ -86,10 +87,7 @@ final class SendWindow {
             return
         }
         let owesRetained = peer.lease.record.subscriptions.values.contains(where: \.owesRetained)
-        peer.lease.record.outgoing = flights.unfinished(
-            readThrough: readThrough,
-            readsRetained: owesRetained
-        )
+        peer.lease.record.outgoing = flights.unfinished(readsRetained: owesRetained)
     }
 
     // MARK: Sources
@@ -104,7 +102,7 @@ final class SendWindow {
                 consumer,
                 share: share,
                 batchMax: share == nil ? 256 : min(64, limit),
-                peer.space.inbox,
+                peer.lease.writer,
                 self
             )
         )
@@ -133,14 +131,21 @@ final class SendWindow {
         let subject = UnsafeRawBufferPointer(
             rebasing: message.subject.dropFirst(MQTTTopic.messages.prefix.count)
         )
-        let headers = MessageHeaders(message.headers, wantsProperties: peer.writer.version == .v5)
+        let wantsProperties = peer.writer.version == .v5
+        let headers = MessageHeaders(
+            message.headers,
+            wantsProperties: wantsProperties,
+            isStored: true
+        )
         let sequence = delivery.sequence.rawValue
-        context.shard.work.charge(steps: 16 + 2 * subscriptions.count)
-        let matching =
-            feed.share.map { $0.matches(subject) ? [$0] : [] }
-            ?? subscriptions.filter {
-                $0.since < sequence && $0.matches(subject) && !peer.skips(headers, for: $0)
-            }
+        var (matching, steps) =
+            feed.share.map { ($0.matches(subject) ? [$0] : [], 1) }
+            ?? subscriptions.matching(subject)
+        matching.removeAll {
+            $0.share == nil && $0.since >= sequence || peer.skips(headers, for: $0)
+        }
+        steps += 16
+        context.shard.work.charge(steps: steps)
         var publish = peer.publish(on: subject, headers, for: matching)
         publish?.payload = Array(message.payload)
         publish?.isDuplicate = wasInterrupted && delivery.count > 1 && feed.share == nil
@@ -242,6 +247,7 @@ final class SendWindow {
         case .consumer: packetID = flights.nextSharedID()
         case .retained: packetID = FlightTable.id(ofRetained: item.sequence)
         }
+        if isOwn { endInherited(before: item.sequence) }
         let earlier = flights[packetID]
         let isSame = earlier?.sequence == item.sequence
         let isRepeat = isSame && earlier?.stage == .inherited
@@ -275,10 +281,23 @@ final class SendWindow {
             finish(item.origin)
         }
         if isOwn {
-            readThrough = item.sequence
             peer.lease.record.sentThrough = max(peer.lease.record.sentThrough, item.sequence)
         }
         return true
+    }
+
+    /// Ends the open deliveries that the consumer has passed, because their messages are gone.
+    private func endInherited(before sequence: UInt64) {
+        while let old = inherited.first, old.sequence < sequence {
+            inherited = inherited.count > 1 ? inherited.dropFirst() : []
+            guard flights[old.packetID]?.stage == .inherited else { continue }
+            // Without PUBREL, the client would take the next message with this identifier for a repetition.
+            if old.qos == .exactlyOnce {
+                release(old.packetID)
+            } else {
+                flights[old.packetID] = nil
+            }
+        }
     }
 
     private func isWanted(_ item: Item) -> Bool {
@@ -322,6 +341,7 @@ final class SendWindow {
             finish(flight.origin)
         } else if kind == .received, isOpen {
             flights[packetID]?.stage = .received
+            if Mutant.releasedBeforeRecorded.isOn { return release(packetID) }
             peer.saveProgress { self.release(packetID) }
         } else if kind == .received, flight.stage == .released {
             release(packetID)
@@ -371,6 +391,9 @@ final class SendWindow {
     func close() {
         isClosed = true
         for feed in feeds { feed.stop() }
+        if reads(nil), peer.lease.record.isPersistent, !peer.lease.isEvicted {
+            peer.lease.consumers.stopReadingOwn(of: peer.lease.record.id)
+        }
         for origin in sharedOrigins { finish(origin, verdict: "-NAK") }
         (feeds, waiting, waitingBytes) = ([], RingBuffer(), 0)
     }

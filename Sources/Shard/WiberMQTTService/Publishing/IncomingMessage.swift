@@ -18,14 +18,16 @@ final class IncomingMessage {
     let number: UInt64
     /// Whether the copy for sessions has an ID too, so that it is never stored twice.
     var isUnique: Bool
+    /// Whether the sender learns of a refusal; otherwise the node logs it, and does the other steps.
+    var isAnswered: Bool
+    /// Whether a refusal ends the connection, after which the client repeats all later messages too.
+    var isRefusalFatal = false
     var failure: MQTTError?
 
-    var isRetainedStored = false
-    /// Whether the core subscribers have had their chance.
-    var isRouted = false
-    var isQueued = false
-    /// Whether the topics that capture the subject have the message, or a write is in progress.
-    var isCaptured = false
+    /// Whether an earlier connection has brought the message, and so has routed it.
+    var isRepetition = false
+    /// Whether the queue and the topics that capture the subject already have the message.
+    var isStored = false
 
     private let session: UInt64
 
@@ -40,7 +42,7 @@ final class IncomingMessage {
         self.session = session
         self.number = number
         self.clearance = clearance
-        isUnique = publish.qos == .exactlyOnce
+        (isUnique, isAnswered) = (publish.qos == .exactlyOnce, publish.qos > .atMostOnce)
         (headers.qos, headers.properties) = (publish.qos, publish.properties)
         headers.expiresAt = publish.properties.expiry.map {
             space.context.time + 1_000 * UInt64($0)
@@ -50,6 +52,12 @@ final class IncomingMessage {
 
     /// The subject after the account's mappings; `nil` if there is nothing to deliver.
     var subject: [UInt8]? { clearance?.subject }
+
+    /// Whether the message has failed in a way after which no later one may be passed on.
+    var stopsSender: Bool {
+        failure.map { isRefusalFatal || [.serverBusy, .sessionTakenOver].contains($0.reason) }
+            ?? false
+    }
 
     /// The memory that the message uses, in bytes.
     var byteCount: Int {

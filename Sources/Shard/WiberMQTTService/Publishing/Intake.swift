@@ -22,6 +22,8 @@ final class Intake {
     private var unacknowledgedCount = 0
     /// The PUBREL packets that have no PUBCOMP yet.
     private var releaseCount = 0
+    /// Whether a failure is ending the connection, so that no later publish may be passed on.
+    private var isStopped = false
     private var aliases: [UInt16: [UInt8]] = [:]
     private var aliasBytes = 0
 
@@ -41,6 +43,7 @@ final class Intake {
 
     /// Queues a publish; `hasNoLocal` tells whether a subscription of the session must skip it.
     func accept(_ packet: Publish, hasNoLocal: Bool) throws(MQTTError) {
+        guard !isStopped else { return }
         let (context, record) = (peer.space.context, peer.lease.record.id)
         var publish = packet
         try resolveAlias(of: &publish)
@@ -60,12 +63,14 @@ final class Intake {
             in: peer.space
         )
         if hasNoLocal { message.headers.origin = record }
-        if earlier?.isStored == true {
-            message.clearance = nil
-        } else if let error = clearance.failure {
-            message.failure = error
-        }
-        message.isRouted = earlier != nil
+        (message.isRepetition, message.isStored) = (earlier != nil, earlier?.isStored == true)
+        if !message.isStored { message.failure = clearance.failure }
+        // Before version 5, only the end of the connection can withhold an acknowledgement.
+        let isDiscarded =
+            message.failure?.reason == .notAuthorized
+            && context.settings.acknowledgesDeniedPublishes
+        message.isRefusalFatal = message.isAnswered && peer.writer.version != .v5 && !isDiscarded
+        isStopped = message.stopsSender
         if publish.qos == .atLeastOnce { unacknowledgedCount += 1 }
         if publish.qos == .exactlyOnce, earlier == nil, message.failure == nil {
             peer.lease.record.incoming[publish.packetID] = SessionRecord.Incoming(number: number)
@@ -145,27 +150,56 @@ final class Intake {
             }
             return
         }
-        let messages = waiting
-        (burstBytes, waiting, waitingBytes) = (waitingBytes, [], 0)
+        // A client may repeat its messages because one was refused. Unless each waits for the one
+        // before, subscribers would get the others again on every connection.
+        func isSuspect(_ message: IncomingMessage) -> Bool {
+            message.isRefusalFatal && message.publish.isDuplicate
+        }
+        let isAlone = waiting.first.map(isSuspect) == true
+        let messages = Array(isAlone ? waiting.prefix(1) : waiting.prefix { !isSuspect($0) })
+        let bytes =
+            messages.count == waiting.count
+            ? waitingBytes : messages.reduce(0) { $0 + $1.byteCount }
+        waiting = Array(waiting.dropFirst(messages.count))
+        (burstBytes, waitingBytes) = (bytes, waitingBytes - bytes)
         peer.client.resume()
-        let burst = PublishBurst(messages, in: peer.space, from: peer.client) {
+        let order: PublishBurst.Order = isAlone ? .storedFirst : .routedAtOnce
+        let burst = PublishBurst(messages, of: peer.lease, from: peer.client, order: order) {
             self.finish(messages)
         }
+        if Mutant.publishIDNotRecorded.isOn { return burst.start() }
         guard peer.lease.record.isPersistent,
             messages.contains(where: { $0.publish.qos == .exactlyOnce })
         else {
             return burst.start()
         }
         peer.lease.save { [self] isSaved in
-            if isSaved { burst.start() } else { finish([]) }
+            guard !isSaved else { return burst.start() }
+            stop()
+            finish([])
         }
     }
 
     private func finish(_ messages: [IncomingMessage]) {
-        for message in messages { answer(message) }
-        guard waiting.isEmpty else { return startBurst() }
+        for message in messages {
+            answer(message)
+            guard message.stopsSender else { continue }
+            stop()
+            break
+        }
+        guard waiting.isEmpty else {
+            return peer.space.context.steps.add(for: peer.space.account) { self.startBurst() }
+        }
         burstBytes = nil
         peer.didFinishWork()
+    }
+
+    /// Forgets the publishes that have not started, because the client will send them again.
+    private func stop() {
+        for message in waiting where message.publish.qos == .exactlyOnce && !message.isRepetition {
+            peer.lease.record.incoming[message.publish.packetID] = nil
+        }
+        (waiting, waitingBytes, isStopped) = ([], 0, true)
     }
 
     private func answer(_ message: IncomingMessage) {
@@ -176,11 +210,7 @@ final class Intake {
             && peer.lease.record.incoming[publish.packetID]?.number == message.number
         if let error = message.failure {
             context.counters.refusedPublishes += 1
-            // Before version 5, only the end of the connection can withhold an acknowledgement.
-            if publish.qos > .atMostOnce, peer.writer.version != .v5 || error.reason == .serverBusy
-            {
-                return peer.fail(error)
-            }
+            if message.stopsSender { return peer.fail(error) }
             if error.reason != .notAuthorized {
                 context.warn(
                     "MQTT publish refused",

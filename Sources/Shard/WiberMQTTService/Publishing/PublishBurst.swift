@@ -4,131 +4,177 @@ import WiberMQTT
 import WiberReplica
 import WiberShardContext
 
-/// Delivers and stores consecutive messages of one client, and repeats the writes that fail.
+/// Delivers and stores consecutive messages of one client, in stages.
 ///
 /// Retained copies are stored first, so that a new subscriber gets either that copy or the message
 /// itself. A client has one burst at a time, so that a repeated write cannot follow later messages.
 final class PublishBurst {
+    /// The order of the stages.
+    enum Order {
+        /// Core subscribers get the messages while the queue and the topics store them.
+        case routedAtOnce
+        /// No subscriber gets a message that a topic or a fence refuses.
+        case storedFirst
+        /// The topics that capture the subject come last, and are given up if they are unavailable.
+        ///
+        /// Otherwise one such topic would keep a will from all subscribers, and its client from returning.
+        case will
+    }
+
+    /// The things that happen to each message in one stage.
+    private struct Stage: OptionSet {
+        let rawValue: UInt8
+
+        static let retain = Stage(rawValue: 1)
+        static let route = Stage(rawValue: 2)
+        static let capture = Stage(rawValue: 4)
+        static let queue = Stage(rawValue: 8)
+    }
+
+    /// The time for which a will is repeated in a topic that captures it, which outlasts an election.
+    private static let willPatience = Instant.Span.seconds(3)
+
     private let messages: [IncomingMessage]
+    private let order: Order
+    private let lease: SessionLease
     private let space: MQTTSpace
     private let context: MQTTContext
     private let sender: RoutedClient?
     private let deadline: Instant
     private let completion: () -> Void
 
-    private var isRetaining: Bool
-    /// The next message of the current round.
+    /// The current stage, and the later ones.
+    private var stages: ArraySlice<Stage>
+    /// The next message of the current stage.
     private var position = 0
-    /// The writes of this round without an outcome, and one more until all are started.
+    /// The writes of the current stage, one for each topic.
+    private var writes: [OrderedWrite] = []
     private var pendingCount = 0
-    private var mustRepeat = false
 
-    /// `completion` is called once each message is stored, or has its failure.
+    /// `completion` is called once each message is stored, has its failure, or follows one that
+    /// ``IncomingMessage/stopsSender``.
     init(
         _ messages: [IncomingMessage],
-        in space: MQTTSpace,
+        of lease: SessionLease,
         from sender: RoutedClient?,
+        order: Order,
         completion: @escaping () -> Void
     ) {
         self.messages = messages
-        self.space = space
+        self.order = order
+        self.lease = lease
         self.sender = sender
         self.completion = completion
-        context = space.context
+        (space, context) = (lease.space, lease.space.context)
         deadline = space.store.deadline
-        isRetaining = messages.contains(where: \.publish.isRetained)
+        stages =
+            switch order {
+            case .routedAtOnce: [.retain, [.route, .capture, .queue]]
+            case .storedFirst: [.capture, .retain, .queue, .route]
+            case .will: [.retain, [.route, .queue], .capture]
+            }
     }
 
-    /// Starts a round over all messages.
+    /// Continues with the current stage.
     func start() {
-        (position, pendingCount, mustRepeat) = (0, 1, false)
-        continueRound()
-    }
-
-    private func continueRound() {
-        let queue = space.store.slot(of: isRetaining ? .retained : .messages)
-        while position < messages.count {
+        guard let stage = stages.first else { return completion() }
+        while position < messages.count, !messages[position].stopsSender {
             let message = messages[position]
             position += 1
             guard message.failure == nil, let subject = message.subject else { continue }
-            if isRetaining {
-                retain(message, on: subject, in: queue)
+            if stage == .retain {
+                retain(message, on: subject)
             } else {
-                deliver(message, on: subject, through: queue)
+                deliver(message, on: subject, stage)
             }
+            if message.stopsSender { break }
             if context.steps.isExhausted, position < messages.count {
-                return context.steps.add(for: space.account) { self.continueRound() }
+                return context.steps.add(for: space.account) { self.start() }
             }
         }
-        finishWrite()
-    }
-
-    private func finishWrite() {
-        pendingCount -= 1
-        guard pendingCount == 0 else { return }
-        if mustRepeat {
-            // A retained copy that is repeated must not replace a later one.
-            for message in messages.drop(while: { $0.isRetainedStored || !$0.publish.isRetained }) {
-                message.isRetainedStored = false
+        let started = writes
+        (stages, position, writes, pendingCount) = (stages.dropFirst(), 0, [], started.count)
+        guard !started.isEmpty else { return start() }
+        for write in started {
+            // A will does not wait for a topic of MQTT that was deleted, either.
+            let isOptional = order == .will && (stage == .capture || write.topic == nil)
+            let deadline = isOptional ? context.shard.now + Self.willPatience : deadline
+            write.run(lease.writer, until: deadline) { [self] message, result in
+                switch result {
+                case .success(let sequence):
+                    if stage == .retain { message.headers.retainedSequence = sequence }
+                case .failure(let error) where isOptional && error.reason == .serverBusy:
+                    fail(message, MQTTError(.serverUnavailable, error.text))
+                case .failure(let error): fail(message, error)
+                }
+                return !message.stopsSender
+            } then: { [self] in
+                pendingCount -= 1
+                if pendingCount == 0 { context.steps.add(for: space.account) { self.start() } }
             }
-            context.steps.add(after: .milliseconds(50), for: space.account) { self.start() }
-        } else if isRetaining {
-            isRetaining = false
-            context.steps.add(for: space.account) { self.start() }
-        } else {
-            context.steps.add(for: space.account, completion)
         }
     }
 
-    private func retain(_ message: IncomingMessage, on subject: [UInt8], in slot: GroupSlot?) {
-        guard message.publish.isRetained, !message.isRetainedStored else { return }
+    private func retain(_ message: IncomingMessage, on subject: [UInt8]) {
+        guard message.publish.isRetained else { return }
         // An empty message replaces the retained one, and then expires.
-        let lifetime =
-            message.publish.payload.isEmpty
-            ? 1 : message.publish.properties.expiry.map { UInt64(max(1, $0)) }
+        let lifetime = message.publish.payload.isEmpty ? 1 : Self.lifetime(of: message)
         let block = message.headers.block(timeToLive: lifetime)
-        write(message, MQTTTopic.retained.prefix + subject, block, id: nil, to: slot) { sequence in
-            (message.isRetainedStored, message.headers.retainedSequence) = (true, sequence)
-        }
+        add(
+            message,
+            MQTTTopic.retained.prefix + subject,
+            block,
+            id: nil,
+            to: space.store.group(of: .retained)
+        )
     }
 
-    private func deliver(_ message: IncomingMessage, on subject: [UInt8], through queue: GroupSlot?)
-    {
-        let isAcknowledged = message.publish.qos > .atMostOnce
-        if isAcknowledged { message.headers.storedTag = subject.withUnsafeBytes(space.storedTag) }
-        let block = message.headers.block()
+    /// The time after which a stored copy expires, in seconds.
+    private static func lifetime(of message: IncomingMessage) -> UInt64? {
+        message.publish.properties.expiry.map { UInt64(max(1, $0)) }
+    }
+
+    private func deliver(_ message: IncomingMessage, on subject: [UInt8], _ stage: Stage) {
+        guard !message.isStored else { return }
+        let isQueued = message.publish.qos > .atMostOnce
+        if isQueued { message.headers.storedTag = subject.withUnsafeBytes(space.storedTag) }
+        var block = message.headers.block()
         context.shard.work.charge(bytes: 1_024 + 4 * block.count)
-        if !message.isRouted || isAcknowledged && !message.isCaptured {
-            route(message, block, waitsForTopics: isAcknowledged)
+        let routes = stage.contains(.route) && !message.isRepetition
+        // A message with QoS 0 is captured when it is routed, and nobody waits for that.
+        let captures = isQueued ? stage.contains(.capture) : routes
+        if routes || captures { route(message, block, toSubscribers: routes, toTopics: captures) }
+        guard isQueued, stage.contains(.queue), message.failure == nil else { return }
+        if let lifetime = Self.lifetime(of: message), space.setup.expiresMessages {
+            block = message.headers.block(timeToLive: lifetime)
         }
-        if isAcknowledged, !message.isQueued, message.failure == nil {
-            let id = message.isUnique ? message.id : nil
-            write(message, MQTTTopic.messages.prefix + subject, block, id: id, to: queue) { _ in
-                message.isQueued = true
-            }
-        }
+        let id = message.isUnique ? message.id : nil
+        add(
+            message,
+            MQTTTopic.messages.prefix + subject,
+            block,
+            id: id,
+            to: space.store.group(of: .messages)
+        )
     }
 
-    /// Passes a message to the core subscribers once, and to the topics until they have it.
-    private func route(_ message: IncomingMessage, _ block: [UInt8], waitsForTopics: Bool) {
+    private func route(
+        _ message: IncomingMessage,
+        _ block: [UInt8],
+        toSubscribers: Bool,
+        toTopics: Bool
+    ) {
         guard let clearance = message.clearance else { return }
-        let (isRepetition, unsupported) = (message.isRouted, message.unsupportedFeature)
-        (message.isRouted, message.isCaptured) = (true, true)
+        let unsupported = message.unsupportedFeature
         func capture(_ task: TopicWrite) {
+            guard toTopics else { return }
             switch task {
             case .refused(let text): fail(message, MQTTError(.implementationSpecific, text))
             case .store(let stored, let slot):
                 if let unsupported { return fail(message, unsupported) }
                 let (subject, headers) = (Array(stored.subject), stored.headers.map(Array.init))
-                write(
-                    message,
-                    subject,
-                    headers ?? block,
-                    id: message.chosenID ?? message.id,
-                    to: slot,
-                    willRepeat: { message.isCaptured = false },
-                    didStore: { _ in }
-                )
+                let id = message.chosenID ?? message.id
+                add(message, subject, headers ?? block, id: id, to: context.groups[slot].id)
             }
         }
         context.routing.publish(
@@ -136,47 +182,40 @@ final class PublishBurst {
             headers: block,
             payload: message.publish.payload,
             from: sender,
-            isRepetition: isRepetition,
-            write: waitsForTopics || unsupported != nil ? capture : nil
+            isRepetition: !toSubscribers,
+            write: message.publish.qos > .atMostOnce || unsupported != nil ? capture : nil
         )
     }
 
-    private func write(
+    private func add(
         _ message: IncomingMessage,
         _ subject: [UInt8],
         _ block: [UInt8],
         id: [UInt8]?,
-        to slot: GroupSlot?,
-        willRepeat: @escaping () -> Void = {},
-        didStore: @escaping (UInt64) -> Void
+        to topic: GroupID?
     ) {
-        pendingCount += 1
-        space.store.write(subject, block, message.publish.payload, id: id, to: slot) {
-            [self] result in
-            switch result {
-            case .success(let sequence): didStore(sequence)
-            case .failure(.temporary) where context.shard.now < deadline:
-                mustRepeat = true
-                willRepeat()
-            case .failure(.temporary(let error)), .failure(.permanent(let error)):
-                fail(message, error)
-            case .failure(.conflict):
-                fail(
-                    message,
-                    MQTTError(.implementationSpecific, "The topic has refused the message.")
-                )
-            }
-            finishWrite()
+        let copy = MQTTStore.Message(
+            subject: subject,
+            headers: block,
+            payload: message.publish.payload,
+            id: id
+        )
+        if let write = writes.last(where: { $0.topic == topic }) {
+            return write.add(copy, of: message)
         }
+        writes.append(OrderedWrite(to: topic))
+        writes.last?.add(copy, of: message)
     }
 
     private func fail(_ message: IncomingMessage, _ error: MQTTError) {
-        // With QoS 0, nothing tells the client to send the message again.
-        guard message.publish.qos == .atMostOnce else {
-            message.failure = error
-            return
-        }
+        if !message.stopsSender { message.failure = error }
+        guard !message.isAnswered, !message.stopsSender else { return }
+        message.failure = nil
         context.counters.refusedPublishes += 1
-        context.warn("MQTT message with QoS 0 not stored", [("reason", error.text)])
+        context.warn(
+            message.publish.qos == .atMostOnce
+                ? "MQTT message with QoS 0 not stored" : "MQTT will not stored",
+            [("reason", error.text)]
+        )
     }
 }

@@ -8,7 +8,7 @@ import WiberSubject
 ///
 /// A session has at most one consumer of its own. The members of a shared subscription have one
 /// consumer together, and an entry in the topic for sessions lists them.
-final class SessionConsumers {
+struct SessionConsumers {
     /// The start of the ack subjects of all shared subscriptions.
     static let sharedAckPrefix = Array("$JS.ACK.\(MQTTTopic.messages.name).share_".utf8)
 
@@ -34,9 +34,10 @@ final class SessionConsumers {
         }
     }
 
-    private let store: MQTTStore
+    private let writer: FencedWriter
+    private var store: MQTTStore { writer.store }
 
-    init(_ store: MQTTStore) { self.store = store }
+    init(_ writer: FencedWriter) { self.writer = writer }
 
     static func name(ofSession id: UInt64) -> String { "session_\(String(id, radix: 16))" }
 
@@ -48,7 +49,14 @@ final class SessionConsumers {
         for subscriptions: [Subscription],
         _ completion: @escaping (MQTTError?) -> Void
     ) {
-        var patterns = withoutRedundant(subscriptions.flatMap(\.filter.subjects))
+        let all = subscriptions.flatMap(\.filter.subjects)
+        store.context.shard.work.charge(steps: all.reduce(0) { $0 + $1.count })
+        // A consumer refuses a filter that another one covers.
+        guard var patterns = PatternCover.essential(all) else {
+            return completion(
+                MQTTError(.quotaExceeded, "Too many wildcards of the filters overlap.")
+            )
+        }
         // A consumer without a filter would collect everything, and no client may use this subject.
         if patterns.isEmpty { patterns = [Array("$MQTT".utf8)] }
         create(
@@ -60,23 +68,28 @@ final class SessionConsumers {
         )
     }
 
-    func deleteOwn(of session: UInt64, _ completion: @escaping (MQTTError?) -> Void) {
-        delete(Self.name(ofSession: session), completion)
+    /// Tells the leader that nobody reads the consumer, so that its messages count as queued.
+    ///
+    /// Otherwise the leader would notice that only when the pull request or a delivery times out.
+    func stopReadingOwn(of session: UInt64) {
+        let endpoint = "CONSUMER.INFO.\(MQTTTopic.messages.name).\(Self.name(ofSession: session))"
+        writer.call(endpoint, of: .messages, until: store.context.shard.now) { _ in }
     }
 
-    /// A consumer refuses a filter that another one covers.
-    private func withoutRedundant(_ all: [[UInt8]]) -> [[UInt8]] {
-        let patterns = Set(all).sorted { $0.lexicographicallyPrecedes($1) }
-        let wide = patterns.filter { !$0.withUnsafeBytes(Subject.isLiteral) }
-        store.context.shard.work.charge(steps: patterns.count * (1 + wide.count))
-        return patterns.filter { pattern in
-            !wide.contains { other in
-                other != pattern
-                    && other.withUnsafeBytes { outer in
-                        pattern.withUnsafeBytes { Subject.covers(outer, $0) }
-                    }
-            }
+    /// Creates all consumers of a session again, or gives them the filters that they may have lost.
+    func repair(_ record: SessionRecord, _ completion: @escaping (MQTTError?) -> Void) {
+        let all = record.sortedSubscriptions
+        func join(_ shares: ArraySlice<Subscription>, after error: MQTTError?) {
+            guard error == nil, let share = shares.first else { return completion(error) }
+            self.join(share, as: record.id) { join(shares.dropFirst(), after: $0.failure) }
         }
+        let shares = all.filter { $0.share != nil }[...]
+        guard record.hasConsumer else { return join(shares, after: nil) }
+        configureOwn(of: record, for: all.filter(\.usesOwnConsumer)) { join(shares, after: $0) }
+    }
+
+    func deleteOwn(of session: UInt64, _ completion: @escaping (MQTTError?) -> Void) {
+        delete(Self.name(ofSession: session), completion)
     }
 
     private func create(
@@ -103,8 +116,9 @@ final class SessionConsumers {
                 if isShared { json.field("max_waiting", UInt64(1 << 16)) }
             }
         }
-        store.call(
+        writer.call(
             "CONSUMER.CREATE.\(MQTTTopic.messages.name).\(name)",
+            of: .messages,
             json.bytes,
             until: store.deadline
         ) { completion($0.failure) }
@@ -113,7 +127,12 @@ final class SessionConsumers {
     private func delete(_ name: String, _ completion: @escaping (MQTTError?) -> Void) {
         guard store.slot(of: .messages) != nil else { return completion(nil) }
         let endpoint = "CONSUMER.DELETE.\(MQTTTopic.messages.name).\(name)"
-        store.call(endpoint, [], tolerating: APIFailure.consumerNotFound, until: store.deadline) {
+        writer.call(
+            endpoint,
+            of: .messages,
+            tolerating: APIFailure.consumerNotFound,
+            until: store.deadline
+        ) {
             completion($0.failure)
         }
     }
@@ -122,6 +141,35 @@ final class SessionConsumers {
 
     /// Makes a session a member of a shared subscription, and returns the name of the consumer.
     func join(
+        _ subscription: Subscription,
+        as member: UInt64,
+        _ completion: @escaping MQTTStore.Completion<String>
+    ) {
+        let deadline = store.deadline
+        // An earlier lease may still be leaving.
+        writer.fence(.sessions, until: deadline) { result in
+            if let error = result.failure { return completion(.failure(error)) }
+            join(subscription, as: member, until: deadline, completion)
+        }
+    }
+
+    /// Removes a member, and with the last one the consumer and its messages.
+    func leave(
+        _ subscription: Subscription,
+        as member: UInt64,
+        _ completion: @escaping (MQTTError?) -> Void
+    ) {
+        let deadline = store.deadline
+        // An earlier lease may still be joining, or creating the consumer.
+        writer.fence(.sessions, until: deadline) { result in
+            if let error = result.failure { return completion(error) }
+            let next = { leave(subscription, as: member, until: deadline, completion) }
+            guard store.slot(of: .messages) != nil else { return next() }
+            writer.fence(.messages, until: deadline) { $0.failure.map(completion) ?? next() }
+        }
+    }
+
+    private func join(
         _ subscription: Subscription,
         as member: UInt64,
         until deadline: Instant,
@@ -156,14 +204,12 @@ final class SessionConsumers {
         }
     }
 
-    /// Removes a member, and with the last one the consumer and its messages.
-    func leave(
+    private func leave(
         _ subscription: Subscription,
         as member: UInt64,
-        until limit: Instant? = nil,
+        until deadline: Instant,
         _ completion: @escaping (MQTTError?) -> Void
     ) {
-        let deadline = limit ?? store.deadline
         let again = { self.leave(subscription, as: member, until: deadline, completion) }
         read(subscription, until: deadline, else: completion) { [self] found, sequence in
             guard var share = found else { return completion(nil) }
@@ -227,10 +273,13 @@ final class SessionConsumers {
         _ next: @escaping () -> Void,
         else fail: @escaping (MQTTError) -> Void
     ) {
-        store.put(subject(of: subscription), payload, expecting: sequence) { [store] result in
+        let entry = MQTTStore.entry(subject(of: subscription), payload, expecting: sequence)
+        writer.write(to: store.group(of: .sessions), until: deadline) { _ in
+            [entry]
+        } _: { result in
             switch result {
             case .success: next()
-            case .failure(.permanent(let error)): fail(error)
+            case .failure(.permanent(let error)), .failure(.abandoned(let error)): fail(error)
             case .failure: store.retry(until: deadline, next, else: fail)
             }
         }

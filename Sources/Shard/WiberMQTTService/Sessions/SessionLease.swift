@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 import WiberFrontend
 import WiberMQTT
@@ -7,7 +8,8 @@ import WiberTopic
 /// The right to change one session, which a connection or a cleanup takes.
 ///
 /// Every write names the sequence of the previous one. When another lease has written the record,
-/// all further writes of this one fail, and it is lost.
+/// all further writes of this one fail, and it is lost. The writes outside the record go through the
+/// lease's ``FencedWriter``.
 final class SessionLease {
     static let subjectPrefix = MQTTTopic.sessions.prefix + "client.".utf8
     static let takenOver = MQTTError(.sessionTakenOver, "Another connection uses this client ID.")
@@ -15,6 +17,7 @@ final class SessionLease {
     let space: MQTTSpace
     let subject: [UInt8]
     let holder: SessionRecord.Holder
+    let writer: FencedWriter
     var record = SessionRecord()
     /// Brings ``record`` up to date before each write.
     var willSave: (() -> Void)?
@@ -24,12 +27,17 @@ final class SessionLease {
     private(set) var sequence: UInt64 = 0
     /// Whether a write has succeeded.
     private(set) var isHeld = false
+    /// Whether a write may be stored, although it has not succeeded.
+    var hasUncertainWrite: Bool { uncertainWrites > 0 }
     /// The reason why the lease is lost.
-    private(set) var failure: MQTTError?
+    var failure: MQTTError? { writer.failure }
+    var consumers: SessionConsumers { SessionConsumers(writer) }
 
     /// The completions for the write in progress, and those for the next one.
     private var waiters: (writing: [(Bool) -> Void], next: [(Bool) -> Void]) = ([], [])
     private var isWriting = false
+    /// The writes since the last successful one that were not refused for certain.
+    private var uncertainWrites = 0
     private var isDirty = false
     private var isDeleted = false
     private var endWaiters: [() -> Void] = []
@@ -38,6 +46,8 @@ final class SessionLease {
         self.space = space
         self.subject = subject
         holder = SessionRecord.Holder(node: space.context.node, lease: space.leases.makeNumber())
+        writer = FencedWriter(space.store, subject: subject, holder: holder)
+        writer.didFindSuccessor = { [weak self] in self?.lose(Self.takenOver) }
         space.leases.add(self)
     }
 
@@ -93,12 +103,18 @@ final class SessionLease {
         willSave?()
         let payload = isDeleted ? [] : record.encode()
         space.context.shard.work.charge(formatted: payload.count)
+        let epochs = space.store.epochs
+        uncertainWrites += 1
         space.store.put(subject, payload, expecting: sequence) { [self] result in
             switch result {
-            case .success(let stored): didWrite(at: stored)
-            case .failure(.permanent(let error)): lose(error)
-            case .failure(.conflict): recover(until: deadline)
-            case .failure(.temporary):
+            case .success(let stored):
+                writer.didWriteRecord(at: stored, knowing: epochs)
+                didWrite(at: stored)
+            case .failure(.permanent(let error)), .failure(.abandoned(let error)): lose(error)
+            case .failure(.conflict):
+                uncertainWrites -= 1
+                recover(until: deadline)
+            case .failure(.temporary), .failure(.fenced):
                 space.store.retry(until: deadline, { self.recover(until: deadline) }, else: lose)
             }
         }
@@ -106,7 +122,7 @@ final class SessionLease {
 
     private func didWrite(at stored: UInt64) {
         guard failure == nil else { return }
-        sequence = stored
+        (sequence, uncertainWrites) = (stored, 0)
         if !isHeld { space.leases.markHeld(self)?.lose(Self.takenOver) }
         isHeld = true
         let done = waiters.writing
@@ -136,7 +152,7 @@ final class SessionLease {
     /// Gives up all writes.
     func lose(_ error: MQTTError) {
         guard failure == nil else { return }
-        failure = error
+        writer.lose(error)
         let failed = waiters.writing + waiters.next
         waiters = ([], [])
         space.context.steps.add(for: space.account) { [self] in
@@ -176,11 +192,14 @@ final class SessionLease {
     /// Whether ``settle(_:)`` would change anything outside the record.
     var needsSettling: Bool {
         let now = space.context.time
-        return record.willTime <= now || record.expiresAt <= now && record.ownsConsumers
+        guard record.willTime > now else { return true }
+        guard record.expiresAt > now else { return record.ownsConsumers }
+        return record.ownsConsumers && space.store.isOutdated(record.history)
     }
 
     /// Publishes the will if it is due, and removes the consumers if the session has expired.
     ///
+    /// After a recovery, it repairs the session's consumers.
     /// A step that fails stays in the record, so that a node repeats it.
     func settle(_ completion: @escaping (MQTTError?) -> Void) {
         guard failure == nil, needsSettling else { return completion(failure) }
@@ -191,23 +210,50 @@ final class SessionLease {
         }
         if let will = record.will, record.willTime <= space.context.time {
             publish(will) { error in next(error) { self.record.will = nil } }
+        } else if record.expiresAt > space.context.time, let history = space.store.history {
+            consumers.repair(record) { error in
+                next(error) { self.record.move(to: history) }
+            }
         } else if record.hasConsumer {
-            space.consumers.deleteOwn(of: record.id) { error in
+            consumers.deleteOwn(of: record.id) { error in
                 next(error) { self.record.hasConsumer = false }
             }
         } else if let member = record.sortedSubscriptions.first(where: { $0.share != nil }) {
-            space.consumers.leave(member, as: record.id) { error in
+            consumers.leave(member, as: record.id) { error in
                 next(error) { self.record.subscriptions[member.request.filter] = nil }
             }
         }
     }
 
     private func publish(_ will: SessionRecord.Will, _ completion: @escaping (MQTTError?) -> Void) {
-        // The will has no reply subject, because nothing checks the client's permissions any longer.
+        let context = space.context
+        func warn(_ message: StaticString, _ reason: String) {
+            context.warn(
+                message,
+                [("client_id", ByteString(bytes: record.clientID)), ("reason", reason)]
+            )
+        }
+        // The will has no reply subject, because no connection can receive a reply.
         guard let subject = TopicMapping.subject(of: will.publish.topic),
-            let clearance = try? space.context.routing.admitWill(on: subject, in: space.account),
+            let clearance = try? context.routing.admitWill(on: subject, in: space.account),
             !MQTTTopic.isOwn(clearance.subject)
         else { return completion(nil) }
+        guard
+            WillAuthor.permits(
+                clearance.subject,
+                record,
+                in: space.account,
+                context.sessions.policy
+            )
+        else {
+            guard context.sessions.policy.tokens.freshness == .current else {
+                return completion(
+                    MQTTError(.serverBusy, "The node does not know the accounts yet.")
+                )
+            }
+            warn("MQTT will not published", "The user is gone, or may no longer publish it.")
+            return completion(nil)
+        }
         let message = IncomingMessage(
             will.publish,
             with: clearance,
@@ -215,15 +261,18 @@ final class SessionLease {
             number: will.number,
             in: space
         )
-        message.isUnique = true
-        space.context.counters.wills += 1
-        PublishBurst([message], in: space, from: nil) { [self] in
-            guard let error = message.failure else { return completion(nil) }
-            let facts: [(String, any UTF8Text)] = [
-                ("client_id", ByteString(bytes: record.clientID)), ("reason", error.text),
-            ]
-            space.context.warn("MQTT will not stored", facts)
-            completion(error.reason == .serverBusy ? error : nil)
-        }.start()
+        (message.isUnique, message.isAnswered) = (true, false)
+        // No fence stops a message to core subscribers, so the lease must be known to hold.
+        save { [self] isSaved in
+            guard isSaved else { return completion(failure) }
+            PublishBurst([message], of: self, from: nil, order: .will) {
+                if let error = message.failure {
+                    warn("MQTT will not stored", error.text)
+                } else {
+                    context.counters.wills += 1
+                }
+                completion(message.failure)
+            }.start()
+        }
     }
 }

@@ -6,8 +6,8 @@ import WiberTopic
 
 /// Follows the sessions of one account, and acts on those that no connection looks after.
 ///
-/// It publishes the wills of a failed node's clients, publishes delayed wills, and removes expired
-/// sessions. It also closes a local connection whose session another node has taken. Every node with
+/// It publishes the wills of a failed node's clients, publishes delayed wills, removes expired
+/// sessions, and repairs the consumers of the others after a recovery. It also closes a local connection whose session another node has taken. Every node with
 /// an MQTT port does this, and their leases keep them from doing anything twice.
 ///
 /// A node that holds sessions writes heartbeats to the same topic. It counts as failed once this
@@ -19,6 +19,8 @@ final class SessionMonitor {
         let holder: SessionRecord.Holder?
         /// In Unix milliseconds.
         let dueTime: UInt64
+        /// The history of a session that has consumers and no connection.
+        let history: SessionRecord.History?
     }
 
     private static let heartbeatPrefix = MQTTTopic.sessions.prefix + "node.".utf8
@@ -141,8 +143,11 @@ final class SessionMonitor {
             lease.lose(SessionLease.takenOver)
         }
         if let node = record?.holder?.node { lastHeard[node] = heartbeatCount }
+        let offline = record?.holder == nil ? SessionRecord.decode(message.payload) : nil
+        context.shard.work.charge(steps: 8 * (offline?.subscriptions.count ?? 0))
+        let history = offline?.ownsConsumers == true ? offline?.history : nil
         sessions[subject] = record.map {
-            Watched(sequence: sequence, holder: $0.holder, dueTime: $0.dueTime)
+            Watched(sequence: sequence, holder: $0.holder, dueTime: $0.dueTime, history: history)
         }
     }
 
@@ -157,9 +162,12 @@ final class SessionMonitor {
         lastHeard = lastHeard.filter { heartbeatCount - $0.value < Self.missedHeartbeatsMax }
         watchesOtherNodes = false
         var found: [(sequence: UInt64, subject: [UInt8])] = []
+        let history = space.store.history
         for (subject, session) in sessions {
             if let holder = session.holder, holder.node != context.node { watchesOtherNodes = true }
-            if isDue(session.holder, session.dueTime, at: now) {
+            if isDue(session.holder, session.dueTime, at: now)
+                || session.history != history && session.history.map(space.store.isOutdated) == true
+            {
                 found.append((session.sequence, subject))
             }
         }
@@ -199,6 +207,7 @@ final class SessionMonitor {
             }
             guard case .success(let record?) = result, lease.sequence == watched.sequence,
                 isDue(record.holder, record.dueTime, at: context.time)
+                    || watched.history.map(space.store.isOutdated) == true
             else { return lease.release(then: completion) }
             lease.adopt(record)
             lease.save { _ in lease.release(then: completion) }

@@ -1,4 +1,6 @@
+import WiberAuth
 import WiberBase
+import WiberFrontend
 import WiberMQTT
 import WiberShardContext
 
@@ -14,6 +16,7 @@ final class SessionOpening {
 
     private let connect: Connect
     private let user: [UInt8]
+    private let author: WillAuthor
     private let subject: [UInt8]
     private let space: MQTTSpace
     private let deadline: Instant
@@ -26,13 +29,15 @@ final class SessionOpening {
     /// `isWanted` tells whether the connection is still open.
     init(
         _ connect: Connect,
-        user: ByteString?,
+        of session: Session,
         in space: MQTTSpace,
         isWanted: @escaping () -> Bool,
         completion: @escaping MQTTStore.Completion<Outcome>
     ) {
         self.connect = connect
+        let user = Self.owner(session.identity?.user, connect)
         self.user = user?.utf8 ?? []
+        author = WillAuthor(session.identity?.user, on: session.port)
         self.space = space
         self.isWanted = isWanted
         self.completion = completion
@@ -41,8 +46,18 @@ final class SessionOpening {
         lease = SessionLease(subject, in: space)
     }
 
+    /// Returns the name of the user to whom the client ID belongs; `nil` without authentication.
+    private static func owner(_ user: User?, _ connect: Connect) -> ByteString? {
+        guard let token = user?.token, token.calloutAccount != nil,
+            user?.name == ByteString(token.key)
+        else { return user?.name }
+        // A callout's user without a name has a new key for each connection. No configured name
+        // has this prefix, so the client cannot claim the sessions of another kind of user.
+        return ByteString(bytes: "callout: ".utf8 + (connect.user ?? []).prefix(1_024))
+    }
+
     func start() {
-        space.store.prepare { [self] error in
+        space.setup.prepare { [self] error in
             if let error { fail(error) } else { read() }
         }
     }
@@ -71,6 +86,7 @@ final class SessionOpening {
             lease.record.willTime <= space.context.time, found.endedAt == nil
         )
         if isResumed, !isWillDue { lease.record.will = nil }
+        if Mutant.willLostInTakeover.isOn { lease.record.will = nil }
         lease.record.will?.delay = 0
         // A session that continues must not expire while its will is being published.
         lease.record.endedAt = space.context.time
@@ -103,16 +119,19 @@ final class SessionOpening {
             SessionRecord.Will(
                 publish: $0,
                 delay: connect.willDelay,
-                number: space.context.shard.random.next()
+                number: space.context.shard.random.next(),
+                author: author
             )
         }
-        if let topic = space.store.group(of: .messages), topic != record.topic {
-            // The sequences of a topic that was deleted mean nothing in its successor.
-            (record.topic, record.sentThrough, record.outgoing) = (topic, 0, [])
-            for subscription in record.subscriptions.values { subscription.since = 0 }
-        }
+        guard let history = space.store.history else { return startAgain() }
+        if space.store.isOutdated(record.history) { record.move(to: history) }
+        record.history = history
         lease.record = record
         lease.save { [self] isSaved in
+            // The next lease may have found this will, and another claim would publish it twice.
+            if !isSaved, lease.hasUncertainWrite, lease.failure == SessionLease.takenOver {
+                return fail(MQTTError(.serverBusy, SessionLease.takenOver.text))
+            }
             guard isSaved else { return startAgain() }
             completion(
                 .success(
@@ -128,7 +147,7 @@ final class SessionOpening {
         space.store.retry(until: deadline) { [self] in
             lease.release()
             lease = SessionLease(subject, in: space)
-            read()
+            start()
         } else: {
             fail($0)
         }

@@ -4,7 +4,8 @@ import WiberMQTT
 /// The state of a session, as the topic for sessions stores it.
 ///
 /// The encoding has a version byte, and then the fields in the order of ``encode()``. Integers are
-/// little-endian, and lists and bytes follow their 32-bit count.
+/// little-endian, and lists and bytes follow their 32-bit count. Release 0.1 ignores the fields after
+/// the subscriptions, and does not write them.
 struct SessionRecord {
     /// The only lease that may change the record.
     struct Holder: Equatable {
@@ -19,6 +20,15 @@ struct SessionRecord {
         var delay: UInt32
         /// Makes the message ID, so that two nodes that publish the will store it once.
         var number: UInt64
+        /// `nil` in a record of release 0.1.
+        var author: WillAuthor?
+    }
+
+    /// One life of the topic for messages, within which a sequence means one message.
+    struct History: Equatable {
+        var topic = GroupID.zero
+        /// Differs after a recovery or a restore; 0 in a record of release 0.1.
+        var stamp: UInt64 = 0
     }
 
     /// A publish with QoS 2 that the client has not released.
@@ -37,9 +47,12 @@ struct SessionRecord {
         let isReceived: Bool
     }
 
+    /// The most subscriptions of a persistent session.
+    static let subscriptionsMax = 8_192
+
     private static let version: UInt8 = 1
     /// The limits of a record, which no session can exceed, but a forged record could.
-    private static let limits = (subscriptions: 8_192, filterBytes: 2 << 20, headerBytes: 64 << 10)
+    private static let limits = (filterBytes: 2 << 20, headerBytes: 64 << 10)
 
     /// A random number, which differs from that of an earlier session with the same client ID.
     var id: UInt64 = 0
@@ -57,8 +70,8 @@ struct SessionRecord {
     var nodeName: [UInt8] = []
     /// Whether the session may have a consumer of its own.
     var hasConsumer = false
-    /// The topic for messages, to which the sequences refer.
-    var topic = GroupID.zero
+    /// The history to which the sequences refer.
+    var history = History()
     /// Each message up to this sequence is either done, or listed in ``outgoing``.
     var sentThrough: UInt64 = 0
     var outgoing: [Outgoing] = []
@@ -92,6 +105,17 @@ struct SessionRecord {
     /// Whether anything outside the record must be cleaned up when the session ends.
     var ownsConsumers: Bool { hasConsumer || subscriptions.values.contains { $0.share != nil } }
 
+    /// Forgets all that was known about the messages of another history.
+    mutating func move(to new: History) {
+        (history, sentThrough) = (new, 0)
+        // The client would take a new message with one of these identifiers for a repetition.
+        outgoing = outgoing.filter { $0.qos == .exactlyOnce }.map {
+            Outgoing(packetID: $0.packetID, sequence: 0, qos: .exactlyOnce, isReceived: true)
+        }
+        incoming = incoming.mapValues { Incoming(number: $0.number) }
+        for subscription in subscriptions.values { subscription.since = 0 }
+    }
+
     // MARK: Encoding
 
     /// Encodes the record; one that is not persistent keeps only what its cleanup needs.
@@ -105,7 +129,7 @@ struct SessionRecord {
         if let will { Self.encode(will, into: &bytes) }
         for name in [clientID, user, nodeName] { bytes.appendBlob(name) }
         bytes.append(hasConsumer ? 1 : 0)
-        bytes.appendInteger(topic.rawValue)
+        bytes.appendInteger(history.topic.rawValue)
         bytes.appendInteger(sentThrough)
         bytes.appendInteger(UInt32(outgoing.count))
         for delivery in outgoing {
@@ -123,6 +147,8 @@ struct SessionRecord {
         let kept = sortedSubscriptions.filter { isPersistent || $0.share != nil }
         bytes.appendInteger(UInt32(kept.count))
         for subscription in kept { Self.encode(subscription, into: &bytes) }
+        bytes.appendInteger(history.stamp)
+        will?.author?.encode(into: &bytes)
         return bytes
     }
 
@@ -159,7 +185,10 @@ struct SessionRecord {
             var (reader, record) = (ByteReader(bytes), SessionRecord())
             do {
                 try record.readTimes(&reader)
-                if !onlyTimes { try record.readRest(&reader) }
+                guard !onlyTimes else { return record }
+                try record.readRest(&reader)
+                if reader.remaining > 0 { record.history.stamp = try reader.integer() }
+                if reader.remaining > 0 { record.will?.author = try WillAuthor(&reader) }
                 return record
             } catch {
                 return nil
@@ -205,7 +234,7 @@ struct SessionRecord {
         user = try Self.blob(&reader, most: Int(UInt16.max))
         nodeName = try Self.blob(&reader, most: Int(UInt16.max))
         hasConsumer = try reader.integer(UInt8.self) == 1
-        topic = try reader.identifier()
+        history.topic = try reader.identifier()
         sentThrough = try reader.integer()
         for _ in 0..<(try Self.count(&reader, most: Int(UInt16.max))) {
             let (packetID, sequence, flags): (UInt16, UInt64, UInt8) = (
@@ -228,7 +257,7 @@ struct SessionRecord {
             incoming[packetID] = Incoming(number: number, isStored: flag == 1)
         }
         var bytesLeft = Self.limits.filterBytes
-        for _ in 0..<(try Self.count(&reader, most: Self.limits.subscriptions)) {
+        for _ in 0..<(try Self.count(&reader, most: Self.subscriptionsMax)) {
             var request = SubscriptionRequest(filter: try Self.blob(&reader, most: bytesLeft))
             bytesLeft -= request.filter.count
             let flags: UInt8 = try reader.integer()

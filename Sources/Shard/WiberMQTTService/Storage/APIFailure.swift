@@ -1,4 +1,5 @@
 import WiberJSON
+import WiberMQTT
 
 /// The `error` of a response from the JetStream API.
 struct APIFailure {
@@ -26,7 +27,18 @@ struct APIFailure {
         guard isFailure else { return nil }
     }
 
-    var isTemporary: Bool { Self.temporaryCodes.contains(code) }
+    /// Returns the outcome of a request, or `nil` if it is unknown and the request must be repeated.
+    ///
+    /// An error with the code `tolerated` counts as a success.
+    static func result(
+        of replies: [Reply],
+        tolerating tolerated: Int64? = nil
+    ) -> Result<[UInt8], MQTTError>? {
+        guard let json = replies.first?.payload, !json.isEmpty else { return nil }
+        guard let error = APIFailure(json), error.code != tolerated else { return .success(json) }
+        return temporaryCodes.contains(error.code)
+            ? nil : .failure(MQTTError(.quotaExceeded, error.text))
+    }
 
     /// Returns a number from the nested objects of a response.
     static func number(at path: [String], in response: [UInt8]) -> UInt64? {

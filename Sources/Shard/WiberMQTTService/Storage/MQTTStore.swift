@@ -1,9 +1,9 @@
-import WiberAuth
 import WiberBase
 import WiberBroker
 import WiberCluster
 import WiberJSON
 import WiberMQTT
+import WiberMeta
 import WiberReplica
 import WiberShardContext
 import WiberTopic
@@ -27,12 +27,33 @@ final class MQTTStore {
         /// The message may or may not be stored, and another try may succeed.
         case temporary(MQTTError)
         case permanent(MQTTError)
+        /// The leader has refused the fence, and has this epoch.
+        case fenced(epoch: UInt64)
+        /// The lease is lost or the time is up, and the message may or may not be stored.
+        case abandoned(MQTTError)
     }
+
+    /// A message for a topic.
+    struct Message {
+        let subject: [UInt8]
+        let headers: [UInt8]
+        let payload: [UInt8]
+        var id: [UInt8]?
+        /// Whether the message may exceed the storage limit of the account.
+        ///
+        /// Otherwise the clients whose messages have filled an account could not connect to take them.
+        var isPrivileged = false
+    }
+
+    /// The number of first messages that a majority has synced, and the sequence of the last new one.
+    typealias Stored = (count: Int, last: UInt64)
 
     /// The time for which a deleted entry or a heartbeat stays visible to other nodes, in seconds.
     static let markerLifetime: UInt64 = 60
 
     private static let pageBytes = 256 << 10
+    /// The size at which a batch of messages is cut, in bytes.
+    private static let batchBytes = 512 << 10
     private static let unavailable = MQTTError(
         .serverUnavailable,
         "The topics of MQTT are not available. Check `wiber cluster status`, then try again."
@@ -40,7 +61,8 @@ final class MQTTStore {
 
     let inbox: ReplyInbox
     let context: MQTTContext
-    private var creationWaiters: [(MQTTError?) -> Void] = []
+    /// The last epoch that each topic's leader has named.
+    private(set) var epochs: [GroupID: UInt64] = [:]
 
     init(_ inbox: ReplyInbox) {
         self.inbox = inbox
@@ -67,82 +89,47 @@ final class MQTTStore {
         context.steps.add(after: delay, for: inbox.account, again)
     }
 
-    // MARK: Topics
-
-    /// Creates the topics that are missing.
-    func prepare(_ completion: @escaping (MQTTError?) -> Void) {
-        let shard = context.shard
-        guard shard.configuration.jetStream.isEnabled,
-            shard.accounts[inbox.account]?.jetStream != nil
-        else {
-            let text = "MQTT needs JetStream. Enable it for the account \(inbox.account)."
-            return completion(MQTTError(.serverUnavailable, text))
-        }
-        creationWaiters.append(completion)
-        if creationWaiters.count == 1 { createMissing(until: deadline) }
-    }
-
-    private func createMissing(until deadline: Instant) {
-        func finish(_ error: MQTTError?) {
-            let waiters = creationWaiters
-            creationWaiters = []
-            for waiter in waiters { waiter(error) }
-        }
-        let missing = MQTTTopic.allCases.filter { slot(of: $0) == nil }
-        guard !missing.isEmpty else { return finish(nil) }
-        let replicas = context.settings.replicas ?? context.meta.defaultReplicas
-        var (pendingCount, failure): (Int, MQTTError?) = (missing.count, nil)
-        for topic in missing {
-            call(
-                "STREAM.CREATE.\(topic.name)",
-                topic.configuration(replicas: replicas),
-                until: deadline
-            ) { [self] result in
-                if let error = result.failure, slot(of: topic) == nil {
-                    failure = MQTTError(
-                        error.reason,
-                        "Cannot create the topic \(topic.name): \(error.text)"
-                    )
-                }
-                pendingCount -= 1
-                guard pendingCount == 0 else { return }
-                guard failure == nil, missing.contains(where: { slot(of: $0) == nil }) else {
-                    return finish(failure)
-                }
-                retry(until: deadline, { self.createMissing(until: deadline) }, else: finish)
-            }
-        }
-    }
-
-    /// Sends a request below `$JS.API.`, and returns the response.
+    /// Identifies the history of the topic for messages; `nil` if this node does not know it.
     ///
-    /// An error with the code `tolerated` counts as a success.
+    /// A recovery or a restore starts another history, in which the same sequences mean other messages.
+    var history: SessionRecord.History? {
+        let state = context.meta.state
+        guard let group = group(of: .messages), let created = state.topic(group)?.created,
+            let cluster = state.clusterID
+        else { return nil }
+        return SessionRecord.History(topic: group, stamp: created.rawValue ^ cluster.low | 1)
+    }
+
+    /// Whether a record's sequences belong to another ``history``.
+    func isOutdated(_ recorded: SessionRecord.History) -> Bool {
+        guard let history else { return false }
+        // Release 0.1 has recorded only the group, which a recovery can use again.
+        guard recorded.stamp == 0 else { return recorded != history }
+        return recorded.topic != history.topic || !context.meta.state.formerClusters.isEmpty
+    }
+
+    func learn(_ epoch: UInt64, of topic: GroupID) {
+        if epochs[topic] == nil {
+            epochs = epochs.filter { context.groups.slotOfGroup[$0.key] != nil }
+        }
+        // The leases share the dictionary for as long as it does not change.
+        if epochs[topic] != epoch { epochs[topic] = epoch }
+    }
+
+    /// Sends a request below `$JS.API.` that belongs to no session, and returns the response.
     func call(
         _ endpoint: String,
         _ payload: [UInt8],
-        tolerating tolerated: Int64? = nil,
         until deadline: Instant,
         _ completion: @escaping Completion<[UInt8]>
     ) {
         inbox.request(Array("$JS.API.\(endpoint)".utf8), payload) { [self] replies in
-            guard let json = replies.first?.payload, !json.isEmpty,
-                case let error = APIFailure(json), error?.isTemporary != true
-            else {
-                return retry(until: deadline) {
-                    self.call(endpoint, payload, tolerating: tolerated, until: deadline, completion)
-                } else: {
-                    completion(.failure($0))
-                }
+            if let result = APIFailure.result(of: replies) { return completion(result) }
+            retry(until: deadline) {
+                self.call(endpoint, payload, until: deadline, completion)
+            } else: {
+                completion(.failure($0))
             }
-            guard let error, error.code != tolerated else { return completion(.success(json)) }
-            completion(.failure(MQTTError(.quotaExceeded, error.text)))
-        }
-    }
-
-    /// Returns the last sequence of the topic for messages.
-    func lastSequence(_ completion: @escaping Completion<UInt64>) {
-        call("STREAM.INFO.\(MQTTTopic.messages.name)", [], until: deadline) { result in
-            completion(result.map { APIFailure.number(at: ["state", "last_seq"], in: $0) ?? 0 })
         }
     }
 
@@ -208,64 +195,81 @@ final class MQTTStore {
 
     // MARK: Writing
 
-    /// Replaces an entry of the topic for sessions, if its sequence is the expected one.
+    /// Returns an entry of the topic for sessions, which is stored if its sequence is the expected one.
     ///
     /// An empty payload deletes the entry. An entry without a condition expires.
+    static func entry(
+        _ subject: [UInt8],
+        _ payload: [UInt8],
+        expecting sequence: UInt64?
+    ) -> Message {
+        var headers = "NATS/1.0\r\n"
+        if let sequence { headers += "Nats-Expected-Last-Subject-Sequence: \(sequence)\r\n" }
+        if payload.isEmpty || sequence == nil { headers += "Nats-TTL: \(markerLifetime)\r\n" }
+        let block = Array((headers + "\r\n").utf8)
+        return Message(subject: subject, headers: block, payload: payload, isPrivileged: true)
+    }
+
+    /// Stores the record of a session or a heartbeat, which need no fence, and reports its sequence.
     func put(
         _ subject: [UInt8],
         _ payload: [UInt8],
         expecting sequence: UInt64?,
         _ completion: @escaping (Result<UInt64, Failure>) -> Void
     ) {
-        var headers = "NATS/1.0\r\n"
-        if let sequence { headers += "Nats-Expected-Last-Subject-Sequence: \(sequence)\r\n" }
-        if payload.isEmpty || sequence == nil { headers += "Nats-TTL: \(Self.markerLifetime)\r\n" }
-        write(
-            subject,
-            Array((headers + "\r\n").utf8),
-            payload,
-            id: nil,
-            to: slot(of: .sessions),
-            isPrivileged: true,
-            completion
-        )
+        guard let slot = slot(of: .sessions) else {
+            return completion(.failure(.temporary(Self.unavailable)))
+        }
+        let entry = Self.entry(subject, payload, expecting: sequence)
+        publish([entry], behind: nil, to: slot) { completion($0.map(\.last)) }
     }
 
-    /// Stores a message, and reports its sequence once a majority has synced it.
-    ///
-    /// A write that `isPrivileged` may exceed the storage limit of the account. Otherwise the clients
-    /// whose messages have filled an account could not connect to take them.
+    /// Stores some first messages in order, or reports the failure of the very first.
     func write(
-        _ subject: [UInt8],
-        _ headers: [UInt8],
-        _ payload: [UInt8],
-        id: [UInt8]?,
-        to slot: GroupSlot?,
-        isPrivileged: Bool = false,
-        _ completion: @escaping (Result<UInt64, Failure>) -> Void
+        _ messages: ArraySlice<Message>,
+        behind fence: Fence,
+        to slot: GroupSlot,
+        _ completion: @escaping (Result<Stored, Failure>) -> Void
+    ) { publish(messages, behind: fence, to: slot, completion) }
+
+    private func publish(
+        _ messages: ArraySlice<Message>,
+        behind fence: Fence?,
+        to slot: GroupSlot,
+        _ completion: @escaping (Result<Stored, Failure>) -> Void
     ) {
-        guard let slot else { return completion(.failure(.temporary(Self.unavailable))) }
-        context.shard.work.charge(bytes: 1_024 + 2 * (headers.count + payload.count))
-        // An internal ID gives a message that privilege.
-        let isInternal = isPrivileged && context.shard.tenancy.isEnabled
-        let id = isInternal ? Array("mqtt-\(context.node)-\(context.shard.token())".utf8) : id
-        var joined: [UInt8] = []
-        joined.reserveCapacity(subject.count + headers.count + (id?.count ?? 0))
-        joined += subject
-        joined += headers
-        if let id { joined += id }
-        joined.withUnsafeBytes { parts in
-            payload.withUnsafeBytes { payload in
-                var body = MessageBody(payload: payload)
-                let own = UnsafeRawBufferPointer(rebasing: parts.prefix(subject.count))
-                if context.groups[slot].stores(own) { body.subject = own }
-                body.headers = .init(rebasing: parts.dropFirst(subject.count).prefix(headers.count))
-                let ownID = id.map { UnsafeRawBufferPointer(rebasing: parts.suffix($0.count)) }
-                if isInternal { body.internalID = ownID } else { body.id = ownID }
-                context.publisher.publish(body, slot) { outcome in
-                    switch outcome {
-                    case .stored(let sequence): completion(.success(sequence.rawValue))
-                    case .failed(let code, let text): completion(.failure(Self.failure(code, text)))
+        var batch = BatchEnvelope(isAtomic: false)
+        for message in messages.prefix(ChunkHeader.countMax) {
+            guard batch.byteCount < Self.batchBytes else { break }
+            append(message, to: &batch, slot)
+        }
+        let sentCount = batch.count
+        context.shard.work.charge(bytes: 512 * sentCount + 2 * batch.byteCount)
+        context.publisher.publish(batch, behind: fence, slot) { outcome in
+            switch outcome {
+            case .stored(let count, let last):
+                completion(.success((min(count, sentCount), last.rawValue)))
+            case .fenced(let epoch): completion(.failure(.fenced(epoch: epoch)))
+            case .failed(let code, let text): completion(.failure(Self.failure(code, text)))
+            }
+        }
+    }
+
+    private func append(_ message: Message, to batch: inout BatchEnvelope, _ slot: GroupSlot) {
+        // An internal ID gives a message its privilege.
+        let isInternal = message.isPrivileged && context.shard.tenancy.isEnabled
+        let id =
+            isInternal ? Array("mqtt-\(context.node)-\(context.shard.token())".utf8) : message.id
+        message.subject.withUnsafeBytes { subject in
+            message.headers.withUnsafeBytes { headers in
+                message.payload.withUnsafeBytes { payload in
+                    (id ?? []).withUnsafeBytes { idBytes in
+                        var body = MessageBody(payload: payload)
+                        if context.groups[slot].stores(subject) { body.subject = subject }
+                        body.headers = headers
+                        let ownID = id == nil ? nil : idBytes
+                        if isInternal { body.internalID = ownID } else { body.id = ownID }
+                        batch.append(body)
                     }
                 }
             }

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberBroker
 
 /// A copy of a reply from the JetStream API.
 struct Reply {
@@ -18,6 +19,14 @@ struct Reply {
 
     /// The code and the description of a status message.
     var statusLine: [UInt8] { Array(headers.dropFirst(9).prefix { $0 >= 0x20 }) }
+
+    /// The epoch of a leader that has refused the request's fence; `nil` for any other reply.
+    var refusingEpoch: UInt64? {
+        guard status != nil, statusLine.starts(with: Fence.refusal.utf8) else { return nil }
+        return UInt64(
+            String(decoding: statusLine.dropFirst(Fence.refusal.utf8.count), as: UTF8.self)
+        )
+    }
 
     func value(of name: StaticString) -> [UInt8]? {
         headers.withUnsafeBytes { NATSHeaders.bytes(of: name, in: $0) }

@@ -1,8 +1,10 @@
 import WiberBase
+import WiberBroker
 import WiberClientProtocols
 import WiberFrontend
 import WiberJetStreamService
 import WiberMQTT
+import WiberReplica
 import WiberShardContext
 
 /// Sends the requests of one account, and passes on their replies.
@@ -16,6 +18,7 @@ final class ReplyInbox: NodeInbox {
     private struct Request {
         let subject: [UInt8]
         let payload: [UInt8]
+        let attempt: FencedWriter.Attempt?
         let isBatch: Bool
         let since: Instant
         let completion: ([Reply]) -> Void
@@ -101,18 +104,26 @@ final class ReplyInbox: NodeInbox {
     func submit(
         _ subject: [UInt8],
         _ payload: [UInt8],
+        as attempt: FencedWriter.Attempt? = nil,
         replyingTo number: UInt64?,
         reader: UInt64? = nil
     ) {
         withMessage(subject, payload, number) { message in
+            guard let attempt else {
+                _ = context.requests.route(
+                    message,
+                    in: account,
+                    with: nil,
+                    inbox: { nil },
+                    isPrivate: { _ in false }
+                )
+                return
+            }
+            // A request that has waited for its turn runs into its timeout if its topic is gone.
+            guard context.groups.slotOfGroup[attempt.topic] == attempt.slot else { return }
             // The highest bit keeps a reader apart from the subscriptions of clients.
-            _ = context.requests.route(
-                message,
-                in: account,
-                with: nil,
-                inbox: { reader.map { $0 | 1 << 63 } },
-                isPrivate: { _ in false }
-            )
+            let inbox = reader.map { $0 | 1 << 63 }
+            context.requests.submit(message, behind: attempt.fence, attempt.slot, inbox: inbox)
         }
     }
 
@@ -175,6 +186,7 @@ final class ReplyInbox: NodeInbox {
     func request(
         _ subject: [UInt8],
         _ payload: [UInt8],
+        as attempt: FencedWriter.Attempt? = nil,
         isBatch: Bool = false,
         completion: @escaping ([Reply]) -> Void
     ) {
@@ -182,6 +194,7 @@ final class ReplyInbox: NodeInbox {
             Request(
                 subject: subject,
                 payload: payload,
+                attempt: attempt,
                 isBatch: isBatch,
                 since: context.shard.now,
                 completion: completion
@@ -199,7 +212,7 @@ final class ReplyInbox: NodeInbox {
                 startWaiting()
                 request.completion(replies)
             } sending: {
-                submit(request.subject, request.payload, replyingTo: $0)
+                submit(request.subject, request.payload, as: request.attempt, replyingTo: $0)
                 return true
             }
         }

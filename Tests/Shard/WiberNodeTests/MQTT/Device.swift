@@ -3,7 +3,7 @@ import WiberAuth
 import WiberBase
 import WiberShardContext
 
-/// An MQTT 5 client that keeps its side of a session as the specification requires.
+/// An MQTT client that keeps its side of a session as the specification requires.
 final class Device {
     struct Message: Equatable {
         let topic: String
@@ -25,6 +25,8 @@ final class Device {
     private(set) var publishCodes: [UInt8] = []
     /// The publishes that are not complete, oldest first.
     private(set) var unfinished: [(id: UInt16, packet: [UInt8], isReleased: Bool)] = []
+    /// The deliveries with QoS 2 that have no PUBREL yet.
+    private(set) var unreleased: Set<UInt16> = []
     /// The kinds of packets that get no answer, by their type.
     var ignored: Set<UInt8> = []
     /// In seconds.
@@ -34,13 +36,14 @@ final class Device {
     /// The delay is in seconds.
     var will: (topic: String, delay: UInt32)?
     var user: String?
+    /// The protocol level: 5, 4 for MQTT 3.1.1, or 0x84 for a bridge of Mosquitto.
+    var level: UInt8 = 5
     /// The user properties of each publish.
     var userProperties: [(name: String, value: String)] = []
 
     private unowned let harness: NodeHarness
     private let id: String
     private var client: TestClient?
-    private var unreleased: Set<UInt16> = []
     private var lastID: UInt16 = 0
 
     init(_ id: String, _ harness: NodeHarness, sessionExpiry: UInt32 = 3_600) {
@@ -53,6 +56,7 @@ final class Device {
     var isClosed: Bool { client?.isClosed != false }
     var isConnected: Bool { !isClosed && connack?.code == 0 }
     var node: Int? { client?.node }
+    private var noProperties: [UInt8] { level == 5 ? [0] : [] }
 
     // MARK: Connections
 
@@ -61,9 +65,12 @@ final class Device {
         (client.rawInput, self.client, connack, disconnectCode) = ([], client, nil, nil)
         let flags: UInt8 =
             (isCleanStart ? 2 : 0) | (will == nil ? 0 : 0x0C) | (user == nil ? 0 : 0xC0)
-        var body = Self.text("MQTT") + [5, flags, 0, 0]
-        body += [13, 0x27] + Self.number(packetSizeMax) + [0x11] + Self.number(sessionExpiry)
-        body += [0x21] + Self.number(receiveMax) + Self.text(id)
+        var body = Self.text("MQTT") + [level, flags, 0, 0]
+        if level == 5 {
+            body += [13, 0x27] + Self.number(packetSizeMax) + [0x11] + Self.number(sessionExpiry)
+            body += [0x21] + Self.number(receiveMax)
+        }
+        body += Self.text(id)
         if let will {
             body += [5, 0x18] + Self.number(will.delay) + Self.text(will.topic) + Self.text(id)
         }
@@ -97,6 +104,8 @@ final class Device {
         return self
     }
 
+    func subscribe(all filters: [String]) { request(0x82, filters.flatMap { Self.text($0) + [1] }) }
+
     func beginSubscribing(_ filter: String) {
         send(0x82, Self.number(nextID()) + [0] + Self.text(filter) + [1])
     }
@@ -105,7 +114,7 @@ final class Device {
 
     private func request(_ first: UInt8, _ body: [UInt8]) {
         let count = granted.count
-        send(first, Self.number(nextID()) + [0] + body)
+        send(first, Self.number(nextID()) + noProperties + body)
         #expect(harness.run { granted.count > count })
     }
 
@@ -123,7 +132,7 @@ final class Device {
         for (name, value) in userProperties {
             properties += [0x26] + Self.text(name) + Self.text(value)
         }
-        body += Self.packet(0, properties).dropFirst()
+        if level == 5 { body += Self.packet(0, properties).dropFirst() }
         let packet = Self.packet(0x30 | qos << 1 | (retain ? 1 : 0), body + payload.utf8)
         if qos > 0 { unfinished.append((id, packet, false)) }
         if let client, isConnected { harness.send(client, packet) }
@@ -176,7 +185,7 @@ final class Device {
         case 6:
             unreleased.remove(id)
             send(0x70, Self.number(id))
-        case 9, 11: granted += body[3...]
+        case 9, 11: granted += body[(2 + noProperties.count)...]
         case 14: disconnectCode = body[0]
         case _: Issue.record("unexpected packet \(first)")
         }
@@ -198,10 +207,11 @@ final class Device {
         let (qos, topicEnd) = (first >> 1 & 3, 2 + Int(body[1]))
         let id = qos == 0 ? 0 : UInt16(body[topicEnd]) << 8 | UInt16(body[topicEnd + 1])
         let propertiesStart = topicEnd + (qos == 0 ? 0 : 2)
+        let payloadStart = propertiesStart + (level == 5 ? 1 + Int(body[propertiesStart]) : 0)
         let message = Message(
             topic: String(decoding: body[2..<topicEnd], as: UTF8.self),
             payload: String(
-                decoding: body[(propertiesStart + 1 + Int(body[propertiesStart]))...],
+                decoding: body[payloadStart...],
                 as: UTF8.self
             ),
             qos: qos,

@@ -171,7 +171,7 @@ struct MQTTSessionTests {
     }
 
     @Test func `a client can connect to take the messages that have filled its account`() {
-        let harness = NodeHarness.mqtt(nodes: 1)
+        let harness = NodeHarness.mqtt(nodes: 1) { $0.mqtt?.queuedBytesMax = .max }
         harness.reloadTenants { $0["A"]?.jetStream?.all.diskBytes = 20_000 }
         let (reader, writer) = (Device("reader", harness), Device("writer", harness))
         (reader.user, writer.user) = ("A", "A")
@@ -188,17 +188,22 @@ struct MQTTSessionTests {
         #expect(harness.run { reader.messages.count == writer.publishCodes.count { $0 == 0 } })
     }
 
-    @Test func `a will that its user may no longer publish is dropped`() {
+    @Test(arguments: [0, 5] as [UInt32])
+    func `a will that its user may no longer publish is dropped`(delay: UInt32) {
         let harness = NodeHarness.mqtt(nodes: 1)
         harness.reloadTenants { _ in }
         let (watcher, device) = (Device("watcher", harness), Device("device", harness))
-        (watcher.user, device.user, device.will) = ("B", "bob", ("gone", 0))
+        (watcher.user, device.user, device.will) = ("B", "bob", ("gone", delay))
         watcher.connect(to: 0).subscribe("gone")
         device.connect(to: 0)
         let permissions = Permissions(publish: .allowing(denying: "gone"))
+        if delay > 0 {
+            device.drop()
+            harness.run(for: .seconds(1))
+        }
         harness.reloadTenants(permissions: permissions) { _ in }
         device.drop()
-        harness.run(for: .seconds(3))
+        harness.run(for: .seconds(8))
         #expect(watcher.messages.isEmpty)
         // The subjects of MQTT's topics are no way around the rule either.
         #expect(!permissions.mayPublish(toAll: Array("*.msgs.>".utf8)))

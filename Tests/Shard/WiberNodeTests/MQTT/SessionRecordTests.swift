@@ -1,4 +1,6 @@
 import Testing
+import WiberAuth
+import WiberBase
 import WiberMQTT
 
 @testable import WiberMQTTService
@@ -20,5 +22,38 @@ struct SessionRecordTests {
         #expect(
             SessionRecord.decode(record.encode())?.subscriptions.count == (isRead ? count : nil)
         )
+    }
+
+    @Test func `a record of release 0.1 has neither a stamp nor the author of its will`() throws {
+        var record = SessionRecord()
+        record.history = SessionRecord.History(topic: GroupID(7), stamp: 9)
+        record.will = SessionRecord.Will(publish: Publish(topic: [97]), delay: 0, number: 1)
+        let old = try #require(SessionRecord.decode(Array(record.encode().dropLast(8))))
+        #expect(old.history == SessionRecord.History(topic: GroupID(7)) && old.will?.author == nil)
+        #expect(SessionRecord.decode(record.encode())?.history == record.history)
+    }
+
+    @Test func `any node can check a will against the rules of a JWT, and its revocation`() throws {
+        let account = try #require(AccountName("A"))
+        var token = UserToken(key: "UKEY", issuer: "A", account: account)
+        (token.issuedAt, token.rights.publish.allow) = (100, ["status.*"])
+        var policy = AccessPolicy(users: [])
+        policy.tokens.operatorMode = OperatorSettings()
+        policy.tokens.issuers[account] = AccountIssuer()
+        var record = SessionRecord()
+        let author = WillAuthor(try policy.user(for: token), on: .mqtt)
+        record.will = SessionRecord.Will(
+            publish: Publish(topic: [97]),
+            delay: 0,
+            number: 1,
+            author: author
+        )
+        let stored = try #require(SessionRecord.decode(record.encode()))
+        func permits(_ subject: String) -> Bool {
+            WillAuthor.permits(Array(subject.utf8), stored, in: account, policy)
+        }
+        #expect(permits("status.a") && !permits("other"))
+        policy.tokens.issuers[account]?.revocations = Revocations(["UKEY": 100])
+        #expect(!permits("status.a"))
     }
 }

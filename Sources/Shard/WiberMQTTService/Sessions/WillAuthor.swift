@@ -1,0 +1,90 @@
+import WiberAuth
+import WiberBase
+
+/// The login of a will's client, by which any node finds the user's rights when the will is due.
+struct WillAuthor {
+    private static let textsMax: UInt32 = 1 << 14
+
+    private var isWebSocket = false
+    /// The part of the user's JWT that decides about publishes; `nil` for any other user.
+    private var token: UserToken?
+
+    init(_ user: User?, on port: ClientPort) {
+        isWebSocket = port.isWebSocket
+        token = user?.token
+    }
+
+    /// Returns whether the owner of a record may publish to `subject` now.
+    ///
+    /// A JWT that has expired still counts, because its expiry is what ends the connection.
+    static func permits(
+        _ subject: [UInt8],
+        _ record: SessionRecord,
+        in account: AccountName,
+        _ access: AccessPolicy
+    ) -> Bool {
+        let author = record.will?.author
+        let policy = access.on(author?.isWebSocket == true ? .mqttWebSocket : .mqtt)
+        guard policy.isEnabled else { return account.isGlobal }
+        let user: User?
+        if let token = author?.token {
+            user = try? policy.user(for: token)
+        } else {
+            user = policy[ByteString(bytes: record.user)]
+            // The record of release 0.1 has no JWT, which its node has checked at CONNECT.
+            if author == nil, user == nil, policy.tokens.isUsed { return true }
+        }
+        guard let user, user.account == account else { return false }
+        let permissions = user.permissions.filled(user: user.name.utf8, clientID: record.clientID)
+        return subject.withUnsafeBytes { permissions.mayPublish(to: $0) }
+    }
+
+    // MARK: Encoding
+
+    /// Appends flags, and for a JWT its time of issue, its names, its tags and its rules.
+    func encode(into bytes: inout [UInt8]) {
+        let flags = [isWebSocket, token != nil, token?.isBare, token?.rights.hasPermissions]
+        bytes.append(flags.reduce(0) { $0 << 1 | ($1 == true ? 1 : 0) })
+        guard let token else { return }
+        bytes.appendInteger(token.issuedAt)
+        let names = [token.key, token.issuer, token.name, token.account.description]
+        let origin = token.calloutAccount.map { [$0.description] } ?? []
+        let rules = token.rights.publish
+        // With `allow_responses` and no rules, a user may publish only replies.
+        let allow = rules.allow.isEmpty && token.rights.responses != nil ? ["$MQTT"] : rules.allow
+        for texts in [names + origin, token.tags, allow, rules.deny] {
+            bytes.appendInteger(UInt32(texts.count))
+            for text in texts { bytes.appendBlob(Array(text.utf8)) }
+        }
+    }
+
+    init(_ reader: inout ByteReader) throws(CodecError) {
+        let flags: UInt8 = try reader.integer()
+        isWebSocket = flags & 8 != 0
+        guard flags & 4 != 0 else { return }
+        let issuedAt: Int64 = try reader.integer()
+        let names = try Self.texts(&reader)
+        guard names.count >= 4 else { throw .invalid(field: "names", value: UInt64(names.count)) }
+        var found = UserToken(
+            key: names[0],
+            issuer: names[1],
+            account: AccountName(names[3]) ?? .global
+        )
+        (found.name, found.issuedAt, found.isBare) = (names[2], issuedAt, flags & 2 != 0)
+        found.calloutAccount = names.dropFirst(4).first.map { AccountName($0) ?? .global }
+        found.tags = try Self.texts(&reader)
+        found.rights.publish.allow = try Self.texts(&reader)
+        found.rights.publish.deny = try Self.texts(&reader)
+        // Any rule keeps the default permissions of the account from applying.
+        if flags & 1 != 0 { found.rights.subscribe.deny = [">"] }
+        token = found
+    }
+
+    private static func texts(_ reader: inout ByteReader) throws(CodecError) -> [String] {
+        let count: UInt32 = try reader.integer()
+        guard count <= textsMax else { throw .invalid(field: "count", value: UInt64(count)) }
+        var texts: [String] = []
+        for _ in 0..<count { texts.append(String(decoding: try reader.blob(), as: UTF8.self)) }
+        return texts
+    }
+}

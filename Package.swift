@@ -324,7 +324,7 @@ targets += folder(
             "WiberMQTTService",
             [
                 "WiberAuth", "WiberBase", "WiberBroker", "WiberClientProtocols", "WiberCluster",
-                "WiberConsumer", "WiberFrontend", "WiberJSON",
+                "WiberConsumer", "WiberDelivery", "WiberFrontend", "WiberJSON",
                 "WiberJetStream", "WiberJetStreamService", "WiberMQTT", "WiberMeta", "WiberReplica",
                 "WiberShardContext", "WiberSubject", "WiberTopic",
             ]
@@ -349,7 +349,8 @@ targets += folder(
             [
                 "TestDisk", "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker",
                 "WiberClientProtocols", "WiberCluster", "WiberConsumer", "WiberDedup",
-                "WiberFrontend", "WiberJetStream", "WiberLog", "WiberMQTT", "WiberMQTTService",
+                "WiberDelivery", "WiberFrontend", "WiberJetStream", "WiberLog", "WiberMQTT",
+                "WiberMQTTService",
                 "WiberMeta", "WiberMonitoring", "WiberNode", "WiberPeerProtocol", "WiberRaft",
                 "WiberRepair", "WiberReplica", "WiberShardContext", "WiberSim", "WiberStorage",
                 "WiberSubject", "WiberTextService", "WiberTime", "WiberTopic", "WiberTransport",

@@ -154,6 +154,10 @@ extension Mutant {
             .nodes(.features)
         case .routedAccountLost, .lookupIgnoresAccount, .relayAccountLost, .withdrawnImportKept:
             .nodes(.accounts)
+        case .oldTokenAdmitted, .fenceEpochIgnored, .requestsNotFenced, .burstRepeatedOutOfOrder,
+            .unknownWriteAcknowledged, .publishIDNotRecorded, .releasedBeforeRecorded,
+            .willLostInTakeover:
+            .nodes(.mqtt)
         default: .nodes(.swarm)
         }
     }

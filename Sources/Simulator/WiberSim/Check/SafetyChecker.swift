@@ -53,6 +53,7 @@ final class SafetyChecker {
     let archive = ArchiveChecker()
     let features = FeatureChecker()
     let isolation = IsolationChecker()
+    let mqtt = MQTTChecker()
 
     /// Records a violation unless `condition` holds.
     ///
@@ -317,6 +318,9 @@ final class SafetyChecker {
         } else if FeatureChecker.names.contains(view.name) {
             features.committed(chunk, in: view.name, world)
             return checkRelocation(chunk, view, world)
+        } else if MQTTChecker.topics.contains(view.name) {
+            mqtt.committed(chunk, in: view.name, world)
+            return checkRelocation(chunk, view, world)
         } else if let team = Team(owning: view.name) {
             return isolation.committed(chunk, in: view.name, of: team, world)
         } else if copies.committed(chunk, in: view.name, world) {
@@ -334,7 +338,11 @@ final class SafetyChecker {
                 expiry.checkExpired(sequence, of: view.name, world)
             }
         }
-        guard chunk.header.kind == .messages else { return }
+        if chunk.header.kind == .messages { checkMessages(chunk, view, world) }
+    }
+
+    /// Compares the committed messages with the quota, and with what the clients have published.
+    private func checkMessages(_ chunk: Chunk, _ view: GroupView, _ world: World) {
         if view.name == "keys", let quota = world.settings.keysQuota {
             require(
                 chunk.header.liveMessages <= quota,

@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 
 /// A simulated client of the text protocol.
@@ -58,6 +59,8 @@ final class SimClient {
     weak var session: NATSSession?
     /// Like ``session``, for a text client of an account.
     weak var tenant: TextTenant?
+    /// Like ``session``, for an MQTT client.
+    weak var device: Device?
     /// The client's account; `nil` for the global one.
     var team: Team?
     /// The input after the last line feed, which ``IsolationChecker`` has yet to scan.
@@ -111,7 +114,11 @@ final class SimClient {
         epoch += 1
         (rest, unscanned) = ([], [])
         lastStored = [:]
-        link = world.network.connect(self, to: machineIndex)
+        link = world.network.connect(
+            self,
+            to: machineIndex,
+            port: device == nil ? .standard : .mqtt
+        )
         if speaksNATS { sendNATSHandshake(world) }
     }
 
@@ -125,6 +132,7 @@ final class SimClient {
         link = nil
         epoch += 1
         subscriptions = []
+        device?.lostConnection(world)
         while let request = pending.popFirst() {
             if case .publish(let publish) = request { world.history.unknown(publish) }
         }
@@ -228,6 +236,7 @@ final class SimClient {
         if world.sharing != nil { world.checker.isolation.received(bytes, by: self, world) }
         if let session { return session.receive(bytes, world) }
         if let tenant { return tenant.receive(bytes, world) }
+        if let device { return device.receive(bytes, world) }
         rest += bytes
         var start = 0
         while let end = rest[start...].position(of: UInt8(ascii: "\n")) {

@@ -33,10 +33,16 @@ final class Link {
     var inFlight: [RingBuffer<Item>] = [RingBuffer(), RingBuffer()]
     /// The earliest time at which the next item may arrive, by the sender's side.
     var arrivals: [UInt64] = [0, 0]
-    /// The number of items that a partition or stall is holding back, by the sender's side.
+    /// The number of items that a partition, a stall or the receiver is holding back, by the sender's side.
     var held = [0, 0]
     /// Whether each end is closed and receives nothing more.
     var isClosed = [false, false]
+    /// Whether each end takes data from its socket.
+    var isReading = [true, true]
+    /// The bytes that the other end has not taken yet, by the sender's side.
+    var buffered = [0, 0]
+    /// Whether each end was last told that its socket has space.
+    var isWritable = [true, true]
     /// No item is delivered before this true time.
     var stalledUntil: UInt64 = 0
 

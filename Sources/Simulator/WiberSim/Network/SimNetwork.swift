@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 import WiberNode
 import WiberPeerProtocol
@@ -5,7 +6,8 @@ import WiberShardContext
 
 /// The simulated network: ordered connections with delays, stalls and resets.
 ///
-/// As with TCP, a partition holds bytes back and does not drop them.
+/// As with TCP, a partition holds bytes back and does not drop them. So does a receiver that has
+/// stopped reading. A node is told when the bytes that it has sent fill the link's buffer.
 package final class SimNetwork {
     private unowned let world: World
     private let plan: Settings.Network
@@ -20,7 +22,7 @@ package final class SimNetwork {
     }
 
     /// Connects a client to a node, or returns `nil` if the node is down or paused.
-    func connect(_ client: SimClient, to machineIndex: Int) -> Link? {
+    func connect(_ client: SimClient, to machineIndex: Int, port: ClientPort = .standard) -> Link? {
         let machine = world.machines[machineIndex]
         guard machine.core != nil, !machine.isPaused else { return nil }
         let connection = machine.accept()
@@ -30,7 +32,7 @@ package final class SimNetwork {
             isPeerLink: false
         )
         add(link)
-        world.handle(machineIndex, .clientOpened(connection, address: client.name))
+        world.handle(machineIndex, .clientOpened(connection, address: client.name, port: port))
         return link
     }
 
@@ -71,9 +73,46 @@ package final class SimNetwork {
     }
 
     func releaseHeld(_ link: Link, _ side: Int) {
-        while link.held[side] > 0, !isBlocked(link, from: side), link.stalledUntil <= world.now {
+        while link.held[side] > 0, isOpen(link, from: side) {
             link.held[side] -= 1
             deliver(link, side)
+        }
+    }
+
+    private func isOpen(_ link: Link, from side: Int) -> Bool {
+        !isBlocked(link, from: side) && link.stalledUntil <= world.now && link.isReading[1 - side]
+    }
+
+    // MARK: Buffers
+
+    func setReading(_ isReading: Bool, _ machineIndex: Int, _ connection: ConnectionID) {
+        guard let (link, side) = world.machines[machineIndex].links[connection.rawValue] else {
+            return
+        }
+        setReading(isReading, link, at: side)
+    }
+
+    /// Pauses or resumes the end at `side`, which gets what was held back after the current event.
+    func setReading(_ isReading: Bool, _ link: Link, at side: Int) {
+        link.isReading[side] = isReading
+        guard isReading, link.held[1 - side] > 0 else { return }
+        world.after(0) { _ in self.releaseHeld(link, 1 - side) }
+    }
+
+    /// Tells a sending node when its buffer has become full, or has drained to a quarter.
+    private func addBuffered(_ count: Int, to link: Link, from side: Int) {
+        link.buffered[side] += count
+        let size = link.isPeerLink ? plan.peerBufferBytes : plan.clientBufferBytes
+        let isWritable = link.buffered[side] <= (link.isWritable[side] ? size : size / 4)
+        guard isWritable != link.isWritable[side],
+            case .node(let machineIndex, let epoch, let connection) = link.ends[side],
+            world.machines[machineIndex].epoch == epoch
+        else { return }
+        link.isWritable[side] = isWritable
+        if !isWritable { world.statistics.fullSockets += 1 }
+        world.onMachine(machineIndex, after: 0) { world, machine in
+            guard machine.links[connection.rawValue] != nil else { return }
+            world.handle(machineIndex, .writable(connection, isWritable))
         }
     }
 
@@ -176,6 +215,9 @@ package final class SimNetwork {
         let arrival = max(link.arrivals[side], world.now + delay)
         link.arrivals[side] = arrival
         link.inFlight[side].append(item)
+        if case .bytes(let bytes) = item { addBuffered(bytes.count, to: link, from: side) }
+        // A socket reports a reset even while nobody reads from it.
+        if case .end(wasReset: true) = item { setReading(true, link, at: 1 - side) }
         if let observer = world.observer, link.isPeerLink, side == 0, case .bytes(let bytes) = item,
             let from = link.ends[0].node, let to = link.ends[1].node
         {
@@ -185,8 +227,7 @@ package final class SimNetwork {
     }
 
     private func arrive(_ link: Link, from side: Int) {
-        guard !isBlocked(link, from: side), link.held[side] == 0, link.stalledUntil <= world.now
-        else {
+        guard link.held[side] == 0, isOpen(link, from: side) else {
             link.held[side] += 1
             return
         }
@@ -227,6 +268,7 @@ package final class SimNetwork {
         case .opened: world.handle(machineIndex, .dialed(connection))
         case .bytes(let bytes):
             if link.isPeerLink, let from = link.ends[side].node { machine.heard[from] = world.now }
+            addBuffered(-bytes.count, to: link, from: side)
             world.receive(machineIndex, connection, bytes)
         case .end(let wasReset):
             machine.links[connection.rawValue] = nil
@@ -238,10 +280,14 @@ package final class SimNetwork {
         guard client.epoch == epoch else { return }
         switch item {
         case .opened: break
-        case .bytes(let bytes): client.receive(bytes, world)
+        case .bytes(let bytes):
+            addBuffered(-bytes.count, to: link, from: 1)
+            client.receive(bytes, world)
         case .end:
             // The node must see a reset too, or a session's subscriptions would outlast the run.
-            link.isClosed = [true, client.session == nil || link.isClosed[1]]
+            link.isClosed = [
+                true, client.session == nil && client.device == nil || link.isClosed[1],
+            ]
             client.lostConnection(world)
         }
     }

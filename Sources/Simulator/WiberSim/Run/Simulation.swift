@@ -78,12 +78,14 @@ package enum Simulation {
             for number in 1...4 { FeatureClient(name: "f\(number)", in: world).live(world) }
         }
         let tenants = world.sharing.map { TenantWorkload($0, in: world) }
+        let fleet = settings.scenario == .mqtt ? Fleet(in: world) : nil
         world.run(until: FaultPlan.end)
         world.checkLiveness()
         consumers?.pause(world)
         world.checkConvergence()
         consumers?.finish(world)
         tenants?.finish(world)
+        fleet?.finish(world)
         world.checker.copies.finish(world)
         world.checker.features.timers.finish(world)
         world.checker.archive.finish(world)

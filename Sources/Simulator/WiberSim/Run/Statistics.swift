@@ -2,6 +2,21 @@
 ///
 /// A run with few events proves little.
 package struct Statistics: Sendable {
+    /// The numbers of fired timers, and of stored batches, increments and messages of fast ingest.
+    package struct Features: Sendable {
+        package var firedTimers = 0
+        package var atomicBatches = 0
+        package var increments = 0
+        package var ingested = 0
+    }
+
+    /// The numbers of accepted MQTT connections, of acknowledged publishes, and of wills that arrived.
+    package struct MQTT: Sendable {
+        package var connections = 0
+        package var publishes = 0
+        package var wills = 0
+    }
+
     /// The numbers of simulator events, of node turns, and of injected faults.
     package var events = 0
     package var turns = 0
@@ -36,14 +51,13 @@ package struct Statistics: Sendable {
     package var keptLeases = 0
     /// The number of committed copies of dead messages.
     package var deadLetters = 0
-    /// The numbers of fired timers, and of stored batches, increments and messages of fast ingest.
-    package var firedTimers = 0
-    package var atomicBatches = 0
-    package var increments = 0
-    package var ingested = 0
+    package var features = Features()
     /// The numbers of marks that reached another account through an import, and of checked counts.
     package var importedMarks = 0
     package var accountCounts = 0
+    package var mqtt = MQTT()
+    /// The number of times that a node has found a socket full.
+    package var fullSockets = 0
     /// The number of complete checkpoints in the meta log.
     package var metaCheckpoints = 0
     /// The number of Raft steps that the reference implementation validated.

@@ -70,6 +70,11 @@ package enum Scenario: String, CaseIterable, Sendable {
     /// `./dev check` also runs this scenario.
     case accounts
 
+    /// MQTT devices move between nodes, and reconnect during partitions and freezes.
+    ///
+    /// `./dev check` also runs this scenario.
+    case mqtt
+
     /// The kinds of fault, weighted by how often each is listed, or `nil` if the seed chooses them.
     var kinds: [Fault.Kind]? {
         switch self {
@@ -168,6 +173,12 @@ package enum Scenario: String, CaseIterable, Sendable {
                 .isolate, .oneWay, .split, .partial, .reset, .stall, .hungDisk, .fullDisk,
                 .cutAtInstall, .transfer, .transfer, .transfer, .move, .move,
             ]
+        case .mqtt:
+            [
+                .pause, .pause, .pause, .isolate, .isolate, .oneWay, .partial, .stall, .stall,
+                .stall, .reset, .kill, .kill, .powerCut, .crashAtEffect, .shutdown, .hungDisk,
+                .transfer, .transfer, .transfer, .transfer, .move,
+            ]
         case .removals:
             [
                 .remove, .remove, .remove, .remove, .remove, .purge, .kill, .kill, .isolate, .pause,
@@ -186,7 +197,8 @@ package enum Scenario: String, CaseIterable, Sendable {
 
     /// Whether topics move between a fixed set of nodes.
     var hasMoves: Bool {
-        [.moves, .repairs, .copies, .metadata, .features, .accounts].contains(self) || hasConsumers
+        [.moves, .repairs, .copies, .metadata, .features, .accounts, .mqtt].contains(self)
+            || hasConsumers
     }
 
     /// Whether NATS clients use consumers.
@@ -211,7 +223,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .moves, .repairs, .removals, .nodes, .turnover, .upgrades, .operations, .clocks,
             .relocations, .handovers:
             700_000_000
-        case .leaders, .wipes, .absences, .consumers, .queues, .copies, .features, .accounts:
+        case .leaders, .wipes, .absences, .consumers, .queues, .copies, .features, .accounts, .mqtt:
             1_000_000_000
         }
     }
@@ -237,6 +249,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             2_000_000_000
         case .idleExpiry, .consumers, .queues, .copies, .metadata, .features, .accounts:
             4_000_000_000
+        case .mqtt: 6_000_000_000
         case .absences: 8_000_000_000
         }
     }
@@ -298,7 +311,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .queues: settings.drawForQueues(&random)
         case .handovers: settings.drawForHandovers(&random)
         case .features: settings.drawForFeatures(&random)
-        case .accounts:
+        case .accounts, .mqtt:
             settings.drawForConsumers(&random)
             settings.workload.clients = 2
         }

@@ -21,6 +21,9 @@ package struct Settings {
         var loss: UInt64 = 0
         var duplication: UInt64 = 0
         var reordering: UInt64 = 0
+        /// The bytes that a node can send before the receiver takes any, and its socket is full.
+        var clientBufferBytes = 1 << 20
+        var peerBufferBytes = 1 << 20
 
         var losesFrames: Bool { loss + duplication + reordering > 0 }
         /// Whether the heartbeats of a running node always arrive on time.
@@ -80,6 +83,7 @@ package struct Settings {
         if scenario == .accounts {
             return Team.topics(replicas: 1).map(\.qualifiedName.description) + ["ids"]
         }
+        if scenario == .mqtt { return MQTTChecker.topics }
         return scenario == .features ? FeatureChecker.names + [FeatureChecker.jobs, "ids"] : topics
     }
     /// The number of subjects in `keys`.
@@ -189,7 +193,11 @@ package struct Settings {
         if seed % 17 < 5 { limits.turnWork = 2_048 << Int(seed % 17) }
         // In these seeds, only 8 to 64 message IDs fit into memory, and the others are in files.
         if seed % 19 < 8 { memory.ids = 2_048 << Int(seed % 19 / 2) }
-
+        // In these seeds, ordinary traffic fills the sockets.
+        if scenario == .mqtt || seed % 29 < 10 { network.clientBufferBytes = 512 << Int(seed % 4) }
+        if seed % 31 < 8 {
+            network.peerBufferBytes = network.delay.upperBound > 5_000_000 ? 64 << 10 : 8 << 10
+        }
         if seed.isMultiple(of: 5) { archiveTime = 1_000_000...300_000_000 }
         if compresses { limits.compactionPause = min(limits.compactionPause, .milliseconds(200)) }
     }
@@ -292,6 +300,10 @@ package struct Settings {
         configuration.cleanup = cleanup
         configuration.memory = memory
         configuration.diskQuota = machine.diskQuota
+        if scenario == .mqtt {
+            configuration.mqtt = MQTTSettings()
+            configuration.mqtt?.ackWait = .seconds(4)
+        }
         return configuration
     }
 
@@ -344,6 +356,7 @@ package struct Settings {
         if scenario == .features {
             return common + FeatureChecker.topics(self, replicas: replicas)
         }
+        if scenario == .mqtt { return common + [MQTTChecker.capturing(replicas: replicas)] }
         if scenario == .accounts { return common + Team.topics(replicas: replicas) }
         guard scenario.hasKeys else { return common }
         var keys = TopicConfiguration(name: "keys", replicas: replicas)

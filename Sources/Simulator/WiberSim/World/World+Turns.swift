@@ -87,12 +87,13 @@ extension World {
             trace.note(.close, machineIndex, connection.rawValue, 0, now)
             trace.note(reason)
             network.close(machineIndex, connection)
-        case .abort: break  // The simulated host has no backlog to discard.
+        case .abort: break  // The bytes in flight count as being in the socket.
         case .dial(let connection, _, _, let port):
             trace.note(.dial, machineIndex, connection.rawValue, UInt64(port), now)
             network.dial(machineIndex, connection, port)
         case .setReading(let connection, let isReading):
             trace.note(.reading, machineIndex, connection.rawValue, isReading ? 1 : 0, now)
+            network.setReading(isReading, machineIndex, connection)
         case .adminDone(let token, let outcome):
             trace.note(.admin, machineIndex, token, 0, now)
             trace.note(outcome)

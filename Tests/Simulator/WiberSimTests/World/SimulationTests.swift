@@ -44,8 +44,14 @@ struct SimulationTests {
 
     @Test func `the features scenario has timers, batches and increments`() {
         let counts = Simulation.run(seed: 9, SimulationOptions(.features)).statistics
-        #expect(counts.firedTimers > 20 && counts.atomicBatches > 10)
-        #expect(counts.increments > 20 && counts.ingested > 50)
+        #expect(counts.features.firedTimers > 20 && counts.features.atomicBatches > 10)
+        #expect(counts.features.increments > 20 && counts.features.ingested > 50)
+    }
+
+    @Test func `the MQTT scenario has reconnects, deliveries, wills and full sockets`() {
+        let counts = Simulation.run(seed: 9, SimulationOptions(.mqtt)).statistics
+        #expect(counts.mqtt.connections > 20 && counts.mqtt.wills > 20 && counts.fullSockets > 0)
+        #expect(counts.mqtt.publishes > 200 && counts.deliveries > 400)
     }
 
     @Test func `the accounts scenario has imported messages and checked counts`() {

@@ -49,7 +49,7 @@ final class AtomicBatchChecker {
                 batches[id].last = message
             }
             rest = rest.dropFirst(batch.count)
-            world.statistics.atomicBatches += 1
+            world.statistics.features.atomicBatches += 1
         }
     }
 

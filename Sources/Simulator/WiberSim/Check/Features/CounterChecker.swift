@@ -32,7 +32,7 @@ final class CounterChecker {
         let increment = message.header("Nats-Incr").flatMap { Int($0) } ?? 0
         let sum = values[message.subject, default: 0] + increment
         values[message.subject] = sum
-        world.statistics.increments += 1
+        world.statistics.features.increments += 1
         world.checker.require(
             jsonField("val", in: message.payload) == "\(sum)",
             "counters",

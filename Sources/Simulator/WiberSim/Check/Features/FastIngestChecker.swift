@@ -47,6 +47,6 @@ final class FastIngestChecker {
             "batch \(id) has message \(message.number) after message \(last)"
         )
         batches[id].stored.append(message.number)
-        world.statistics.ingested += 1
+        world.statistics.features.ingested += 1
     }
 }

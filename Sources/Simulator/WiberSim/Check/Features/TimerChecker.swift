@@ -75,7 +75,7 @@ final class TimerChecker {
         }
         require(world.now + Self.clockError >= timer.due, id, "fires early", world)
         guard message.topic == FeatureChecker.jobs else { return }
-        world.statistics.firedTimers += 1
+        world.statistics.features.firedTimers += 1
         all[id].hasFired = true
         guard let period = timer.period else {
             return require(!timer.hasFired, id, "fires twice", world)

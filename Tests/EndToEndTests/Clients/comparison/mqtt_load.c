@@ -5,7 +5,9 @@
 //
 // `rate` publishes with QoS 1 to one persistent session, and counts the time until that has every
 // message. `sessions` opens persistent sessions with one subscription each, WINDOW at a time, and
-// keeps them open until its standard input ends. Connections use the ports in turn.
+// keeps them open until its standard input ends. For each input line `WINDOW SECONDS`, the sessions
+// take turns to publish to each other, with WINDOW messages on their way. Connections use the ports
+// in turn.
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -160,16 +162,36 @@ static void await_packets(void) {
     for (int index = 0; index < count; index++) read_packets(events[index].data.ptr);
 }
 
-static void fill_window(Client *client, int window) {
+static void publish(Client *client, const char *topic) {
     static const uint8_t payload[PAYLOAD];
-    for (; client->unacknowledged < window; client->unacknowledged++, sent++) {
-        client->last_id = client->last_id % UINT16_MAX + 1;
-        begin(client, PUBLISH, 2, 4 + strlen(client->topic) + PAYLOAD);
-        put_string(client->topic);
-        put_short(client->last_id);
-        put(payload, PAYLOAD);
-    }
+    client->last_id = client->last_id % UINT16_MAX + 1;
+    begin(client, PUBLISH, 2, 4 + strlen(topic) + PAYLOAD);
+    put_string(topic);
+    put_short(client->last_id);
+    put(payload, PAYLOAD);
+    client->unacknowledged++;
+    sent++;
+}
+
+static void fill_window(Client *client, int window) {
+    while (client->unacknowledged < window) publish(client, client->topic);
     flush(client);
+}
+
+static void exchange(Client *clients, int count, int window, double seconds) {
+    double start = now();
+    long before = sent;
+    do {
+        while (sent - received < window && sent - acknowledged < window) {
+            Client *client = &clients[sent % count];
+            publish(client, clients[(sent + 1) % count].topic);
+            flush(client);
+        }
+        await_packets();
+    } while (now() < start + seconds);
+    while (received < sent || acknowledged < sent) await_packets();
+    printf("{\"messages\": %ld, \"seconds\": %.3f}\n", sent - before, now() - start);
+    fflush(stdout);
 }
 
 static void measure_rate(Client *clients, int count, int window, double seconds) {
@@ -202,7 +224,7 @@ static void hold_sessions(Client *clients, int count, int window, double seconds
     } while (ready < opened || (opened < count && now() < start + seconds));
     printf("{\"sessions\": %d, \"seconds\": %.1f}\n", opened, now() - start);
     fflush(stdout);
-    while (getchar() != EOF) continue;
+    while (scanf("%d %lf", &window, &seconds) == 2) exchange(clients, opened, window, seconds);
 }
 
 int main(int count, char **words) {

@@ -182,6 +182,8 @@ class Cluster(contextlib.AbstractContextManager):
             settings = {"server_name": name, "listen": f"127.0.0.1:{port}", "jetstream": {"store_dir": name}}
             if self.mqtt_ports:
                 settings["mqtt"] = {"listen": f"127.0.0.1:{self.mqtt_ports[name]}", "stream_replicas": self.nodes}
+                # Each subscription needs a consumer, and a stream has at most 1,000 by default.
+                settings["jetstream"]["limits"] = {"default_max_consumers": 100_000}
             if syncs:
                 settings["jetstream"]["sync_interval"] = "always"
             if self.nodes > 1:

@@ -24,7 +24,6 @@ struct PlaceholderTests {
         #expect(texts(user.publish.allow) == ["all", "u.ann.>"])
         #expect(texts(filled(user, id: "7").publish.allow) == ["all", "u.ann.>", "c.id-7"])
         #expect(filled(filled(user, id: "7"), id: nil) == user)
-        #expect(user.usesClientID && !publisher(deny: ["{{name()}}"]).usesClientID)
     }
 
     @Test func `a rule that was never filled does not match its own text`() {

@@ -66,9 +66,6 @@ public struct Permissions: Equatable, Sendable {
         return permissions
     }
 
-    /// Whether a rule has the placeholder `{{client-id()}}`.
-    public var usesClientID: Bool { publish.usesClientID || subscribe.usesClientID }
-
     /// Whether everything is permitted.
     public var isUnrestricted: Bool { self == Permissions() }
 

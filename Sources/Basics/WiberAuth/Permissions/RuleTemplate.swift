@@ -64,7 +64,6 @@ public struct RuleTemplate: Equatable, Sendable {
     }
 
     var hasPlaceholder: Bool { tokens.contains { $0.field != nil } }
-    var usesClientID: Bool { tokens.contains { $0.field == .clientID } }
 
     /// Returns the rule for one client.
     ///

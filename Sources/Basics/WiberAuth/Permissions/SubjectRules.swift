@@ -81,8 +81,6 @@ public struct SubjectRules: Equatable, Sendable {
         fill(user: [], clientID: nil)
     }
 
-    var usesClientID: Bool { (allowTemplates + denyTemplates).contains { $0.usesClientID } }
-
     /// Replaces the rules from an earlier filling, and keeps all others.
     mutating func fill(user: [UInt8], clientID: [UInt8]?) {
         if let old = allow, !allowTemplates.isEmpty {

@@ -270,9 +270,9 @@ final class Gatekeeper {
         // Close in batches, so that the end of a flood does not stall other clients.
         for (_, candidate) in due.sorted(by: { $0.key.rawValue < $1.key.rawValue }).prefix(512) {
             let policy = sessions.policy(of: candidate.session)
-            let needsID =
-                candidate.session.port.isMQTT && policy.guest?.permissions.usesClientID == true
-            if policy.isEnabled, policy.guest == nil || needsID {
+            // These protocols start with credentials, which a guest's session would ignore.
+            let mustGreet = candidate.session.port.isMQTT || candidate.session.port.isLeaf
+            if policy.isEnabled, policy.guest == nil || mustGreet {
                 reject(candidate, .late)
             } else {
                 accept(candidate, as: policy.guest, .anonymous)

@@ -269,7 +269,7 @@ targets += folder(
             "WiberDelivery",
             [
                 "WiberAuth", "WiberBase", "WiberBroker", "WiberClientProtocols", "WiberCluster",
-                "WiberConsumer",
+                "WiberConsumer", "WiberJSON",
                 "WiberJetStream", "WiberLog", "WiberMeta", "WiberPeerProtocol", "WiberRaft",
                 "WiberReplica", "WiberShardContext", "WiberStorage", "WiberSubject", "WiberTopic",
                 "WiberTransport",
@@ -439,7 +439,7 @@ targets += folder(
             "WiberRemote",
             [
                 "WiberAdminClient", "WiberAuth", "WiberBase", "WiberClient", "WiberConfig",
-                "WiberJSON", "WiberPeerProtocol", "WiberShardContext", "WiberSubject", "Logging",
+                "WiberJetStream", "WiberPeerProtocol", "WiberShardContext", "Logging",
             ]
         ),
         library(
@@ -521,7 +521,7 @@ targets += folder(
         tests(
             "WiberRemoteTests",
             [
-                "WiberBase", "WiberClient", "WiberConfig", "WiberPeerProtocol", "WiberRemote",
+                "WiberBase", "WiberConfig", "WiberPeerProtocol", "WiberRemote",
                 "WiberShardContext", "Logging",
             ]
         ),

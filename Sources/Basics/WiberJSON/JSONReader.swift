@@ -142,6 +142,31 @@ public struct JSONReader {
     /// Skips the next value, whatever its type.
     public mutating func skip() throws(JSONError) { try skip(depth: 0) }
 
+    /// Reads a string in standard base64, and returns its bytes; `null` has none.
+    public mutating func base64() throws(JSONError) -> [UInt8] {
+        let text = try byteString()?.utf8 ?? []
+        let padding = text.suffix(2).reversed().prefix { $0 == UInt8(ascii: "=") }.count
+        guard text.count.isMultiple(of: 4) else { throw error("base64") }
+        var (decoded, bits, count) = ([UInt8](), UInt32(0), 0)
+        decoded.reserveCapacity(text.count / 4 * 3)
+        for character in text.dropLast(padding) {
+            let digit: UInt8
+            switch character {
+            case 65...90: digit = character - 65
+            case 97...122: digit = character - 71
+            case 48...57: digit = character + 4
+            case UInt8(ascii: "+"): digit = 62
+            case UInt8(ascii: "/"): digit = 63
+            default: throw error("base64")
+            }
+            (bits, count) = (bits << 6 | UInt32(digit), count + 6)
+            guard count >= 8 else { continue }
+            count -= 8
+            decoded.append(UInt8(truncatingIfNeeded: bits >> count))
+        }
+        return decoded
+    }
+
     /// Checks the syntax of the next value, whatever its type, and borrows its text.
     public mutating func rawValue() throws(JSONError) -> UnsafeRawBufferPointer {
         skipSpace()

@@ -40,6 +40,15 @@ public struct OriginStatus: Sendable, Equatable {
         case consumerPaused
         /// The account does not import the origin from another account.
         case notImported
+        /// An external origin has created the consumer, but its messages do not arrive.
+        case undelivered
+        /// The acknowledgements do not reach an external origin.
+        case unconfirmed
+        /// The server of an external origin lacks a feature without which messages could be lost.
+        case outdated
+
+        /// The problem that stands for this one at feature level 1, whose nodes know no later ones.
+        public var atBaseLevel: Problem { rawValue > Self.notImported.rawValue ? .denied : self }
 
         /// An explanation that says what to do.
         public var text: String {
@@ -60,17 +69,19 @@ public struct OriginStatus: Sendable, Equatable {
                     + " Check `wiber cluster status`."
             case .kept: "The next message is a rollup. Remove this topic's keep_from."
             case .consumerRefused:
-                "The origin refuses a consumer for this topic. Check its max_consumers, and"
-                    + " in a work queue remove the consumers with overlapping filters."
+                "The origin refuses a consumer for this topic. Check its max_consumers, and in a"
+                    + " work queue remove the consumers with overlapping filters. Such an origin"
+                    + " in this cluster cannot be copied without consuming it."
             case .unknownRemote:
                 "The origin's domain is not connected, or its remote is not configured. Check the leaf"
                     + " connection, or add the remote to `remotes` on every node, with the topic's `account`."
             case .notImported:
                 "The account does not import the origin. Import its CONSUMER.CREATE subject as a"
-                    + " service with this API prefix, and a stream from the same account."
+                    + " service with this API prefix, and a stream from the same account. If the"
+                    + " origin is in another domain, also check the leaf connection."
             case .unreachable:
-                "The remote cannot be reached, or the origin has no leader there. The log of this"
-                    + " topic's leader has the reason."
+                "The origin's cluster cannot be reached, or the origin has no leader there. Run"
+                    + " `wiber leaf ls` or `wiber remote ls`."
             case .denied:
                 "The remote refuses this cluster. Check the remote's credentials, permissions and"
                     + " TLS settings. The log of this topic's leader has the reason."
@@ -84,7 +95,15 @@ public struct OriginStatus: Sendable, Equatable {
                     + " flow_control."
             case .consumerPolicy:
                 "The consumer that this topic names needs the ack policy flow_control. Recreate it."
-            case .consumerPaused: "The consumer that this topic names is paused. Resume it."
+            case .consumerPaused: "The origin's consumer for this topic is paused. Resume it."
+            case .undelivered:
+                "The origin's messages do not arrive. Check that permissions and imports let the"
+                    + " deliver subject through, and that all servers have the same max_payload."
+            case .unconfirmed:
+                "The origin gets no acknowledgements. Permit or import `$JS.FC.>` on the way to it."
+            case .outdated:
+                "The origin's server is too old for this copy. A work queue or an interest stream"
+                    + " needs nats-server 2.14. Before 2.15, STREAM.INFO must also be permitted."
             }
         }
     }
@@ -104,12 +123,20 @@ public struct OriginStatus: Sendable, Equatable {
     public init(key: UInt64) { self.key = key }
 
     /// Returns each origin with its status among `reported`, or with an empty one.
+    ///
+    /// The lag behind an external origin is at least 1 while it is unknown.
     public static func list(
         _ origins: [TopicConfiguration.Origin],
         _ reported: [OriginStatus]
     ) -> [(origin: TopicConfiguration.Origin, status: OriginStatus)] {
         let byKey = Dictionary(reported.map { ($0.key, $0) }) { first, _ in first }
-        return origins.map { ($0, byKey[$0.key] ?? OriginStatus(key: $0.key)) }
+        return origins.map { origin in
+            var status = byKey[origin.key] ?? OriginStatus(key: origin.key)
+            if origin.isRemote, status.problem != nil || status.lastContact == .zero {
+                status.lag = max(1, status.lag)
+            }
+            return (origin, status)
+        }
     }
 
     func encode(into bytes: inout [UInt8]) {

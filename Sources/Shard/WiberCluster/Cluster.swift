@@ -71,7 +71,8 @@ package final class Cluster {
             placement,
             reports,
             quotas,
-            barrier
+            barrier,
+            levels
         )
         reassigner = Reassigner(lower, meta, topicSync, levels, leadership, placement, commands)
         controller = Controller(

@@ -77,6 +77,7 @@ package final class Controller {
         createRequestedTopics()
         placement.moveMisplaced()
         levels.recordAnnouncements()
+        levels.raiseLevel()
     }
 
     // MARK: Topics
@@ -157,7 +158,7 @@ package final class Controller {
     ///
     /// A configured topic of the same name overrides the requested settings.
     ///
-    /// - Returns: `false` if the topic cannot be placed yet.
+    /// - Returns: `false` if the topic cannot be placed yet, or waits for a feature level.
     @discardableResult
     private func create(_ requested: TopicConfiguration) -> Bool {
         var topic =
@@ -168,7 +169,6 @@ package final class Controller {
             placement.noteUnplaced(topic, reason)
             return false
         }
-        placement.notePlaced(topic)
         if replicas.count < topic.replicas {
             if topic.replicaGoal == .current { topic.replicaGoal = .count(topic.replicas) }
             shard.trace(
@@ -181,7 +181,14 @@ package final class Controller {
             )
         }
         topic.replicas = replicas.count
-        let command = MetaCommand.createTopic(topic, replicas: replicas)
+        let command = levels.adapted(.createTopic(topic, replicas: replicas))
+        guard command.level <= meta.state.level else {
+            if !levels.isAboutToReach(command.level) {
+                placement.noteUnplaced(topic, "Its settings need feature level \(command.level).")
+            }
+            return false
+        }
+        placement.notePlaced(topic)
         meta.propose(command)
         _ = placement.plannedMeta?.apply(command, at: groups.meta.raft?.lastIndex ?? .zero)
         return true

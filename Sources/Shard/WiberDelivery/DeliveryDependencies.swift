@@ -36,6 +36,7 @@ final class DeliveryContext {
         var exhausted: UInt64 = 0
         var dropped: UInt64 = 0
         var runs: UInt64 = 0
+        var copies: UInt64 = 0
         var deadLetters: UInt64 = 0
         var deadLetterFailures: UInt64 = 0
         var deadLettersLost: UInt64 = 0

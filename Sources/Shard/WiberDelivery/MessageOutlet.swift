@@ -28,6 +28,24 @@ package protocol MessageOutlet: AnyObject {
     func takeInterestChanges() -> [[UInt8]]?
     /// Tells the other nodes about new subscriptions now, instead of at the end of the turn.
     func flushInterest()
+    /// Subscribes this node to a subject, and returns the number of the subscription.
+    ///
+    /// `receive` is called in the middle of routing, and so must call no other component. Without
+    /// it, the subject is only announced.
+    func subscribe(
+        to subject: [UInt8],
+        in account: AccountName,
+        receive: ((NATSPublish) -> Void)?
+    ) -> UInt64?
+    func unsubscribe(_ subscription: UInt64)
+    /// Sends a message to the JetStream of another cluster, and returns whether it has a receiver.
+    ///
+    /// With `ofOwnAPI`, this cluster's JetStream performs it instead.
+    func request(_ message: NATSPublish, ofOwnAPI: Bool, in account: AccountName) -> Bool
+    /// Whether any node of the cluster has a leaf node connection with subscribers.
+    var hasLeaves: Bool { get }
+    /// Whether a subject has a subscriber beyond a leaf node connection.
+    func leadsToLeaf(_ subject: [UInt8], in account: AccountName) -> Bool
     /// Whether a server beyond a leaf node connection answers a subject below `$JS.`.
     func isServedElsewhere(_ subject: UnsafeRawBufferPointer, in account: AccountName) -> Bool
 }

@@ -22,7 +22,6 @@ package final class Frontend {
     package let quotas: ClientQuotas
     package let routing: SubjectRouting
     package let inspector: RouterInspector
-    package let domains: DomainRelay
     private let nats: NATSFrontend
     private let outlet: NATSOutlet
     private let bridge: AccountBridge
@@ -44,7 +43,6 @@ package final class Frontend {
         router.bridge = bridge
         outlet = NATSOutlet(sessions, router)
         consumers.output.outlet = outlet
-        domains = DomainRelay(lower, router, outlet)
         announcer = InfoAnnouncer(lower, router)
         nats = NATSFrontend(lower, sessions, router, announcer)
         routing = SubjectRouting(nats)
@@ -132,6 +130,11 @@ package final class Frontend {
     package func writable(_ connection: ConnectionID, _ isWritable: Bool) {
         guard let session = sessions[connection] else { return }
         sessions.adapters[session]?.setWritable(session, isWritable)
+    }
+
+    /// Notes that a slow leaf node connection carries data.
+    package func sendProgressed(_ connection: ConnectionID) {
+        router.hub.clients[connection]?.ping.progressedAt = shard.now
     }
 
     /// Charges a client for the output that the host could not write to its socket yet.
@@ -269,7 +272,6 @@ package final class Frontend {
     package func sweepSessions() {
         gate.sweep()
         sessions.adapters.leaf?.advance()
-        domains.sweep()
         guard nextSweep <= shard.now else { return }
         nextSweep = shard.now + shard.limits.clients.sweepInterval
         for session in sessions.large.overdue {

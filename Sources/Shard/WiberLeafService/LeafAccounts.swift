@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 import WiberClientProtocols
 import WiberFrontend
@@ -26,8 +27,12 @@ final class LeafAccounts: InterestObserver {
 
     private let work: WorkMeter
     private var accounts: [AccountName: Account] = [:]
+    private var imports: ImportedInterest
 
-    init(_ work: WorkMeter) { self.work = work }
+    init(_ work: WorkMeter, imports links: [AccountLink]) {
+        self.work = work
+        imports = ImportedInterest(links)
+    }
 
     subscript(name: AccountName) -> Account {
         if let account = accounts[name] { return account }
@@ -41,8 +46,8 @@ final class LeafAccounts: InterestObserver {
 
     func record(_ interest: Interest, from origin: LeafOrigin?, isOfNode: Bool, change: Int) {
         guard interest.isPrivate else {
-            return self[interest.account].interest
-                .record(interest, from: origin, change: change)
+            self[interest.account].interest.record(interest, from: origin, change: change)
+            return record(interest, through: imports, change: change)
         }
         guard isOfNode, interest.subject.starts(with: Self.addressPrefix)
         else { return }
@@ -51,6 +56,24 @@ final class LeafAccounts: InterestObserver {
             peerAddresses.append(address)
         } else if let index = peerAddresses.firstIndex(of: address) {
             peerAddresses.remove(at: index)
+        }
+    }
+
+    /// Moves the interest of importers from the previous imports to those that are now in force.
+    func reload(imports links: [AccountLink], _ routing: SubjectRouting) {
+        let (old, new) = (imports, ImportedInterest(links))
+        guard new != old else { return }
+        imports = new
+        routing.forEachInterest { interest, weight in
+            guard !interest.isPrivate else { return }
+            record(interest, through: new, change: weight)
+            record(interest, through: old, change: -weight)
+        }
+    }
+
+    private func record(_ interest: Interest, through imports: ImportedInterest, change: Int) {
+        for exported in imports.sources(of: interest, work) {
+            self[exported.account].interest.record(exported, from: nil, change: change)
         }
     }
 }

@@ -122,9 +122,9 @@ extension LeafLink {
         return LeafScanner.next(in: bytes, payloadMax: most)
     }
 
-    /// Whether a subject is that of a response to a mirror or a source (decision 80).
+    /// Whether a subject is that of a response to a mirror or a source (decision 93).
     private static func isForCopy(_ subject: Slice<UnsafeRawBufferPointer>) -> Bool {
-        subject.first == UInt8(ascii: "$") && subject.starts(with: DomainRelay.replyStart.utf8)
+        subject.first == UInt8(ascii: "$") && subject.starts(with: Sourcing.replyStart.utf8)
     }
 
     /// The size of such a response with the largest message, which it has in base64.
@@ -176,6 +176,8 @@ extension LeafLink {
         let size = sent.payload.count + (sent.headers?.count ?? 0)
         guard
             peer.payloadMax == 0 || size <= peer.payloadMax
+                || peer.isWiber && size <= peer.payloadMax + Self.slackBytes
+                    && !sent.subject.elementsEqual(target)
                 || peer.isWiber && Self.isForCopy(target[...])
                     && size <= Self.encodedMax(peer.payloadMax)
         else {

@@ -42,7 +42,7 @@ package final class LeafService {
         guard let settings = lower.shard.configuration.leaves else { return nil }
         (self.settings, self.frontend, routing) = (settings, frontend, frontend.routing)
         (shard, peers) = (lower.shard, lower.transport.peers)
-        accounts = LeafAccounts(shard.work)
+        accounts = LeafAccounts(shard.work, imports: shard.accounts.links)
         dialer = LeafDialer(shard, settings)
         election = HubElection(shard: shard, peers: peers, routing: routing)
         periodEnd = shard.now + ConsumerReplies.period
@@ -57,12 +57,11 @@ package final class LeafService {
         guard let remote = dialer.take(connection) else {
             return shard.emit(.close(connection, reason: "no such remote"))
         }
-        let session = frontend.openDialed(
-            connection,
-            greeting.address,
-            in: remote.settings.account,
-            for: self
-        )
+        var account = remote.settings.account
+        if Mutant.leafAccountLost.isOn, !account.isGlobal {
+            account = settings.remotes.last?.account ?? account
+        }
+        let session = frontend.openDialed(connection, greeting.address, in: account, for: self)
         attach(session, remote: remote)
         if let link = links.last { greetHub(greeting, on: link) }
     }
@@ -209,6 +208,7 @@ package final class LeafService {
             link.fail(.authentication, "Authorization Violation", "The account was removed.")
         }
         for name in accounts.linked { updateServed(in: name) }
+        accounts.reload(imports: shard.accounts.links, routing)
     }
 
     /// Announces the subjects that every node answers or maps, although nothing subscribes to them.

@@ -21,6 +21,8 @@ package final class ShardContext {
     package private(set) var serverID = ""
 
     @exclusivity(unchecked) package private(set) var limits: NodeLimits
+    /// The remotes that are in force.
+    package var remotes: [RemoteRoute]
     /// The accounts that are in force.
     package private(set) var accounts: AccountTable { didSet { accountsChanged() } }
     /// This node's number, which changes only when a new node joins a cluster.
@@ -60,6 +62,7 @@ package final class ShardContext {
         self.configuration = configuration
         self.limits = limits
         accounts = configuration.access.accounts
+        remotes = configuration.jetStream.remotes
         self.digester = digester
         self.time = time
         now = time.now

@@ -127,7 +127,7 @@ final class FuzzedNode {
             )
             return .hubDialed(connection, HubGreeting(address: "hub", info: info, login: Login()))
         case .abort, .dial, .setReading, .stopListening,
-            .runRecovery, .runArchive, .readRemote, .resolve, .adminDone, .trace, .stopped:
+            .runRecovery, .runArchive, .remote, .resolve, .adminDone, .trace, .stopped:
             break
         }
         return nil

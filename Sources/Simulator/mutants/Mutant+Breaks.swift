@@ -104,13 +104,18 @@ extension Mutant {
         case .batchInTwoChunks: "invariant: Atomic batches"
         case .counterFromCommitted: "invariant: Counters"
         case .ingestAckedEarly: "invariant: Fast ingest"
-        case .routedAccountLost, .lookupIgnoresAccount, .relayAccountLost, .withdrawnImportKept:
+        case .routedAccountLost, .lookupIgnoresAccount, .relayAccountLost, .withdrawnImportKept,
+            .leafAccountLost:
             "invariant: Isolated accounts"
         case .oldTokenAdmitted, .fenceEpochIgnored, .requestsNotFenced: "invariant: Fenced sessions"
         case .burstRepeatedOutOfOrder, .unknownWriteAcknowledged, .publishIDNotRecorded,
             .releasedBeforeRecorded:
             "invariant: MQTT deliveries"
         case .willLostInTakeover: "invariant: Wills"
+        case .originAckedBeforeCommit, .deliveryGapIgnored, .recreatedOriginContinued,
+            .recreatedOriginByTime, .standbyConsumes:
+            "invariant: Copies between clusters"
+        case .leafAcksNotAnnounced: "invariant: Acknowledgements from leaf nodes"
         }
     }
 }

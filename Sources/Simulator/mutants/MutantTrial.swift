@@ -158,6 +158,9 @@ extension Mutant {
             .unknownWriteAcknowledged, .publishIDNotRecorded, .releasedBeforeRecorded,
             .willLostInTakeover:
             .nodes(.mqtt)
+        case .originAckedBeforeCommit, .deliveryGapIgnored, .recreatedOriginContinued,
+            .recreatedOriginByTime, .standbyConsumes, .leafAcksNotAnnounced, .leafAccountLost:
+            .nodes(.regions)
         default: .nodes(.swarm)
         }
     }

@@ -132,7 +132,7 @@ async def wiber_hub():
         f"""
 nodes: [{{ id: west, host: 127.0.0.1, port: {west_port}, http_port: {http_port} }}]
 jetstream: {{ domain: west }}
-leafnodes: {{ remotes: [{{ urls: ["nats-leaf://127.0.0.1:{to_west}"] }}] }}
+leafnodes: {{ hubs: [{{ urls: ["nats-leaf://127.0.0.1:{to_west}"] }}] }}
 """
     )
     with open("west.log", "w") as log:
@@ -154,10 +154,15 @@ leafnodes: {{ remotes: [{{ urls: ["nats-leaf://127.0.0.1:{to_west}"] }}] }}
     jobs = await Origin(hub, "JOBS", "jobs").create(num_replicas=3, retention="workqueue")
     sources = [origin("S", domain) for domain in ("east", "west", "hub")]
     await create(hub, "ALL", sources=sources, num_replicas=3)
+    queues = [
+        await Origin(client, "Q", f"q.{domain}").create(retention="workqueue")
+        for client, domain in [(east, "east"), (west, "west")]
+    ]
+    await create(hub, "QUEUES", sources=[origin("Q", "east"), origin("Q", "west")], num_replicas=3)
     await create(east, "JOBS", sources=[origin("JOBS", "hub")])
     for edge in east, west:
         await create(edge, "PRICES", mirror=origin("PRICES", "hub"))
-    origins = [*readings, prices, jobs]
+    origins = [*readings, *queues, prices, jobs]
 
     async def check():
         await has_all(hub, "ALL", *readings)
@@ -165,6 +170,9 @@ leafnodes: {{ remotes: [{{ urls: ["nats-leaf://127.0.0.1:{to_west}"] }}] }}
         await has_all(east, "PRICES", prices)
         await has_all(east, "JOBS", jobs)
         await has(hub, "JOBS", 0)
+        await has_all(hub, "QUEUES", *queues)
+        for edge in east, west:
+            await has(edge, "Q", 0)
 
     await asyncio.gather(*(each.publish(20) for each in origins))
     await check()
@@ -179,15 +187,45 @@ leafnodes: {{ remotes: [{{ urls: ["nats-leaf://127.0.0.1:{to_west}"] }}] }}
     await asyncio.gather(*(each.publish(20) for each in origins))
     await check()
 
-    # The response with the largest message exceeds max_payload, because it is in base64.
+    # A passive copy of a work queue gets the largest message in base64, which exceeds max_payload.
     large, once = os.urandom(1_000_000), {"Nats-Msg-Id": "large"}
     for name, client, domain, reader in ("UP", west, "west", hub), ("DOWN", hub, "hub", west):
-        await until(name, lambda: create(client, name, num_replicas=1))
+        retention = "workqueue" if name == "UP" else "limits"
+        await until(name, lambda: create(client, name, num_replicas=1, retention=retention))
         await until("a publish", lambda: client.jetstream().publish(name, large, headers=once))
         mirror = origin(name, domain)
+        mirror["external"]["wiber_consume"] = False
         await until(name, lambda: create(reader, name, mirror=mirror, num_replicas=1))
         await has(reader, name, 1)
         assert (await until(name, lambda: reader.jetstream().get_msg(name, 1))).data == large
+
+
+async def check_import(edge):
+    """Copies from an account of the hub that exports only its consumers and their flow control."""
+    shop = await connect(f"nats://shop:pw@127.0.0.1:{PORTS[2]}")
+    orders = await Origin(shop, "ORDERS", "orders").create(retention="workqueue")
+    await orders.publish(20)
+    source = {"name": "ORDERS", "external": {"api": "shop.API", "deliver": "down.edge"}}
+    await create(edge, "ORDERS", sources=[source])
+    await has_all(edge, "ORDERS", orders)
+    await has(shop, "ORDERS", 0)
+    await api(shop, "STREAM.DELETE.ORDERS")
+    await create(shop, "ORDERS", subjects=["orders"], retention="workqueue")
+    await orders.publish(30)
+    await has_all(edge, "ORDERS", orders)
+    await has(shop, "ORDERS", 0)
+
+
+ACCOUNTS = """
+    no_auth_user: guest
+    accounts {
+      MAIN { jetstream: enabled, users: [{ user: guest, password: pw }]
+        imports: [{ service: { account: SHOP, subject: "$JS.API.CONSUMER.>" }, to: "shop.API.CONSUMER.>" }
+                  { service: { account: SHOP, subject: "$JS.FC.ORDERS.>" } }
+                  { stream: { account: SHOP, subject: "down.>" } }] }
+      SHOP { jetstream: enabled, users: [{ user: shop, password: pw }]
+        exports: [{ service: "$JS.API.CONSUMER.>" }, { service: "$JS.FC.>" }, { stream: "down.>" }] }
+    }"""
 
 
 async def wiber_edge():
@@ -196,7 +234,8 @@ async def wiber_edge():
         "hub",
         f"""listen: 127.0.0.1:{PORTS[2]}
         jetstream {{ store_dir: hub, domain: hub }}
-        leafnodes {{ listen: "127.0.0.1:{PORTS[1]}", advertise: "127.0.0.1:{PORTS[0]}" }}""",
+        leafnodes {{ listen: "127.0.0.1:{PORTS[1]}", advertise: "127.0.0.1:{PORTS[0]}" }}"""
+        + ACCOUNTS,
     )
     hub, edge = await connect(f"nats://127.0.0.1:{PORTS[2]}"), await connect(WIBER)
     await reaches(hub, "edge")
@@ -222,6 +261,7 @@ async def wiber_edge():
     await has(edge, "EVENTS", 40)
     link.is_up = True
     await check()
+    await check_import(edge)
 
     bucket, large = await hub.jetstream().create_key_value(bucket="config"), os.urandom(1_000_000)
     for key, value in ("a", b"1"), ("large", large), ("a", b"2"):

@@ -76,9 +76,10 @@ async def reaches(wiber, stream, **state):
     await until(f"{state} in {stream}", probe)
 
 
-async def check_copies(hub, wiber):
-    """Gaps, sizes, filters and starts, in a work queue that stays as it is."""
-    await create(hub, "Q", subjects=["q.*"], retention="workqueue", first_seq=10**9)
+async def check_copies(hub, wiber, retention, allows_direct):
+    """Gaps, sizes, filters and starts, in a stream that stays as it is."""
+    settings = {"retention": retention, "allow_direct": allows_direct, "first_seq": 10**9}
+    await create(hub, "Q", subjects=["q.*"], **settings)
     for number in range(300):
         size = 700_000 if number in (150, 151, 152) else number
         headers = {"Nats-Msg-Id": str(number), "Nats-Subject": "own"} if number % 2 else None
@@ -96,8 +97,16 @@ async def check_copies(hub, wiber):
         await create(wiber, name, mirror={"name": "Q", "external": HUB, **settings})
         await reaches(wiber, name, last_seq=10**9 + 299, messages=len(expected))
         assert await messages(wiber, name) == expected, name
+        await api(wiber, f"STREAM.DELETE.{name}")
     assert await messages(hub, "Q") == stored
     assert (await api(hub, "STREAM.INFO.Q"))["state"]["consumer_count"] == 0
+    if retention == "workqueue":
+        await create(wiber, "Q", sources=[{"name": "Q", "external": HUB}])
+        await reaches(wiber, "Q", messages=len(stored))
+        await reaches(hub, "Q", messages=0)
+        await api(wiber, "STREAM.DELETE.Q")
+        await reaches(hub, "Q", consumer_count=0)
+    await api(hub, "STREAM.DELETE.Q")
 
 
 def check_monitoring():
@@ -124,7 +133,8 @@ async def main():
         login = subprocess.run([BINARY, "kv", "ls", "--server", url, *options], capture_output=True)
         assert (login.returncode == 0) == bool(options), login
     await fails(wiber, "M", "stream not found")
-    await check_copies(hub, wiber)
+    for retention, allows_direct in ("workqueue", False), ("workqueue", True), ("limits", False):
+        await check_copies(hub, wiber, retention, allows_direct)
     sent = []
 
     async def publish(count):

@@ -87,7 +87,7 @@ extension EndToEnd {
             try east.node.kill()
             try west.nodes[0].kill()
             try west.startAll()
-            try shows("The remote cannot be reached")
+            try shows("cluster cannot be reached")
             try east.node.startAndWait()
             try onEast("wiber pub orders.new 4 -H Nats-Msg-Id:4")
             try shows("Read up to +4$")

@@ -2,6 +2,7 @@ import Foundation
 import Testing
 import WiberAuth
 import WiberBase
+import WiberShardContext
 
 @testable import WiberConfig
 
@@ -21,6 +22,29 @@ struct RemoteConfigurationTests {
         #expect(remote.login == .password(user: "u", Secret("s3cret")))
         #expect(!"\(remote)".contains("s3cret"))
         #expect(cluster.topics.first?.stream.copying.mirror?.fullName == "east/t" as ByteString)
+    }
+
+    @Test func `only an origin in another cluster has a deliver prefix and a mode`() throws {
+        func origin(_ keys: String) throws -> TopicConfiguration.Origin? {
+            try parse("topics: [{ name: t, sources: [{ name: s, \(keys) }] }]" + Self.nodes)
+                .topics.first?.stream.copying.sources.first
+        }
+        #expect(try origin("domain: edge")?.mode == .standard)
+        #expect(try origin("domain: edge, consume: false")?.mode == .passive)
+        #expect(try origin("api: store.API, deliver: up.app")?.deliverPrefix == "up.app")
+        for keys in ["consume: true", "domain: edge, deliver: 'up.>'"] {
+            #expect(throws: ConfigurationError.self) { try origin(keys) }
+        }
+    }
+
+    @Test func `the hubs of a leaf node can have their old name`() throws {
+        let leaves = try ["hubs", "remotes"].map {
+            try parse("leafnodes: { \($0): [{ urls: [h] }] }" + Self.nodes).edge.leaves
+        }
+        #expect(leaves[0] == leaves[1] && leaves[0].remotes.count == 1)
+        let both = "leafnodes: { hubs: [], remotes: [] }" + Self.nodes
+        let error = #expect(throws: ConfigurationError.self) { try parse(both) }
+        #expect(error?.description.contains("old name") == true)
     }
 
     @Test func `a nats-server file names a file with the remotes`() throws {

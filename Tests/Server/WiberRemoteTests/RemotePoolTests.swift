@@ -21,21 +21,21 @@ struct RemotePoolTests {
         )
         let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
         let pool = RemotePool([remote], clientName: "test", logger: logger)
-        #expect(await isKnown(to: .global, in: pool))
-        #expect(await !isKnown(to: tenant, in: pool))
+        let before = remote.route
+        #expect(await problem(on: before, in: pool) == .denied)
         remote.account = tenant
-        #expect(pool.reload([remote]))
-        #expect(await !isKnown(to: .global, in: pool))
-        #expect(await isKnown(to: tenant, in: pool))
+        #expect(await problem(on: remote.route, in: pool) == .unknownRemote)
+        #expect(!pool.reload([remote]).isEmpty && pool.reload([remote]).isEmpty)
+        #expect(await problem(on: before, in: pool) == .unknownRemote)
+        #expect(await problem(on: remote.route, in: pool) == .denied)
     }
 
-    private func isKnown(to account: AccountName, in pool: RemotePool) async -> Bool {
-        let request = OriginRequest(request: 1, origin: .meta, copy: .meta, key: 0)
-        var read = RemoteRead(remote: "east", stream: "S", request: request)
-        read.account = account
-        let answer = await withCheckedContinuation { continuation in
-            pool.read(read) { continuation.resume(returning: $0) }
-        }
-        return answer.reply.problem != .unknownRemote
+    private func problem(on route: RemoteRoute, in pool: RemotePool) async -> OriginStatus.Problem?
+    {
+        let (events, sink) = AsyncStream<RemoteEvent>.makeStream()
+        pool.perform(.open(route, replies: "_INBOX.a.*"), on: 1) { sink.yield($0) }
+        defer { pool.perform(.close, on: 1) { _ in } }
+        for await case .failed(_, let problem) in events { return problem }
+        return nil
     }
 }

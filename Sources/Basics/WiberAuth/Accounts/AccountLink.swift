@@ -13,6 +13,8 @@ public struct AccountLink: Equatable, Sendable {
     public let localPattern: [UInt8]
     /// Maps a subject of the ``source`` to the subject in the ``destination``.
     public let transform: SubjectTransform
+    /// The reverse of a stream's ``transform``; `nil` for a service, or if tokens are dropped.
+    public let inverse: SubjectTransform?
 
     /// The account in which the link receives messages.
     public var source: AccountName { rule.kind == .service ? importer : rule.account }
@@ -36,10 +38,13 @@ public struct AccountLink: Equatable, Sendable {
                 remote[wildcards[number - 1]] = "$\(used.count)"
             }
         }
-        let mapping: TopicConfiguration.Transform =
+        let outward = TopicConfiguration.Transform(
+            source: Self.joined(local),
+            destination: Self.joined(remote)
+        )
+        let mapping =
             rule.kind == .service
-            ? .init(source: Self.joined(local), destination: Self.joined(remote))
-            : .init(source: rule.subject, destination: Self.joined(template))
+            ? outward : .init(source: rule.subject, destination: Self.joined(template))
         guard !mapping.source.isEmpty, !mapping.destination.isEmpty,
             let transform = try? SubjectTransform(mapping)
         else { return nil }
@@ -48,6 +53,7 @@ public struct AccountLink: Equatable, Sendable {
         else { return nil }
         (self.importer, self.rule, self.export) = (importer, rule, export)
         (localPattern, self.transform) = (Self.joined(local).utf8, transform)
+        inverse = rule.kind == .stream ? try? SubjectTransform(outward) : nil
     }
 
     /// Whether a service's request, with its subject in the exporter, stays within the import.

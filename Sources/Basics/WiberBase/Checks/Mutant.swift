@@ -365,6 +365,23 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// A connection that takes a session over forgets the will of the one before.
     case willLostInTakeover
 
+    // MARK: Copies between clusters (decision 93)
+
+    /// A copy acknowledges the origin's messages before it has committed them.
+    case originAckedBeforeCommit
+    /// A copy does not notice that deliveries were lost with a link.
+    case deliveryGapIgnored
+    /// A source keeps its position when its origin is recreated.
+    case recreatedOriginContinued
+    /// A source copies only those messages of a recreated origin that are newer than its last one.
+    case recreatedOriginByTime
+    /// A standby asks a work queue for a consumer.
+    case standbyConsumes
+    /// A new leader does not announce the ack subjects of a consumer that serves a leaf node.
+    case leafAcksNotAnnounced
+    /// All connections of a leaf node to its hub join the same account.
+    case leafAccountLost
+
     #if Mutants
     /// The active mutant, which is set once at startup.
     ///

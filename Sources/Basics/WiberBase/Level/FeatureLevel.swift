@@ -14,12 +14,14 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable,
     /// Orders by number.
     public static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }
 
-    /// The level at which every cluster starts, and the only one that this release supports.
+    /// The level at which every cluster starts, and the only one that release 0.1 supports.
     public static let base = FeatureLevel(rawValue: 1)
+    /// The level of the formats that release 0.2 adds (decision 93).
+    public static let second = FeatureLevel(rawValue: 2)
     /// A level that only tests enable, so that upgrades stay tested (docs/testing.md).
     ///
     /// It gates one meta command, `markTestLevel`. Keep it one above the highest supported level.
-    public static let test = FeatureLevel(rawValue: 2)
+    public static let test = FeatureLevel(rawValue: 3)
 }
 
 /// The range of feature levels that a node supports.
@@ -30,7 +32,9 @@ public struct LevelRange: Hashable, Sendable, CustomStringConvertible {
     public let max: FeatureLevel
 
     /// The levels that this release supports.
-    public static let supported = LevelRange(.base, .base)
+    public static let supported = LevelRange(.base, .second)
+    /// The levels that release 0.1 supports.
+    public static let firstRelease = LevelRange(.base, .base)
     /// The supported levels and ``FeatureLevel/test``.
     public static let testing = LevelRange(.base, .test)
 

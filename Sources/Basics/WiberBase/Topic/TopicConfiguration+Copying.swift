@@ -40,12 +40,35 @@ extension TopicConfiguration {
 
     /// A topic from which a mirror or a source copies messages.
     public struct Origin: Equatable, Sendable {
+        /// Whether a copy acknowledges the messages of an external work queue or interest stream.
+        ///
+        /// The meta log stores these numbers (decision 93).
+        public enum Mode: UInt8, Sendable {
+            /// It does, unless it is the mirror of a remote. An update keeps the earlier mode.
+            case standard = 0
+            /// It does, even as the mirror of a remote.
+            case consuming = 1
+            /// It does not, and the origin keeps no messages for it.
+            case passive = 2
+            /// It was created at feature level 1, and is passive unless the origin is in this cluster.
+            case legacy = 3
+
+            /// Creates the mode that a user has chosen; `nil` is no choice.
+            public init(consumes: Bool?) {
+                self = consumes.map { $0 ? .consuming : .passive } ?? .standard
+            }
+        }
+
         /// The topic's name.
         public var name: ByteString
         /// The name of the remote that has the topic; empty for this cluster (decision 66).
         public var remote: ByteString = ""
         /// The prefix of an imported JetStream API that has the topic; empty if there is none.
         public var importPrefix: ByteString = ""
+        /// The start of the subject on which an external origin delivers; empty for the default.
+        public var deliverPrefix: ByteString = ""
+        /// The effect of the copy on an external origin.
+        public var mode = Mode.standard
         /// The first sequence to copy; 0 for the oldest message.
         public var startSequence: UInt64 = 0
         /// The time of the first message to copy, unless there is a start sequence; zero for any.
@@ -62,6 +85,15 @@ extension TopicConfiguration {
 
         /// Whether the topic is in another cluster or another account.
         public var isRemote: Bool { !remote.isEmpty || !importPrefix.isEmpty }
+
+        /// Whether the settings forbid the copy to change an origin in another cluster.
+        public var isPassive: Bool { mode == .passive || mode == .legacy }
+
+        /// The deliver prefix with one dot at its end, or `$JS.` if there is none.
+        public var deliverStart: ByteString {
+            let hasDot = deliverPrefix.utf8.last == UInt8(ascii: ".")
+            return deliverPrefix.isEmpty ? "$JS." : hasDot ? deliverPrefix : "\(deliverPrefix)."
+        }
 
         /// The value of `external.api`; empty if the topic is in the same account.
         ///
@@ -129,6 +161,40 @@ extension TopicConfiguration {
         public var localOrigins: [Origin] { origins.filter { !$0.isRemote } }
         /// Whether the topic is a mirror or has sources.
         public var hasOrigins: Bool { mirror != nil || !sources.isEmpty }
+
+        /// The lowest feature level that can store these settings.
+        public var level: FeatureLevel {
+            origins.contains { $0.isRemote && $0.mode != .legacy } ? .second : .base
+        }
+
+        /// Changes the mirror's origin, or each source.
+        public mutating func updateOrigins(_ change: (inout Origin) -> Void) {
+            if var origin = mirror {
+                change(&origin)
+                mirror = origin
+            }
+            for index in sources.indices { change(&sources[index]) }
+        }
+
+        /// Keeps the mode of each origin that `old` has too, unless these settings choose another.
+        public mutating func inheritModes(of old: Copying) {
+            let modes = Dictionary(old.origins.map { ($0.key, $0.mode) }) { first, _ in first }
+            updateOrigins { origin in
+                guard origin.isRemote, let mode = modes[origin.key] else { return }
+                if origin.mode == .standard || origin.mode == .passive && mode == .legacy {
+                    origin.mode = mode
+                }
+                if origin.mode == .legacy { origin.deliverPrefix = "" }
+            }
+        }
+
+        /// Gives the external origins the behavior of release 0.1, unless they must consume.
+        public mutating func fallBackToBaseLevel() {
+            updateOrigins { origin in
+                guard origin.isRemote, origin.mode != .consuming else { return }
+                (origin.mode, origin.deliverPrefix) = (.legacy, "")
+            }
+        }
     }
 
     /// Whether the topic repeats another one, and so accepts no publishes.

@@ -1,5 +1,6 @@
 import WiberAdminClient
 import WiberClient
+import WiberJetStream
 import WiberRemote
 import WiberTerminal
 

@@ -1,5 +1,6 @@
 import WiberAdminClient
 import WiberClient
+import WiberJetStream
 import WiberRemote
 
 /// The deployment that a migration reads, to which it sends only requests that change nothing.

@@ -1,6 +1,7 @@
 import WiberAdminClient
 import WiberBase
 import WiberClient
+import WiberJetStream
 import WiberRemote
 import WiberTerminal
 
@@ -95,8 +96,15 @@ struct StreamComparison {
         against original: RemoteMessage,
         after previous: RemoteMessage?
     ) throws {
-        let parts = [copied.subject, copied.headers, copied.payload]
-        guard parts == [original.subject, original.headers, original.payload] else {
+        let parts = [original.subject, original.headers, original.payload]
+        // A consumer adds headers for the ID and the event time of the text protocol.
+        let added = ["NATS/1.0", "Nats-Msg-Id: ", "Wiber-Event-Time: "]
+        let hasOnlyAdded =
+            original.headers.isEmpty
+            && copied.headers.split(whereSeparator: "\r\n".utf8.contains).allSatisfy { line in
+                added.contains { line.starts(with: $0.utf8) }
+            }
+        guard parts == [copied.subject, hasOnlyAdded ? [] : copied.headers, copied.payload] else {
             throw mismatch("has other content in the copy", copied.sequence)
         }
         if copied.time != original.time {

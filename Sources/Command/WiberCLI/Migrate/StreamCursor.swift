@@ -1,36 +1,35 @@
 import WiberAdminClient
 import WiberBase
 import WiberClient
+import WiberJetStream
 import WiberRemote
-import WiberShardContext
 
 /// Reads the messages of a stream in order, and continues after a failover.
 struct StreamCursor {
     private let stream: RemoteStream
     private let created: Timestamp
     private let end: UInt64
-    private var position: UInt64
+    private var scan: StreamScan
     private var waiting: ArraySlice<RemoteMessage> = []
-    private var pace = RemoteRead.Pace()
 
     /// Reads the messages before `end` of the stream that had the state `state`.
-    init(_ stream: RemoteStream, _ state: RemoteStream.State, from start: UInt64 = 0, end: UInt64) {
+    init(_ stream: RemoteStream, _ state: StreamDescription, from start: UInt64 = 0, end: UInt64) {
         self.stream = stream
         self.end = end
-        (created, position) = (state.created, max(start, state.first))
+        (created, scan) = (state.created, StreamScan(from: max(start, state.first)))
     }
 
     /// Returns the next message, or `nil` at the end.
     mutating func next() async throws -> RemoteMessage? {
-        while waiting.isEmpty, position < end {
-            let batch = try await Self.retrying {
+        while waiting.isEmpty, scan.next < end {
+            let messages = try await Self.retrying {
                 let state = try await stream.state()
                 guard state.created == created, state.end >= end else {
                     throw WiberError(.unavailable, "The stream was replaced, or has lost messages.")
                 }
-                return try await stream.read(from: position, in: state, pace: &pace)
+                return try await stream.read(&scan, in: state)
             }
-            (waiting, position) = (batch.messages.prefix { $0.sequence < end }, batch.end)
+            waiting = messages.prefix { $0.sequence < end }
         }
         return waiting.popFirst()
     }

@@ -44,7 +44,8 @@ struct StreamPlan {
         if let replicas { settings.set("num_replicas", replicas) }
         dropExternalOrigins()
         dropUnsupportedSettings()
-        for consumer in all where !consumer.isMoved {
+        // The migration's own mirror reads through a consumer.
+        for consumer in all where !consumer.isMoved && !consumer.name.hasPrefix("JS_READ_") {
             notes.append("Consumer \(consumer.name) is temporary or internal, and is not moved.")
         }
         for consumer in consumers where consumer.unacknowledged > 0 {

@@ -48,20 +48,24 @@ struct TopicDetails {
     /// The mirror, or one source.
     private struct Origin: JSONReply {
         let kind, name: String
-        let remote: String?
+        let remote, api: String?
+        let consume: Bool?
         let rules: [Rule]
         let sequence, lag: UInt64?
         let lastContact, error: String?
 
         var section: [String] {
+            let place = remote ?? api
+            let isLagKnown = place == nil || error?.unlessEmpty == nil && lastContact != nil
             let rows: [Row] = [
                 ("Subjects", list(rules.compactMap(\.text)) ?? "all"),
-                ("Read up to", count(sequence)), ("Lag", count(lag)),
+                ("Consumes origin", consume.map(flag)), ("Read up to", count(sequence)),
+                ("Lag", isLagKnown ? count(lag) : "unknown"),
                 ("Last contact", lastContact.map { "\($0.prefix(19))Z" } ?? "never"),
                 ("Error", error?.unlessEmpty),
             ]
             let title = "\(kind == "mirror" ? "Mirror of" : "Source") \(name)"
-            return DetailSection.lines(title + (remote.map { " at \($0)" } ?? ""), rows)
+            return DetailSection.lines(title + (place.map { " at \($0)" } ?? ""), rows)
         }
     }
 

@@ -21,6 +21,7 @@ struct OriginOptions: ParsableArguments {
     @Option(help: ArgumentHelp("Copy only the messages that match.", valueName: "subject"))
     var filter: String?
     @OptionGroup var start: OriginStart
+    @OptionGroup var effect: OriginEffect
 
     func validate() throws {
         guard mirror == nil || source.isEmpty else {
@@ -29,6 +30,7 @@ struct OriginOptions: ParsableArguments {
         guard remote == nil || domain.isEmpty else {
             throw ValidationError("Use either --remote or --domain.")
         }
+        try effect.validate(hasPlace: remote != nil || !domain.isEmpty)
         guard mirror == nil || domain.count <= 1 else {
             throw ValidationError("A mirror has one origin. Give one --domain, or use --source.")
         }
@@ -46,6 +48,7 @@ struct OriginOptions: ParsableArguments {
         func origins(_ name: String) -> [[String: Any]] {
             var origin = start.body
             (origin["name"], origin["remote"], origin["filter"]) = (name, remote, filter)
+            origin["consume"] = effect.consume
             return domain.isEmpty ? [origin] : domain.map { origin.merging(["domain": $0]) { $1 } }
         }
         if let mirror { return ["mirror": origins(mirror)[0]] }
@@ -67,6 +70,20 @@ struct OriginOptions: ParsableArguments {
         let end = place.map { " \($0). Check it with `wiber topic info`." } ?? "."
         if let mirror { return " It mirrors \(mirror)\(end)" }
         return source.isEmpty ? nil : " It copies from \(source.joined(separator: ", "))\(end)"
+    }
+}
+
+/// The effect of a mirror or a source on an origin in another cluster.
+struct OriginEffect: ParsableArguments {
+    @Flag(
+        inversion: .prefixedNo,
+        help: "Whether to acknowledge a remote or domain's work queue or interest topic."
+    )
+    var consume: Bool?
+
+    func validate(hasPlace: Bool) throws {
+        guard consume != nil, !hasPlace else { return }
+        throw ValidationError("--consume and --no-consume need --remote or --domain.")
     }
 }
 

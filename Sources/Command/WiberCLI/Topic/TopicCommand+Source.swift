@@ -32,13 +32,17 @@ extension TopicCommand {
 
         @OptionGroup var source: SourceNames
         @OptionGroup var start: OriginStart
+        @OptionGroup var effect: OriginEffect
         @OptionGroup var client: ClientOptions
+
+        func validate() throws { try effect.validate(hasPlace: source.remote != nil) }
 
         func run() async throws {
             var body = start.body
             body["name"] = source.origin.text
             body["remote"] = source.remote
             body["filter"] = source.filter
+            body["consume"] = effect.consume
             try await client.post("/api/topics/\(source.topic.inPath)/sources", body) { _ in
                 "Added the source \(source.origin) to topic \(source.topic)."
             }
@@ -48,7 +52,7 @@ extension TopicCommand {
     struct EditSource: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "edit",
-            abstract: "Change a source's filter, remote or start.",
+            abstract: "Change a source's filter, remote, start or mode.",
             discussion: """
                 --remote and --filter choose among several sources of the same name. A new \
                 filter or remote resets the source's position, so also give --from or --since.
@@ -69,18 +73,23 @@ extension TopicCommand {
         @Option(help: ArgumentHelp("Copy from this remote or domain, or none.", valueName: "name"))
         var newRemote: String?
         @OptionGroup var start: OriginStart
+        @OptionGroup var effect: OriginEffect
         @OptionGroup var client: ClientOptions
 
         private var body: [String: Any] {
             var body = start.body
             body["filter"] = newFilter.map { $0 == "none" ? "" : $0 }
             body["remote"] = newRemote.map { $0 == "none" ? "" : $0 }
+            if let consume = effect.consume {
+                (body["remote"], body["consume"]) = (body["remote"] ?? source.remote, consume)
+            }
             return body
         }
 
         func validate() throws {
+            try effect.validate(hasPlace: newRemote ?? source.remote != nil)
             guard body.isEmpty else { return }
-            throw ValidationError("Pass --new-filter, --new-remote, --from or --since.")
+            throw ValidationError("Pass --new-filter, --new-remote, --from, --since or --consume.")
         }
 
         func run() async throws {

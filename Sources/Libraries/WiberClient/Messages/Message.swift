@@ -9,7 +9,7 @@ public struct Message: Sendable, Equatable {
     /// The body.
     public let payload: Payload
     /// The encoded headers, whose size in memory is the size that a buffer counts.
-    let headerBlock: [UInt8]
+    package let headerBlock: [UInt8]
 
     /// Creates a message, for example to test the code that handles it.
     ///

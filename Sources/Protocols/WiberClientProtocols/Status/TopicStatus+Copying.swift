@@ -27,6 +27,12 @@ extension TopicStatus {
                 json.field("name", origin.name)
                 if !origin.remote.isEmpty { json.field("remote", origin.remote) }
                 if !origin.importPrefix.isEmpty { json.field("api", origin.importPrefix) }
+                if !origin.deliverPrefix.isEmpty { json.field("deliver", origin.deliverPrefix) }
+                if origin.isPassive, origin.importPrefix.isEmpty || origin.mode == .passive {
+                    json.field("consume", false)
+                } else if origin.mode == .consuming {
+                    json.field("consume", true)
+                }
                 json.array("rules", origin.rules) { json, rule in
                     json.object { write(rule, into: &$0) }
                 }

@@ -17,11 +17,14 @@ public struct Sourcing: Equatable, Sendable {
     /// The header with a text that changes when a stream is created again.
     public static let identityHeader = "Nats-Stream-Identity"
 
+    /// The start of the subjects on which a copy gets the responses of its origin.
+    public static let replyStart = "$JSC.R."
+
     /// The field in which that header travels to the topic's leader.
     static let identityField = "wiber_stream_identity"
 
     /// The API level that a source requires for nothing but that header.
-    private static let identityLevel = "5"
+    static let identityLevel = "5"
 
     /// The consumer that the request gets.
     public let kind: Kind

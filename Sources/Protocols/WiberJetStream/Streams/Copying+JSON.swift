@@ -22,23 +22,24 @@ enum CopyingFields {
     )
 
     private static let external = FieldTable(
-        ByteString(""),
-        [Field("api", \.self, .text, .always)]
+        External(),
+        [
+            Field("api", \.api, .text, .always), Field("deliver", \.deliver, .text),
+            Field("wiber_consume", \.consumes, .optional(.flag)),
+        ]
     )
 
-    /// The prefix of another API as `{"api":"$JS.hub.API"}`, which clients also write for a domain.
-    ///
-    /// The field `deliver` is ignored, because an origin is read without a push consumer.
-    private static let remote = FieldKind<ByteString> { json in
-        guard let prefix = try FieldKind.object(external).read(&json), !prefix.isEmpty else {
+    /// Another API as `{"api":"$JS.hub.API"}`, which clients also write for a domain.
+    private static let remote = FieldKind<External> { json in
+        guard let value = try FieldKind.object(external).read(&json), !value.api.isEmpty else {
             return nil
         }
-        guard prefix.utf8.count <= 255, prefix.utf8.withUnsafeBytes(Subject.isLiteral) else {
+        guard value.api.utf8.count <= 255, value.api.utf8.withUnsafeBytes(Subject.isLiteral) else {
             throw APIError.invalidStream("external.api must be a subject without wildcards")
         }
-        return prefix
-    } write: { prefix, json in
-        json.object { external.write(prefix, into: &$0) }
+        return value
+    } write: { value, json in
+        json.object { external.write(value, into: &$0) }
     }
 
     private static let consumer = FieldTable(
@@ -54,7 +55,7 @@ enum CopyingFields {
             Field("opt_start_time", \.startTime, .time),
             Field("filter_subject", \.filter, .text),
             Field("subject_transforms", \.transforms, .list(.object(transform))),
-            Field("external", \.apiPrefix, remote),
+            Field("external", \.external, remote),
             Field("consumer", \.consumer, .optional(.object(consumer))),
         ]
     )
@@ -88,7 +89,7 @@ enum CopyingFields {
         json.field("name", origin.name)
         if origin.isRemote {
             json.key("external")
-            remote.write(origin.apiPrefix, &json)
+            remote.write(External(api: origin.apiPrefix, deliver: origin.deliverPrefix), &json)
         }
         json.field("lag", status.lag)
         let silence = now.rawValue - min(now, status.lastContact).rawValue
@@ -108,6 +109,26 @@ enum CopyingFields {
     }
 }
 
+/// The field `external` of an origin.
+private struct External: Equatable {
+    var api: ByteString = ""
+    var deliver: ByteString = ""
+    var consumes: Bool?
+}
+
+extension TopicConfiguration.Origin {
+    fileprivate var external: External {
+        get {
+            let consumes = mode == .consuming || mode == .passive ? mode == .consuming : nil
+            return External(api: apiPrefix, deliver: deliverPrefix, consumes: consumes)
+        }
+        set {
+            (apiPrefix, deliverPrefix) = (newValue.api, newValue.deliver)
+            mode = Mode(consumes: newValue.consumes)
+        }
+    }
+}
+
 extension OriginStatus.Problem {
     fileprivate func error(isMirror: Bool) -> APIError {
         switch self {
@@ -121,7 +142,8 @@ extension OriginStatus.Problem {
         case .kept: APIError(500, 10_111, text)
         case .consumerMissing: APIError(404, 10_014, text)
         case .consumerPolicy: APIError(400, isMirror ? 10_214 : 10_217, text)
-        case .consumerRefused, .consumerPaused, .notImported, .unknownRemote, .denied:
+        case .consumerRefused, .consumerPaused, .notImported, .unknownRemote, .denied,
+            .undelivered, .unconfirmed, .outdated:
             APIError(500, 10_045, text)
         }
     }

@@ -33,7 +33,8 @@ extension TopicConfiguration.Copying {
     var byteCount: Int {
         let rules = origins.flatMap(\.rules) + [transform, republish?.transform].compactMap { $0 }
         let consumers = origins.compactMap(\.consumer).flatMap { [$0.name, $0.deliverSubject] }
-        let names = origins.map(\.fullName) + consumers
+        let prefixes = origins.map(\.deliverPrefix).filter { !$0.isEmpty }
+        let names = origins.map(\.fullName) + consumers + prefixes
         return names.reduce(0) { $0 + $1.utf8.count + 32 }
             + rules.reduce(0) { $0 + $1.source.utf8.count + $1.destination.utf8.count + 8 }
     }
@@ -95,6 +96,13 @@ extension TopicConfiguration.Copying {
             throw .invalidStream("opt_start_seq is too large")
         }
         try validateConsumer(of: origin, codes)
+        // nats-server accepts a prefix that ends with a dot.
+        let deliver = Array(origin.deliverStart.utf8) + "S".utf8
+        guard origin.deliverPrefix.utf8.count <= 255, deliver.withUnsafeBytes(Subject.isLiteral)
+        else {
+            let text = "stream external delivery prefix must be a valid subject without wildcards"
+            throw APIError(400, 10_024, text)
+        }
         var checked: [SubjectTransform] = []
         for rule in origin.transforms.isEmpty ? origin.rules : origin.transforms {
             let transform = try check(rule, codes.noun, codes: (codes.source, codes.destination))

@@ -69,7 +69,10 @@ extension Topic {
             let index = try selector.index(in: sources)
             var source = JSONFields(sources[index])
             source.merge(changes)
-            let isNew = ["filter_subject", "external"].contains { source[$0] != sources[index][$0] }
+            let api = EncodedObject(source.bytes)?.object("external")?.text("api")
+            let isNew =
+                source["filter_subject"] != sources[index]["filter_subject"]
+                || api != sources[index].object("external")?.text("api")
             guard !isNew || changes["opt_start_seq"] != nil || changes["opt_start_time"] != nil
             else {
                 throw ClientError.refused(

@@ -30,7 +30,10 @@ extension ConfigurationParser {
     }
 
     private mutating func parseOrigin(_ node: Node) -> TopicConfiguration.Origin? {
-        let known = ["name", "remote", "domain", "api", "filter", "start_sequence", "start_time"]
+        let known = [
+            "name", "remote", "domain", "api", "deliver", "consume", "filter", "start_sequence",
+            "start_time",
+        ]
         guard let fields = reader.fields(node, "an origin", known: known) else { return nil }
         guard let name = reader.text(fields["name"], "name"),
             TopicConfiguration.isValidName(name.utf8)
@@ -52,6 +55,7 @@ extension ConfigurationParser {
             }
             origin.apiPrefix = ByteString(prefix)
         }
+        parseEffects(fields, on: &origin)
         origin.filter = ByteString(reader.text(fields["filter"], "filter") ?? "")
         if !origin.filter.isEmpty, !SubjectPattern.isValid(origin.filter) {
             let shown = ConfigurationReader.shown(origin.filter.text)
@@ -69,5 +73,22 @@ extension ConfigurationParser {
             }
         }
         return origin
+    }
+
+    /// Parses the keys that only an origin in another cluster has.
+    private mutating func parseEffects(
+        _ fields: [String: Node],
+        on origin: inout TopicConfiguration.Origin
+    ) {
+        guard let node = fields["deliver"] ?? fields["consume"] else { return }
+        guard origin.isRemote else {
+            return reader.error(node, "`deliver` and `consume` need a `remote`, `domain` or `api`.")
+        }
+        origin.mode = .init(consumes: reader.flag(fields["consume"], "consume"))
+        guard let prefix = reader.text(fields["deliver"], "deliver") else { return }
+        if !SubjectPattern.isLiteral(prefix) {
+            reader.error(fields["deliver"], "Invalid deliver: use a subject without wildcards.")
+        }
+        origin.deliverPrefix = ByteString(prefix)
     }
 }

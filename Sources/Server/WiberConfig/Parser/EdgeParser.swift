@@ -12,7 +12,7 @@ struct EdgeParser {
         "downgrade_qos2_subscribe", "max_queued_bytes", "ack_denied_publishes", "no_auth_user",
     ]
     private static let leafKeys = [
-        "users", "account", "no_advertise", "isolate", "reconnect", "remotes",
+        "users", "account", "no_advertise", "isolate", "reconnect", "hubs", "remotes",
     ]
     private static let remoteKeys = [
         "urls", "account", "user", "password", "token", "nkey_file", "creds_file", "tls", "hub",
@@ -133,10 +133,18 @@ struct EdgeParser {
         settings.isolatesLeaves = flag(fields, "isolate")
         settings.reconnectWait =
             reader.timeout(fields["reconnect"], "reconnect") ?? settings.reconnectWait
-        settings.remotes = list(fields, "remotes").compactMap { parseRemote($0) }
-        if !configuration.edge.hasLeafPort, fields["remotes"] == nil {
+        // Release 0.1 and nats-server call the hubs `remotes`.
+        let key = fields["remotes"] == nil ? "hubs" : "remotes"
+        if key != "hubs", fields["hubs"] != nil {
+            reader.error(
+                fields[key],
+                "`leafnodes.remotes` is the old name of `hubs`. Keep only one."
+            )
+        }
+        settings.remotes = list(fields, key).compactMap { parseRemote($0) }
+        if !configuration.edge.hasLeafPort, fields[key] == nil {
             let text =
-                "`leafnodes` has no effect. Add `remotes`, or give the nodes a `leafnode_port`."
+                "`leafnodes` has no effect. Add `hubs`, or give the nodes a `leafnode_port`."
             reader.warn(node, text)
         }
         configuration.edge.leaves = settings

@@ -1,7 +1,8 @@
 package import WiberAuth
 package import WiberBase
+package import WiberShardContext
 
-/// Another cluster, Wiber or nats-server, whose streams this one reads as a client (decision 66).
+/// Another cluster, Wiber or nats-server, whose streams this one reads as a client (decision 93).
 package struct RemoteSettings: Equatable, Sendable {
     /// The proof of this cluster's identity.
     package enum Login: Equatable, Sendable {
@@ -35,4 +36,13 @@ package struct RemoteSettings: Equatable, Sendable {
     package var domain: String?
     /// The first tokens of the subjects on which replies arrive; `nil` for `_INBOX`.
     package var inboxPrefix: String?
+
+    /// The part of the settings that the shard needs.
+    package var route: RemoteRoute {
+        var route = RemoteRoute(name: ByteString(name))
+        route.account = account
+        if let domain { route.apiPrefix = "$JS.\(domain).API" }
+        if let inboxPrefix { route.inboxPrefix = inboxPrefix }
+        return route
+    }
 }

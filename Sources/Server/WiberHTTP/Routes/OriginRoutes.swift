@@ -20,15 +20,17 @@ struct OriginRoutes: Sendable {
     /// A source with the keys of the configuration file, in which an empty text removes a value.
     private struct Source: RequestBody {
         static let keys = [
-            "name", "remote", "domain", "api", "filter", "start_sequence", "start_time",
+            "name", "remote", "domain", "api", "deliver", "consume", "filter", "start_sequence",
+            "start_time",
         ]
         static let example = #"{"name":"orders","remote":"east","filter":"orders.eu.>"}"#
 
-        let name, remote, domain, api, filter, startTime: String?
+        let name, remote, domain, api, deliver, filter, startTime: String?
+        let consume: Bool?
         let startSequence: UInt64?
 
         private enum CodingKeys: String, CodingKey {
-            case name, remote, domain, api, filter
+            case name, remote, domain, api, deliver, consume, filter
             case startSequence = "start_sequence"
             case startTime = "start_time"
         }
@@ -46,6 +48,10 @@ struct OriginRoutes: Sendable {
                     "Invalid remote or domain: use letters, digits, `_` or `-`."
                 ),
                 (
+                    (deliver != nil || consume != nil) && (remote ?? domain ?? api ?? "").isEmpty,
+                    "`deliver` and `consume` need a `remote`, `domain` or `api`."
+                ),
+                (
                     startTime.map { Timestamp(rfc3339: $0) == nil || startSequence != nil } == true,
                     "Invalid start_time: use a time such as 2026-11-23T08:00:00Z,"
                         + " and no start_sequence."
@@ -60,8 +66,9 @@ struct OriginRoutes: Sendable {
                 fields.set("filter_subject", filter.isEmpty ? NSNull() : filter as Any)
             }
             if let given = remote ?? domain ?? api {
-                let external: Any = ["api": api ?? "$JS.\(given).API"]
-                fields.set("external", given.isEmpty ? NSNull() : external)
+                var external: [String: Any] = ["api": api ?? "$JS.\(given).API"]
+                (external["deliver"], external["wiber_consume"]) = (deliver, consume)
+                fields.set("external", given.isEmpty ? NSNull() : external as Any)
             }
             if startSequence != nil || startTime != nil {
                 for key in ["opt_start_seq", "opt_start_time"] { fields.set(key, NSNull()) }

@@ -53,6 +53,8 @@ final class ConnectionHandler: ChannelInboundHandler {
     private var receiveBuffer = ReceiveBuffer()
     /// `nil` for connections between nodes, which have flow control of their own.
     private let meter: BacklogMeter?
+    /// `nil` unless the other end is a leaf node or a hub.
+    private var progress: SendProgress?
 
     init(host: ShardHost, connection: ConnectionID, origin: Origin, port: ClientPort = .standard) {
         self.host = host
@@ -61,6 +63,7 @@ final class ConnectionHandler: ChannelInboundHandler {
         self.port = port
         awaitsPath = port == .webSocket
         meter = origin.isClientLike ? BacklogMeter(host: host, connection: connection) : nil
+        if port.isLeaf { progress = SendProgress(host: host, connection: connection) }
     }
 
     func channelActive(context: ChannelHandlerContext) {
@@ -77,6 +80,7 @@ final class ConnectionHandler: ChannelInboundHandler {
     func identified(_ identity: ConnectionIdentity) {
         if case .webSocket(_, let selected) = identity {
             (port, awaitsPath) = (selected, false)
+            if port.isLeaf { progress = SendProgress(host: host, connection: connection) }
             if !needsLogin { gate?.release() }
         }
         if origin != .client { host.opened(self, address: address) }
@@ -178,6 +182,7 @@ final class ConnectionHandler: ChannelInboundHandler {
         guard !isClosing, let channel else { return }
         channel.write(buffer, promise: nil)
         meter?.add(buffer.readableBytes)
+        progress?.didWrite(buffer.readableBytes, to: channel)
     }
 
     /// Writes a buffer that other connections get too, without a flush.
@@ -185,6 +190,7 @@ final class ConnectionHandler: ChannelInboundHandler {
         guard !isClosing, let channel else { return }
         channel.write(shared.buffer, promise: nil)
         meter?.add(shared)
+        progress?.didWrite(shared.buffer.readableBytes, to: channel)
     }
 
     /// Notes the buffer into which the socket has read.
@@ -204,6 +210,7 @@ final class ConnectionHandler: ChannelInboundHandler {
         buffer.writeBytes(bytes)
         channel.writeAndFlush(buffer, promise: nil)
         meter?.add(buffer.capacity)
+        progress?.didWrite(bytes.count, to: channel)
         meter?.flushed(channel)
     }
 

@@ -24,27 +24,24 @@ extension ShardHost {
         _ command: AdminCommand,
         in account: AccountName
     ) async throws -> AdminOutcome {
-        try await outcome { .admin($0, command, in: account) }
-    }
-
-    /// Lets the shard send requests to a JetStream domain, and waits for the responses.
-    public func relay(_ request: DomainRequest) async throws -> AdminOutcome {
-        try await outcome { .domainRequest($0, request) }
-    }
-
-    /// Passes an event with a new token to the shard, and waits for the outcome with that token.
-    private func outcome(
-        of event: @escaping @Sendable (UInt64) -> ShardEvent
-    ) async throws -> AdminOutcome {
         let promise = loop.makePromise(of: AdminOutcome.self)
         loop.execute {
             guard !self.isEnding else {
                 return promise.succeed(.refused("The node is shutting down. Try another node."))
             }
-            self.handle(event(self.commands.add(promise)))
+            self.handle(.admin(self.commands.add(promise), command, in: account))
         }
         return try await promise.futureResult.get()
     }
+
+    /// Passes news of the remotes to the shard, and returns once it has them.
+    public func pass(_ event: RemoteEvent) async {
+        // This fails only once the event loop has ended.
+        try? await loop.submit { if !self.isEnding { self.handle(.remote(event)) } }.get()
+    }
+
+    /// Tells the shard that the remotes were reloaded.
+    public func reload(_ events: [RemoteEvent]) { for event in events { post(.remote(event)) } }
 
     /// Proposes an account's JWT for the meta log, and calls `completion` on the event loop.
     func store(_ record: AccountRecord, completion: @escaping @Sendable (AdminOutcome) -> Void) {

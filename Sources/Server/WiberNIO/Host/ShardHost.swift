@@ -30,13 +30,10 @@ public final class ShardHost: @unchecked Sendable {
         public var fatal: @Sendable (String) -> Void
         /// Called when an orderly shutdown is complete.
         public var stopped: @Sendable () -> Void
-        /// Reads a stream in another cluster, and answers once on any thread.
-        ///
-        /// It must not answer after ``ShardHost/close(drainTime:)`` was called.
-        public var readRemote:
-            @Sendable (RemoteRead, @escaping @Sendable (RemoteReply) -> Void) -> Void = {
-                $1(RemoteReply(to: $0, problem: .unknownRemote))
-            }
+        /// Performs an operation on a channel to a remote, and passes the results to the closure.
+        public var remote:
+            @Sendable (RemoteOperation, UInt64, @escaping @Sendable (RemoteEvent) async -> Void) ->
+                Void = { _, _, _ in }
 
         /// Receives a `$SYS` request, which ``ShardHost/answer(_:with:)`` must end.
         public var query: @Sendable (HostQuery) -> Void = { _ in }
@@ -422,10 +419,8 @@ public final class ShardHost: @unchecked Sendable {
         case .runRecovery(let token, let plan): run(plan, token: token)
         case .runIDs(let token, let job): run(job, token: token)
         case .runArchive(let token, let job): run(job, token: token)
-        case .readRemote(let read):
-            callbacks.readRemote(read) { reply in
-                self.loop.execute { self.handle(.remoteRead(reply)) }
-            }
+        case .remote(let channel, let operation):
+            callbacks.remote(operation, channel) { await self.pass($0) }
         case .adminDone(let token, let outcome): commandDone(token, outcome)
         case .trace(let event): callbacks.trace(event)
         case .fatal(let reason): fail(reason)

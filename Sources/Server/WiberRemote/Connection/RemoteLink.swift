@@ -1,16 +1,14 @@
 import Logging
 import WiberClient
 import WiberConfig
-import WiberPeerProtocol
-import WiberShardContext
 
-/// The connection to one remote, which is made at the first read and shared by all others.
+/// The connection to one remote, which is made for the first channel and shared by all others.
 ///
 /// The connection closes when the link is released.
 actor RemoteLink {
     nonisolated let settings: RemoteSettings
     private let clientName: String
-    private nonisolated let log: FailureLog
+    nonisolated let log: FailureLog
 
     /// The shortest time between two attempts to connect.
     private static let retryPause = Duration.seconds(1)
@@ -28,19 +26,7 @@ actor RemoteLink {
     init(_ settings: RemoteSettings, clientName: String, logger: Logger) {
         self.settings = settings
         self.clientName = clientName
-        log = FailureLog(logger)
-    }
-
-    /// Performs a read, and turns any failure into the reply's problem.
-    nonisolated func perform(_ read: RemoteRead) async -> RemoteReply {
-        var answer = RemoteReply(to: read)
-        do {
-            let stream = RemoteStream(read.stream, on: try await connection())
-            try await stream.answer(read, in: stream.state(), into: &answer)
-        } catch {
-            answer.reply = log.reply(to: read, after: error)
-        }
-        return answer
+        log = FailureLog(of: settings.name, logger)
     }
 
     /// Tries a new connection, unless that was done a moment ago.
@@ -53,7 +39,7 @@ actor RemoteLink {
         return await task.value
     }
 
-    private func connection() async throws -> JetStream {
+    func connection() async throws -> JetStream {
         if attempt == nil || failedAt.map({ $0 + Self.retryPause <= .now }) == true {
             let task = Task { [settings, clientName] in
                 try await settings.connect(as: clientName, reconnectTimeout: Self.reconnectTimeout)

@@ -5,24 +5,24 @@ package import WiberConfig
 import WiberPeerProtocol
 package import WiberShardContext
 
-/// Answers a shard's reads of streams in other clusters (decision 66).
+/// Connects a shard's copies to the remotes (decision 93).
 ///
-/// A remote that no topic copies from has no connection and no task. A name that no remote of the
-/// account has is that of a JetStream domain (decision 80).
+/// A remote that no topic copies from has no connection and no task.
 package final class RemotePool: Sendable {
-    /// Passes requests to the shard, and returns `nil` if that has ended.
-    package typealias Relay = @Sendable (DomainRequest) async throws -> AdminOutcome?
+    /// Passes an event to the shard, and returns once the shard has handled it.
+    package typealias Sink = @Sendable (RemoteEvent) async -> Void
 
-    private struct Domains {
-        var relay: Relay?
-        var readers: [AccountName: DomainReader] = [:]
+    private struct Channel {
+        let link: RemoteLink
+        let operations: AsyncStream<RemoteOperation>.Continuation
+        let task: Task<Void, Never>
     }
 
     private let clientName: String
     private let logger: Logger
     /// The links by the name of their remote; `nil` once the pool is closed.
     private let links = Mutex<[String: RemoteLink]?>([:])
-    private let domains = Mutex(Domains())
+    private let channels = Mutex<[UInt64: Channel]>([:])
 
     /// Creates a pool, whose clients the remotes show as `clientName`.
     package init(_ remotes: [RemoteSettings], clientName: String, logger: Logger) {
@@ -31,24 +31,29 @@ package final class RemotePool: Sendable {
         _ = reload(remotes)
     }
 
-    /// Sets the way to JetStream domains, before the first read.
-    package func reachDomains(through relay: @escaping Relay) {
-        domains.withLock { $0.relay = relay }
+    /// Queues an operation of the shard, whose results go to `sink`.
+    package func perform(_ operation: RemoteOperation, on id: UInt64, sink: @escaping Sink) {
+        if case .open(let route, _) = operation { open(id, route, sink) }
+        channels.withLock { channels in
+            guard case .close = operation else {
+                _ = channels[id]?.operations.yield(operation)
+                return
+            }
+            // The operations before this one are still performed.
+            channels.removeValue(forKey: id)?.operations.finish()
+        }
     }
 
-    /// Calls `completion` once on any thread, unless the pool is closed first.
-    package func read(_ read: RemoteRead, completion: @escaping @Sendable (RemoteReply) -> Void) {
-        // An account must not learn that another one has a remote of this name.
-        let link = links.withLock { $0?[read.remote] }.flatMap {
-            $0.settings.account == read.account ? $0 : nil
+    private func open(_ id: UInt64, _ route: RemoteRoute, _ sink: @escaping Sink) {
+        guard let links = links.withLock({ $0 }) else { return }
+        // The shard may not have learned of a reload yet.
+        guard let link = links[route.name.text], link.settings.route == route else {
+            Task { await sink(.failed(channel: id, .unknownRemote)) }
+            return
         }
-        let domains = link == nil ? domainReader(of: read.account) : nil
-        Task {
-            var reply = await link?.perform(read)
-            if let domains { reply = await domains.perform(read) }
-            let answer = reply ?? RemoteReply(to: read, problem: .unknownRemote)
-            links.withLock { if $0 != nil { completion(answer) } }
-        }
+        let (stream, operations) = AsyncStream<RemoteOperation>.makeStream()
+        let task = Task { await RemoteChannel(id: id, link: link, send: sink).run(stream) }
+        channels.withLock { $0[id] = Channel(link: link, operations: operations, task: task) }
     }
 
     /// Tries to connect to each remote of an account, and returns the results by name.
@@ -62,29 +67,35 @@ package final class RemotePool: Sendable {
         }
     }
 
-    private func domainReader(of account: AccountName) -> DomainReader? {
-        domains.withLock { domains in
-            if domains.readers[account] == nil, let relay = domains.relay {
-                domains.readers[account] = DomainReader(relay: relay, logger: logger)
-            }
-            return domains.readers[account]
-        }
-    }
-
-    /// Replaces the remotes, keeps the connections of unchanged ones, and returns whether any differ.
-    package func reload(_ remotes: [RemoteSettings]) -> Bool {
-        links.withLock { links in
-            guard let old = links else { return false }
+    /// Replaces the remotes, and keeps the connections of unchanged ones.
+    ///
+    /// - Returns: The events that tell the shard; none if nothing has changed.
+    package func reload(_ remotes: [RemoteSettings]) -> [RemoteEvent] {
+        let changed: [String: RemoteLink]? = links.withLock { links in
+            guard let old = links else { return nil }
             var new = old.filter { remotes.contains($0.value.settings) }
             let isSame = new.count == old.count && new.count == remotes.count
             for remote in remotes where new[remote.name] == nil {
                 new[remote.name] = RemoteLink(remote, clientName: clientName, logger: logger)
             }
             links = new
-            return !isSame
+            return isSame ? nil : new
         }
+        guard let changed else { return [] }
+        let outdated = channels.withLock { channels in
+            channels.filter { changed[$0.value.link.settings.name] !== $0.value.link }.keys
+        }
+        return [.reloaded(remotes.map(\.route))]
+            + outdated.map { .failed(channel: $0, .unreachable) }
     }
 
-    /// Drops the replies of all reads, after whose end the connections close.
-    package func close() { links.withLock { $0 = nil } }
+    /// Ends all channels, after which the connections close.
+    package func close() {
+        links.withLock { $0 = nil }
+        let tasks = channels.withLock { channels in
+            defer { channels = [:] }
+            return channels.values.map(\.task)
+        }
+        for task in tasks { task.cancel() }
+    }
 }

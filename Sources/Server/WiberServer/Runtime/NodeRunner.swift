@@ -300,6 +300,7 @@ package struct NodeRunner: Sendable {
         let tls = try loadCertificates()
         let archive = try openArchive(logger)
         if let archive { configuration.archive?.key = archive.key }
+        configuration.jetStream.remotes = remotes.map(\.route)
         let remotes = RemotePool(remotes, clientName: "wiber \(own.name)", logger: logger)
         var callbacks = ShardHost.Callbacks(
             trace: { [advice] event in
@@ -315,7 +316,7 @@ package struct NodeRunner: Sendable {
             },
             stopped: { events.continuation.yield(.stopped) }
         )
-        callbacks.readRemote = { remotes.read($0, completion: $1) }
+        callbacks.remote = remotes.perform
         let queries = AsyncStream<HostQuery>.makeStream()
         callbacks.query = { queries.continuation.yield($0) }
         let host = ShardHost(
@@ -329,7 +330,6 @@ package struct NodeRunner: Sendable {
             callbacks: callbacks
         )
         if let resolver { host.use(resolver, isMesh: configuration.isMesh) }
-        remotes.reachDomains { [weak host] in try await host?.relay($0) }
         return RunningNode(
             address: address,
             peerHost: configuration.routes?.listen ?? address.listen,

@@ -121,7 +121,9 @@ struct Reloader: Sendable {
             host.reload(mappings)
             changes.append("mappings")
         }
-        if remotes.reload(file.remotes) { changes.append("remotes") }
+        let news = remotes.reload(file.remotes)
+        host.reload(news)
+        if !news.isEmpty { changes.append("remotes") }
         let changed = changes.isEmpty ? "nothing" : changes.joined(separator: ", ")
         record(path, AuditRecord.ok)
         logger.info("configuration reloaded", metadata: ["changed": "\(changed)"])

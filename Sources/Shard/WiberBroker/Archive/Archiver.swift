@@ -413,7 +413,7 @@ package final class Archiver: TopicComponent {
         )
         manifest.ranges = Array(contents.archive)
         (manifest.consumerCount, manifest.consumers) = (
-            UInt32(consumers.count), consumers.checkpoint
+            UInt32(consumers.count), consumers.portableCheckpoint
         )
         let (name, asOf, clean) = (
             newName(.manifest, topic), group.applied, topic.stale.cleanThrough

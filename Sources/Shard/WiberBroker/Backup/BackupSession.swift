@@ -37,7 +37,7 @@ struct BackupSession {
         private let consumerCount: Int
 
         init(_ contents: TopicContents, _ consumers: ConsumerState) {
-            checkpoint = consumers.checkpoint[...]
+            checkpoint = consumers.portableCheckpoint[...]
             consumerCount = consumers.count
             self.contents = contents
             next = contents.firstSequence

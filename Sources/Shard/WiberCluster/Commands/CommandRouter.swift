@@ -32,6 +32,7 @@ package final class CommandRouter {
     let reports: TopicReports
     let quotas: AccountQuotas
     private let barrier: ApplyBarrier
+    private let levels: FeatureLevels
     unowned var delegate: (any ClusterDelegate)?
 
     /// The maximum number of admin commands in progress on one node.
@@ -69,7 +70,8 @@ package final class CommandRouter {
         _ placement: TopicPlacement,
         _ reports: TopicReports,
         _ quotas: AccountQuotas,
-        _ barrier: ApplyBarrier
+        _ barrier: ApplyBarrier,
+        _ levels: FeatureLevels
     ) {
         shard = lower.shard
         log = lower.storage.log
@@ -85,6 +87,7 @@ package final class CommandRouter {
         self.reports = reports
         self.quotas = quotas
         self.barrier = barrier
+        self.levels = levels
     }
 
     // MARK: Submitting commands
@@ -95,7 +98,7 @@ package final class CommandRouter {
     package func begin(_ token: UInt64, _ command: MetaCommand) {
         if let text = placement.refusal(ofTiering: command) { return shard.refuse(token, text) }
         adminTasks[token] = AdminTask(
-            work: .command(.meta, command.encoded),
+            work: .command(.meta, levels.adapted(command).encoded),
             deadline: shard.now + Self.commandTimeout,
             awaitsAllNodes: command.changesOnlyTopic,
             nextAttempt: shard.now
@@ -368,6 +371,7 @@ package final class CommandRouter {
             return answer(origin, .refused, at: groups[slot].applied, text: cause.text)
         }
         guard command.level <= meta.state.level else {
+            if levels.isAboutToReach(command.level) { return answer(origin, .notNow) }
             let text =
                 "This command needs feature level \(command.level), but the cluster is at"
                 + " level \(meta.state.level). Run `wiber cluster status` to see what blocks the"

@@ -77,6 +77,25 @@ package final class FeatureLevels {
         return obstacle(to: next)
     }
 
+    /// Whether the cluster lacks `level`, but nothing is known that would keep it from rising.
+    ///
+    /// That is the case for a moment after a cluster has formed, or after its last node is upgraded.
+    func isAboutToReach(_ level: FeatureLevel) -> Bool {
+        meta.state.level < level && shard.configuration.formats.levels.max >= level
+            && (!meta.state.isFormed || obstacle(to: level, needsRecords: false) == nil)
+    }
+
+    /// Returns a command in the form of release 0.1 if a node is known to lack its level.
+    ///
+    /// That form is permanent, so a node that is merely down must not cause it.
+    func adapted(_ command: MetaCommand) -> MetaCommand {
+        let level = command.level
+        guard level > meta.level, !isAboutToReach(level) else { return command }
+        let known = meta.state.nodes.compactMap { announced(by: $0)?.levels ?? $0.levels }
+        let isHeld = (known + [shard.configuration.formats.levels]).contains { $0.max < level }
+        return isHeld ? command.atBaseLevel : command
+    }
+
     /// The reason why this node cannot run at `level`, or `nil` if it can.
     func ownConflict(with level: FeatureLevel) -> LevelConflict? {
         let isHeld =
@@ -134,7 +153,9 @@ package final class FeatureLevels {
     }
 
     /// Describes the first node that blocks `level`, or returns `nil` if none does.
-    private func obstacle(to level: FeatureLevel) -> String? {
+    ///
+    /// With `needsRecords`, the metadata must also have each node's levels.
+    private func obstacle(to level: FeatureLevel, needsRecords: Bool = true) -> String? {
         for node in meta.state.nodes where node.storeID != .zero {
             let peerIndex = peers.index(of: node.id)
             let levels =
@@ -149,7 +170,7 @@ package final class FeatureLevels {
                 continue
             }
             if isDown { return "\(node.name) is down" }
-            guard let levels, let recorded = node.levels else {
+            guard let levels, let recorded = needsRecords ? node.levels : levels else {
                 return "\(node.name) has not reported its supported levels"
             }
             guard levels.max >= level, recorded.max >= level else {

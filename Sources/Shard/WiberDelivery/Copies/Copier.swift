@@ -8,24 +8,18 @@ import WiberReplica
 import WiberShardContext
 import WiberTopic
 
-/// Copies one origin into a mirror or a topic with sources, as that topic's leader (decision 40).
+/// Copies one origin in this cluster into a mirror or a topic with sources (decision 40).
 ///
-/// The copier has at most one request or one reply in progress. Its position moves only past
-/// messages that are in the log or the open chunk, so any failure just repeats a request.
-final class Copier: Job {
+/// The copier has at most one request or one reply in progress, so any failure just repeats a
+/// request.
+final class Copier: Job, OriginCopier {
     private let context: DeliveryContext
     private let shard: ShardContext
     private let groups: GroupTable
-    private let writer: CopyWriter
     private let client: OriginClient
     private let slot: GroupSlot
-    private let rules: OriginRules
-    private let isDelayQueue: Bool
-    let isMirror: Bool
-    let origin: TopicConfiguration.Origin
-
-    /// The number of skipped sequences after which a position is logged without any message.
-    private static let unloggedMax: UInt64 = 1 << 16
+    private let origin: TopicConfiguration.Origin
+    let target: CopyTarget
 
     private enum Phase {
         /// The next request is due at this time.
@@ -38,17 +32,13 @@ final class Copier: Job {
     }
 
     private var phase = Phase.pausing(until: .zero)
-    /// The position after the messages so far; its sequence is zero until the start is known.
-    private var position: CopyPosition
     /// Whether the position comes from a snapshot, and so continues in any origin of this name.
     private var isUnbound: Bool
     /// The origin's group after the last confirmation of the metadata.
     private var confirmedGroup: GroupID?
     /// The creation time of an origin that does not continue this mirror.
     private var rejectedOrigin: Timestamp?
-    /// `nil` if the origin is in this cluster.
-    private var remote: RemoteOrigin?
-    private(set) var status: OriginStatus
+    private(set) var isMisplaced = false
 
     init(
         _ origin: TopicConfiguration.Origin,
@@ -62,22 +52,9 @@ final class Copier: Job {
         self.origin = origin
         shard = context.shard
         groups = context.lower.replicas.groups
-        writer = context.lower.broker.copies
-        isMirror = groups[slot].configuration.isMirror
-        isDelayQueue = origin == groups[slot].configuration.delayOrigin
-        rules = OriginRules(origin, isSource: !isMirror && !isDelayQueue)
-        status = OriginStatus(key: origin.key)
-        position =
-            context.lower.broker.consumerLog.appendedPositions(slot)[origin.key] ?? CopyPosition()
-        isUnbound = position.origin == .zero && position.next > .zero
-        let end = groups.withTopic(slot) { ($0.admittedNextSequence, $0.newestTime) }
-        if isMirror, end.0 > Sequence(1) {
-            (position.next, position.lastTime) = (
-                max(position.next, end.0), max(position.lastTime, end.1)
-            )
-        }
-
-        if position.next > .zero { status.sequence = position.next.previous }
+        target = CopyTarget(origin, isExternal: false, slot, context)
+        let logged = context.lower.broker.consumerLog.appendedPositions(slot)[origin.key]
+        isUnbound = logged?.origin == .zero
         super.init()
         owner = groups[slot].account
     }
@@ -89,7 +66,6 @@ final class Copier: Job {
         if case .pausing(let until) = phase, until <= shard.now { request() }
     }
 
-    /// Wakes the copier if it may have work.
     func sweep() {
         switch phase {
         case .pausing(let until): if until <= shard.now { context.scheduler.wake(self) }
@@ -111,7 +87,8 @@ final class Copier: Job {
         sweep()
     }
 
-    func close() {
+    /// The origin deletes the consumer of a removed copy by itself.
+    func close(isRemoved: Bool) {
         enter(.confirming)
         context.scheduler.cancel(self)
     }
@@ -120,13 +97,13 @@ final class Copier: Job {
         guard case .requesting(let request, let created) = phase else { return }
         if let problem = reply.problem { return pause(problem) }
         // The import may have been withdrawn while the request waited for messages.
-        if origin.isRemote, remote == nil,
-            nameInCluster.flatMap({ groups.slotOfName[$0] }).map({ groups[$0].id })
-                != request.origin
+        if origin.isRemote,
+            shard.localName(of: origin, in: owner).flatMap({ groups.slotOfName[$0] })
+                .map({ groups[$0].id }) != request.origin
         {
             return pause(.notImported)
         }
-        status.lastContact = shard.clock.estimate
+        target.status.lastContact = shard.clock.estimate
         if request.from == .zero {
             begin(at: reply.next, of: request.origin, created: created)
         } else if reply.next < request.from {
@@ -139,14 +116,6 @@ final class Copier: Job {
         sweep()
     }
 
-    func receive(_ answer: RemoteReply) {
-        remote?.learn(from: answer, at: shard.now)
-        guard let change = answer.change else { return receive(answer.reply) }
-        if change == .rewound { position.origin = .zero }  // The next request searches by time.
-        guard remote?.created != rejectedOrigin else { return pause(.recreated) }
-        enter(.pausing(until: shard.now + .milliseconds(10)))
-    }
-
     private func enter(_ next: Phase) {
         if case .requesting(let request, _) = phase { client.cancel(request.request) }
         if case .storing(let reply, _) = phase { client.release(reply) }
@@ -154,33 +123,18 @@ final class Copier: Job {
     }
 
     private func pause(_ problem: OriginStatus.Problem) {
-        let isBrief = problem == .missing && remote == nil || problem == .unavailable
+        let isBrief = problem == .missing || problem == .unavailable
         enter(.pausing(until: shard.now + .milliseconds(isBrief ? 100 : 1_000)))
-        report(problem)
-    }
-
-    private func report(_ problem: OriginStatus.Problem?) {
-        guard problem != status.problem else { return }
-        status.problem = problem
-        groups.markActive(slot)  // The next report of the topic has the news.
-        guard let problem, problem != .unavailable else { return }
-        let metadata: [(String, any UTF8Text)] = [
-            ("topic", groups[slot].qualifiedName), ("origin", origin.fullName),
-            ("reason", problem.text),
-        ]
-        shard.trace(.warning, "copying has stopped", metadata)
+        target.report(problem)
     }
 
     // MARK: Requesting
 
     private func request() {
-        guard let name = nameInCluster else {
-            guard !origin.remote.isEmpty else { return pause(.notImported) }
-            let known = remote ?? RemoteOrigin(created: position.origin)
-            remote = known
-            return request(from: known)
+        guard let name = shard.localName(of: origin, in: owner) else {
+            isMisplaced = true
+            return pause(.notImported)
         }
-        remote = nil
         let cluster = context.lower.cluster
         guard let originSlot = groups.slotOfName[name],
             let created = cluster.meta.state.topic(groups[originSlot].id)?.created
@@ -188,35 +142,16 @@ final class Copier: Job {
         let id = groups[originSlot].id
         guard id == confirmedGroup else { return confirm(id) }
         guard created != rejectedOrigin else { return pause(.recreated) }
+        guard
+            origin.mode != .passive
+                || groups[originSlot].configuration.stream.retentionPolicy == .limits
+        else { return pause(.consumerRefused) }
         var request = prepareRequest(to: id, created: created)
+        let status = target.status
         request.committed = committed(from: created)
         request.mayWait = status.lastContact > .zero && status.lag == 0 && status.problem == nil
         enter(.requesting(request, created: created))
         client.send(request, to: groups[originSlot].leader, for: self)
-    }
-
-    /// The origin in this cluster; `nil` if it is external, and the account does not import it.
-    private var nameInCluster: TopicName? {
-        let account = groups[slot].account
-        guard origin.isRemote else { return TopicName(origin.name, in: account) }
-        return shard.accounts.topic(for: origin, importedBy: account, shard.work)
-    }
-
-    private func request(from remote: RemoteOrigin) {
-        let id = groups[slot].id
-        guard id == confirmedGroup else { return confirm(id) }
-        let request = prepareRequest(to: id, created: remote.created)
-        var read = RemoteRead(
-            remote: origin.remote.text,
-            stream: origin.name.text,
-            request: request
-        )
-        // A rejected stream is only watched, in case that another one replaces it.
-        if remote.created != rejectedOrigin { read.created = remote.created }
-        read.account = groups[slot].account
-        (read.lastTime, read.pace) = (position.lastTime, remote.pace)
-        enter(.requesting(request, created: remote.created))
-        client.remotes.send(read, for: self)
     }
 
     /// Returns the request for the next messages, or for a start by time.
@@ -225,32 +160,29 @@ final class Copier: Job {
             request: shard.token(),
             origin: id,
             copy: groups[slot].id,
-            key: status.key
+            key: target.status.key
         )
-        if isUnbound { (position.origin, isUnbound) = (created, false) }
-        if created != position.origin, !hasHistory {
-            let isByTime = origin.startSequence == 0 && origin.startTime > .zero
-            let start = isByTime ? .zero : Sequence(max(1, origin.startSequence))
-            position = CopyPosition(origin: created, next: start)
+        if isUnbound { (target.position.origin, isUnbound) = (created, false) }
+        if created != target.position.origin, !hasHistory {
+            target.position = CopyPosition(origin: created, next: origin.firstSequence)
         }
         request.since = origin.startSequence == 0 ? origin.startTime : .zero
-        if created == position.origin {
-            request.from = position.next
+        if created == target.position.origin {
+            request.from = target.position.next
         } else {
-            request.since = max(request.since, position.lastTime.next)
+            request.since = max(request.since, target.position.lastTime.next)
         }
         if let consumer = origin.consumer {
             request.consumer = consumer.name
         } else {
-            request.filters = rules.filters
+            request.filters = target.rules.filters
         }
         return request
     }
 
     /// Whether an earlier topic of the origin's name has left anything that could be repeated.
     private var hasHistory: Bool {
-        guard isMirror else { return position.lastTime > .zero }
-        return groups.withTopic(slot) { $0.admittedNextSequence } > Sequence(1)
+        target.isMirror ? target.hasMirrored : target.position.lastTime > .zero
     }
 
     /// Confirms the metadata, because a stale origin or setting could cause duplicates.
@@ -270,48 +202,38 @@ final class Copier: Job {
     /// A restored or recovered origin continues the sequences of the one that it replaces. Any
     /// other origin is new: a source copies all of it, and a mirror cannot.
     private func begin(at start: Sequence, of id: GroupID, created: Timestamp) {
-        let isContinued = created == position.origin || start >= position.next
-        guard isContinued || !isMirror else {
+        let isContinued = created == target.position.origin || start >= target.position.next
+        guard isContinued || !target.isMirror else {
             rejectedOrigin = created
             return pause(.recreated)
         }
-        // A remote does not say whether it was restored, so only its later messages are copied.
         let isRestored =
-            remote != nil
-            || groups.slotOfGroup[id].flatMap { groups[$0].configuration.restoredFrom } != nil
-        position.origin = created
-        position.next = max(start, Sequence(1))
-        if !isContinued, !isRestored { position = CopyPosition(origin: created, next: Sequence(1)) }
+            groups.slotOfGroup[id].flatMap { groups[$0].configuration.restoredFrom } != nil
+        (target.position.origin, target.position.next) = (created, max(start, Sequence(1)))
+        if !isContinued, !isRestored {
+            target.position = CopyPosition(origin: created, next: Sequence(1))
+        }
         enter(.pausing(until: .zero))
     }
 
     /// Returns the sequence of this origin before which all wanted messages are committed here.
     private func committed(from created: Timestamp) -> Sequence {
-        guard let logged = context.lower.broker.consumerLog.consumers(slot)?.positions[status.key],
-            logged.origin == created
-        else { return .zero }
-        let end = isMirror ? groups.withTopic(slot) { $0.appliedNextSequence } : .zero
+        let positions = context.lower.broker.consumerLog.consumers(slot)?.positions
+        guard let logged = positions?[target.status.key], logged.origin == created else {
+            return .zero
+        }
+        let end = target.isMirror ? groups.withTopic(slot) { $0.appliedNextSequence } : .zero
         return max(logged.next, end)
     }
 
     // MARK: Storing
 
     private func store(_ reply: OriginReply, from start: Int) {
-        var (offset, rest) = (start, UInt64(0))
-        var outcome = writer.obstacle(slot) ?? .done
-        reply.messages.withUnsafeBytes { bytes in
-            var reader = ByteReader(bytes, at: start)
-            if case .done = outcome { outcome = storeChunk(&reader, of: reply) }
-            offset = bytes.count - reader.remaining
-            while (try? OriginReply.message(&reader)) != nil { rest += 1 }
-        }
-        context.scheduler.charge(bytes: offset - start + 16 * Int(rest))
-        (status.lag, status.sequence) = (reply.remaining &+ rest, position.next.previous)
-        switch outcome {
+        var offset = start
+        switch target.store(reply, from: &offset) {
         case .done:
-            let poll = reply.remaining == 0 ? remote?.nextPoll(at: shard.now) : nil
-            enter(.pausing(until: poll ?? .zero))
-            report(nil)
+            enter(.pausing(until: .zero))
+            target.report(nil)
         case .chunkFull:
             phase = .storing(reply, offset: offset)
             context.scheduler.requeue(self)
@@ -319,73 +241,11 @@ final class Copier: Job {
         case .refused(let problem): pause(problem)
         }
     }
+}
 
-    /// Stores messages until the open chunk is full, and logs the position if that is needed.
-    private func storeChunk(_ reader: inout ByteReader, of reply: OriginReply) -> CopyWriter.Outcome
-    {
-        let logged = context.lower.broker.consumerLog.appendedPositions(slot)[status.key]
-        if isMirror, logged?.origin != position.origin {
-            // A mirror's position follows from its messages, but the origin's identity does not.
-            writer.log(position, for: status.key, slot)
-            return .chunkFull
-        }
-        var (outcome, count) = (CopyWriter.Outcome.done, UInt64(0))
-        while reader.remaining > 0, case .done = outcome {
-            var after = reader
-            guard let message = try? OriginReply.message(&after), message.sequence >= position.next,
-                message.sequence < reply.next
-            else {
-                outcome = .refused(.unavailable)
-                break
-            }
-            guard count == 0 || context.scheduler.hasBudget else {
-                outcome = .chunkFull
-                break
-            }
-            context.scheduler.charge(bytes: rules.cost(of: message))
-            outcome = store(message)
-            guard case .done = outcome else { break }
-            (reader, count) = (after, count + 1)
-            (position.next, position.lastTime) = (message.sequence.next, message.time)
-        }
-        // A promoted standby must not reuse the sequences of messages that the origin has deleted.
-        if case .done = outcome, isMirror, remote != nil {
-            outcome = writer.skip(to: reply.next, slot)
-            groups.markDirty(slot)
-        }
-        if case .done = outcome {
-            (position.next, position.lastTime) = (
-                reply.next, max(position.lastTime, reply.lastTime)
-            )
-        }
-        client.copyCount += count
-        if isLogDue(after: logged, hasCopied: count > 0) {
-            writer.log(position, for: status.key, slot)
-        }
-        if case .chunkFull = outcome { context.lower.broker.commits.finishChunk(slot) }
-        if count > 0 { groups.markDirty(slot) }
-        return outcome
-    }
-
-    private func isLogDue(after logged: CopyPosition?, hasCopied: Bool) -> Bool {
-        if Mutant.positionNotLogged.isOn, logged != nil { return false }
-        if !isMirror, hasCopied || logged?.origin != position.origin { return true }
-        let end = isMirror ? groups.withTopic(slot) { $0.admittedNextSequence } : .zero
-        let known = max(logged?.next ?? .zero, end)
-        return position.next.rawValue >= known.rawValue + Self.unloggedMax
-            && writer.obstacle(slot) == nil
-    }
-
-    private func store(_ message: Message) -> CopyWriter.Outcome {
-        // A stored timestamp advances the clock of the whole cluster.
-        if isMirror, remote != nil, message.time > shard.clock.clientLimit.hlc {
-            return .refused(.future)
-        }
-        let size = message.body.payload.count + (message.body.headers?.count ?? 0)
-        return rules.withCopy(of: message, origin: position.origin) { copy in
-            guard !isDelayQueue else { return writer.release(copy.body, slot) }
-            return isMirror
-                ? writer.mirror(copy, size: size, slot) : writer.append(copy.body, size: size, slot)
-        }
+extension TopicConfiguration.Origin {
+    /// The sequence at which a new copy starts; zero if it starts by time.
+    var firstSequence: Sequence {
+        startSequence == 0 && startTime > .zero ? .zero : Sequence(max(1, startSequence))
     }
 }

@@ -17,8 +17,7 @@ final class CopyConsumers {
     private let consumers: ConsumerService
 
     private static let prefix = ConsumerConfiguration.copyPrefix
-    /// The metadata key with the name of the copy.
-    private static let copyKey: ByteString = "copied_to"
+    private static let copyKey = ConsumerConfiguration.copyKey
 
     /// The index of the meta log at which each topic's consumers were last checked, by slot.
     private var checkedAt: [GroupSlot: LogIndex] = [:]

@@ -1,6 +1,7 @@
 package import WiberBase
 import WiberBroker
 import WiberCluster
+import WiberMeta
 package import WiberPeerProtocol
 import WiberReplica
 package import WiberShardContext
@@ -15,9 +16,10 @@ package final class CopyService: TopicComponent {
     private let consumers: ConsumerService
     private let server: OriginServer
     private let client: OriginClient
+    private let links: OriginLinks
 
     /// The copiers of each topic that has origins, by slot.
-    private var copiers: [GroupSlot: [Copier]] = [:]
+    private var copiers: [GroupSlot: [any OriginCopier]] = [:]
 
     /// Creates the service beside the consumers, whose scheduler and cache it shares.
     package init(_ consumers: ConsumerService) {
@@ -26,11 +28,12 @@ package final class CopyService: TopicComponent {
         self.consumers = consumers
         server = OriginServer(consumers)
         client = OriginClient(context, server)
+        links = OriginLinks(context)
         context.lower.broker.republisher.publish = { [output = context.output] in
             output.outlet?.publish($0, hops: $2, in: $1)
         }
         context.lower.cluster.reports.describeOrigins = { [unowned self] slot in
-            copiers[slot]?.map(\.status) ?? []
+            copiers[slot]?.map(\.target.status) ?? []
         }
     }
 
@@ -53,19 +56,37 @@ package final class CopyService: TopicComponent {
     /// Starts and stops copiers, so that they match the topic's settings.
     package func didUpdate(_ slot: GroupSlot) {
         guard consumers[slot] != nil else { return }
-        var old = Dictionary((copiers[slot] ?? []).map { ($0.status.key, $0) }) { first, _ in first
-        }
+        let running = (copiers[slot] ?? []).map { ($0.target.status.key, $0) }
+        var old = Dictionary(running) { first, _ in first }
         var keys: Set<UInt64> = []
         let origins = groups[slot].configuration.allOrigins
         let isMirror = groups[slot].configuration.isMirror
         let new = origins.filter { keys.insert($0.key).inserted }.map { origin in
-            let isSame = old[origin.key].map { $0.origin == origin && $0.isMirror == isMirror }
+            let isSame = old[origin.key].map {
+                $0.target.origin == origin && $0.target.isMirror == isMirror && !$0.isMisplaced
+            }
             let kept = isSame == true ? old.removeValue(forKey: origin.key) : nil
-            return kept ?? Copier(origin, slot, context, client)
+            return kept ?? makeCopier(origin, slot, after: old[origin.key])
         }
-        for copier in old.values { copier.close() }
+        for (key, copier) in running where old[key] != nil {
+            // A passive copy would never acknowledge the messages that its consumer keeps.
+            copier.close(isRemoved: origins.first { $0.key == key }?.isPassive != false)
+        }
         copiers[slot] = new.isEmpty ? nil : new
         for copier in new { copier.sweep() }
+    }
+
+    private func makeCopier(
+        _ origin: TopicConfiguration.Origin,
+        _ slot: GroupSlot,
+        after old: (any OriginCopier)?
+    ) -> any OriginCopier {
+        let isLocal = context.shard.localName(of: origin, in: groups[slot].account) != nil
+        let copier: any OriginCopier =
+            isLocal
+            ? Copier(origin, slot, context, client) : ExternalCopier(origin, slot, context, links)
+        if old?.isMisplaced == true { copier.target.status.problem = old?.target.status.problem }
+        return copier
     }
 
     package func didApply(_ chunk: Chunk, in slot: GroupSlot) {
@@ -83,14 +104,19 @@ package final class CopyService: TopicComponent {
     /// Stops copying into and from a topic that this node no longer leads.
     package func stopLeading(_ slot: GroupSlot) {
         server.stopLeading(slot)
-        guard !copiers.isEmpty else { return }
-        for copier in copiers.removeValue(forKey: slot) ?? [] { copier.close() }
+        guard !copiers.isEmpty, let stopped = copiers.removeValue(forKey: slot) else { return }
+        let isDeleted = context.lower.cluster.meta.state.topic(groups[slot].id) == nil
+        for copier in stopped { copier.close(isRemoved: isDeleted) }
     }
 
     /// Repeats the requests that have failed.
     package func sweep() {
         client.sweep()
-        for slot in copiers.keys.sorted() { for copier in copiers[slot] ?? [] { copier.sweep() } }
+        links.sweep()
+        for slot in copiers.keys.sorted() {
+            if copiers[slot]?.contains(where: \.isMisplaced) == true { didUpdate(slot) }
+            for copier in copiers[slot] ?? [] { copier.sweep() }
+        }
     }
 
     // MARK: - Peers
@@ -101,7 +127,7 @@ package final class CopyService: TopicComponent {
 
     package func receive(_ reply: OriginReply) { client.receive(reply) }
 
-    package func receive(_ answer: RemoteReply) { client.remotes.receive(answer) }
+    package func handle(_ event: RemoteEvent) { links.handle(event) }
 
     package func linkEnded(_ node: NodeID) { client.linkEnded(node) }
 
@@ -111,12 +137,12 @@ package final class CopyService: TopicComponent {
     package var queueLimits: [QueueLimit] { server.queueLimits + client.queueLimits }
 
     package var metrics: [Metric] {
-        let statuses = copiers.values.joined().map(\.status)
+        let statuses = copiers.values.joined().map(\.target.status)
         return [
             .counter(
                 "wiber_copied_total",
                 "Messages that this node has copied into mirrors and from sources.",
-                client.copyCount
+                context.counters.copies
             ),
             .gauge(
                 "wiber_copy_lag",
@@ -128,6 +154,6 @@ package final class CopyService: TopicComponent {
                 "Mirrors and sources on this leader that report an error.",
                 statuses.count { $0.problem != nil }
             ),
-        ] + client.remotes.metrics
+        ] + links.metrics
     }
 }

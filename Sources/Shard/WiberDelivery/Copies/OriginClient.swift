@@ -10,7 +10,6 @@ final class OriginClient {
     private let peers: PeerTable
     private let links: PeerTransport
     private let server: OriginServer
-    let remotes: RemoteClient
 
     /// The maximum size of the replies that wait until a log takes their messages, in bytes.
     private static let heldBytesMax = 32 << 20
@@ -24,15 +23,12 @@ final class OriginClient {
 
     private var requests: [UInt64: Outstanding] = [:]
     private var heldBytes = 0
-    /// The number of messages that this node's copiers have processed.
-    var copyCount: UInt64 = 0
 
     init(_ context: DeliveryContext, _ server: OriginServer) {
         shard = context.shard
         peers = context.lower.transport.peers
         links = context.lower.transport.links
         self.server = server
-        remotes = RemoteClient(shard)
         server.receiveLocally = { [unowned self] in receive($0) }
     }
 
@@ -52,10 +48,7 @@ final class OriginClient {
         }
     }
 
-    func cancel(_ request: UInt64) {
-        requests[request] = nil
-        remotes.cancel(request)
-    }
+    func cancel(_ request: UInt64) { requests[request] = nil }
 
     func receive(_ reply: OriginReply) {
         requests.removeValue(forKey: reply.request)?.copier.receive(reply)

@@ -1,4 +1,5 @@
 package import WiberBase
+import WiberCluster
 package import WiberConsumer
 package import WiberJetStream
 import WiberPeerProtocol
@@ -31,6 +32,8 @@ package final class ConsumerRunner: Job {
     private var courier: DeadLetterCourier?
     /// The memory for the settings, which changes only with an update.
     private var fixedBytes = 0
+    /// The subscription that announces the ack subjects to leaf nodes.
+    private var announcement: UInt64?
     /// The bytes that are charged to the node's budget.
     private var chargedBytes = 0
     /// The pause before a full connection is tried again, which doubles while it stays full.
@@ -66,6 +69,8 @@ package final class ConsumerRunner: Job {
         host.job = self
         startCourier(lostCount: stored.progress.deadLetterCounts.lost)
         measure(configuration)
+        if Mutant.leafAcksNotAnnounced.isOn { return }
+        if stored.definition.servesLeaves { announceAcks() }
     }
 
     /// The consumer's settings and start.
@@ -191,7 +196,7 @@ package final class ConsumerRunner: Job {
 
     /// Handles the reply to a flow control request, which may name the last message that is stored.
     package func confirmFlow(_ number: UInt64, storedThrough last: Sequence?) {
-        dispatcher.confirmFlow(number)
+        dispatcher.confirmFlow(number, at: context.shard.now)
         if let last {
             dispatcher.acknowledgeFlow(through: last, host)
             topic.reaper?.collect(from: self)
@@ -221,9 +226,11 @@ package final class ConsumerRunner: Job {
             return scheduler.wake(self, by: context.shard.now + .milliseconds(50))
         }
         context.counters.runs += 1
+        host.watchesLeaves = announcement == nil && mayServeLeaves
         dispatcher.run(host)
         if dispatcher.hasBacklogToLimit { limitBacklog() }
         host.endRun()
+        if host.hasServedLeaf, announcement == nil { serveLeaves() }
         if !isListedAsHolder, holdsMessages { topic.noteHolder(self) }
         meter.observe(dispatcher.reading, at: context.shard.now)
         chargePulls()
@@ -411,6 +418,9 @@ package final class ConsumerRunner: Job {
     func close(isDeleted: Bool) {
         if isDeleted { dispatcher.close(host) }
         context.scheduler.cancel(self)
+        if let announcement = announcement.take() {
+            context.output.outlet?.unsubscribe(announcement)
+        }
         if let courier { context.scheduler.cancel(courier) }
         context.memory.charge(-chargedBytes, to: owner)
         chargedBytes = 0
@@ -453,5 +463,30 @@ package final class ConsumerRunner: Job {
         let bytes = memoryBytes
         context.memory.charge(bytes - chargedBytes, to: owner)
         chargedBytes = bytes
+    }
+}
+
+/// The acknowledgements of workers beyond a leaf node connection (decision 93).
+///
+/// They reach this cluster only while it announces the consumer's ack subjects. Announcing those of
+/// all consumers would attract the acknowledgements for equally named ones on other leaf nodes.
+extension ConsumerRunner {
+    private var mayServeLeaves: Bool {
+        context.output.outlet?.hasLeaves == true && context.lower.cluster.meta.level >= .second
+            && [.explicit, .all].contains(dispatcher.configuration.ackPolicy)
+    }
+
+    private func serveLeaves() {
+        dispatcher.serveLeaves()
+        topic.noteDefinition(of: self)
+        announceAcks()
+    }
+
+    private func announceAcks() {
+        announcement = context.output.outlet?.subscribe(
+            to: host.ackPattern,
+            in: account,
+            receive: nil
+        )
     }
 }

@@ -26,6 +26,12 @@ final class RunnerHost: DispatchHost {
     private var ackSubject: [UInt8]
     /// The chunk of the last message, which is kept until the run ends.
     private var cursor: MessageCursor?
+    /// Whether deliveries are checked for a leaf node connection on their way.
+    var watchesLeaves = false
+    /// Whether a delivery has crossed one.
+    private(set) var hasServedLeaf = false
+    /// The last subject that was checked in this run.
+    private var checkedSubject: [UInt8] = []
     private var sent = (messages: UInt64(0), again: UInt64(0), bytes: 0)
 
     init(_ context: DeliveryContext, _ slot: GroupSlot, _ configuration: ConsumerConfiguration) {
@@ -43,9 +49,13 @@ final class RunnerHost: DispatchHost {
         keySource = configuration.keySource
     }
 
+    /// The pattern of the consumer's ack subjects.
+    var ackPattern: [UInt8] { Array(ackSubject.prefix(ackPrefixLength)) + ">".utf8 }
+
     /// Releases the last chunk, and accounts for what the run has sent.
     func endRun() {
         cursor = nil
+        if watchesLeaves { checkedSubject = [] }
         context.scheduler.charge(bytes: sent.bytes)
         sent.bytes = 0
         guard sent.messages > 0 else { return }
@@ -138,6 +148,10 @@ final class RunnerHost: DispatchHost {
         notes: DeliveryNotes,
         to subject: [UInt8]
     ) -> Int {
+        if watchesLeaves, !hasServedLeaf, subject != checkedSubject {
+            checkedSubject = subject
+            hasServedLeaf = context.output.outlet?.leadsToLeaf(subject, in: account) == true
+        }
         let size = withOutgoing(message, delivery, notes: notes) { outgoing in
             context.output.outlet?.deliver(outgoing, to: subject, in: account)
         }

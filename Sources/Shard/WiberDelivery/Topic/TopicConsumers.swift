@@ -181,6 +181,14 @@ package final class TopicConsumers {
         return consumer
     }
 
+    /// Whether the topic has any consumer besides the ephemeral ones of copies in other clusters.
+    package var hasReaders: Bool {
+        ordered.contains { consumer in
+            let settings = consumer.definition.configuration
+            return !consumer.isCancelled && (settings.isDurable || !settings.servesCopy)
+        }
+    }
+
     /// Deletes a consumer.
     package func remove(_ consumer: ConsumerRunner) {
         discard(consumer, isDeleted: true)
@@ -457,7 +465,7 @@ package final class TopicConsumers {
         if unfiltered.removeValue(forKey: consumer.number) != nil { unfilteredStart = nil }
     }
 
-    private func noteDefinition(of consumer: ConsumerRunner) {
+    func noteDefinition(of consumer: ConsumerRunner) {
         guard consumer.isVolatile else { return noteChanges(of: consumer) }
         copies?.noteChanges(of: consumer, isDefinition: true)
     }

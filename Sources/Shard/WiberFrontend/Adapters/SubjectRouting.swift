@@ -143,6 +143,11 @@ package final class SubjectRouting {
     /// Reports the subscriptions that exist, and all later changes.
     package func observe(_ observer: any InterestObserver) { router.hub.add(observer: observer) }
 
+    /// Calls `body` with each subscription that an observer knows, and its number of subscribers.
+    package func forEachInterest(_ body: (Interest, Int) -> Void) {
+        router.hub.forEachInterest(body)
+    }
+
     /// Announces a subject to the other nodes, and to other servers unless it is private.
     package func announce(_ subject: [UInt8], in account: AccountName) -> SubscriptionID? {
         router.hub.add(
@@ -212,16 +217,4 @@ private final class InboxHandler: MessageHandler {
     func reach(of subject: [UInt8], in space: AccountSpace) -> Reach {
         subject.withUnsafeBytes { inbox.expects($0) } ? .open : .none
     }
-}
-
-/// The handler of a subscription that exists only to be announced.
-private final class Placeholder: MessageHandler {
-    func receive(
-        _ message: NATSPublish,
-        by target: UnsafeRawBufferPointer,
-        in space: AccountSpace,
-        from sender: NATSClient?
-    ) -> Bool { false }
-
-    func reach(of subject: [UInt8], in space: AccountSpace) -> Reach { .none }
 }

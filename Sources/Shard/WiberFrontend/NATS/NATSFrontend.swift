@@ -319,7 +319,8 @@ final class NATSFrontend {
             guard let client = router.hub.clients[connection], !client.isClosing else { continue }
             router.intake.batches.sweep(client)
             if let since = client.unwritableSince,
-                shard.now.since(since) > shard.limits.clients.slowReader
+                shard.now.since(since) > shard.limits.clients.slowReader,
+                !client.ping.isSending(at: shard.now)
             {
                 router.disconnectSlow(client, .writeDeadline)
             } else if client.ping.next <= shard.now, client.codec == nil || client.leaf != nil {
@@ -339,7 +340,15 @@ final class NATSFrontend {
         client.ping.next = shard.now + interval
         // The PONG of a throttled client would wait behind its publishes.
         let isThrottled = client.session.hasYielded && client.session.share != nil
-        if isThrottled || !isFirst && shard.now.since(client.lastHeard) < interval {
+        let isHeard = shard.now.since(client.lastHeard) < interval
+        // The PINGs of another server wait behind its data, but it accepts any PONG.
+        if client.leaf != nil, isHeard,
+            client.ping.takeBusyInput(total: client.bytesIn &+ UInt64(client.inbox.count))
+        {
+            client.output.tail.appendLiteral("PONG\r\n")
+            router.hub.touch(client)
+        }
+        if isThrottled || !isFirst && isHeard || client.ping.isSending(at: shard.now) {
             client.ping.unanswered = 0
             return
         }

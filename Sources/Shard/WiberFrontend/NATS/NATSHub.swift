@@ -394,6 +394,11 @@ struct NATSHub {
         for case let entry? in subscriptions { tellObserver(of: entry, change: entry.weight) }
     }
 
+    /// Calls `body` with the interest of each subscription, and its number of subscribers.
+    func forEachInterest(_ body: (Interest, Int) -> Void) {
+        for case let entry? in subscriptions { body(entry.interest, entry.weight) }
+    }
+
     private func tellObserver(of entry: NATSSubscription, change: Int) {
         let isOfNode = if case .node = entry.target { true } else { false }
         observer?.record(entry.interest, from: entry.origin, isOfNode: isOfNode, change: change)

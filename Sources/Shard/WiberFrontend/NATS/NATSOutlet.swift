@@ -4,6 +4,7 @@ import WiberBroker
 import WiberClientProtocols
 import WiberConsumer
 import WiberDelivery
+import WiberJetStreamService
 import WiberReplica
 import WiberShardContext
 import WiberSubject
@@ -118,6 +119,45 @@ final class NATSOutlet: MessageOutlet {
     func takeInterestChanges() -> [[UInt8]]? { router.hub.watch.takeChanges() }
 
     func flushInterest() { router.flushChanges() }
+
+    func subscribe(
+        to subject: [UInt8],
+        in account: AccountName,
+        receive: ((NATSPublish) -> Void)?
+    ) -> UInt64? {
+        let handler: any MessageHandler = receive.map(Receiver.init) ?? Placeholder()
+        let interest = Interest(subject: subject, queue: nil, account: account)
+        // The subscription must reach the other nodes before any request whose reply it awaits.
+        defer { if receive != nil { router.flushChanges() } }
+        return router.hub.add(.handler(handler), interest)?.rawValue
+    }
+
+    func unsubscribe(_ subscription: UInt64) {
+        router.hub.remove(SubscriptionID(rawValue: subscription))
+    }
+
+    func request(_ message: NATSPublish, ofOwnAPI: Bool, in account: AccountName) -> Bool {
+        let space = sessions.spaces[account]
+        guard ofOwnAPI else { return router.dispatch(message, from: .node(in: space)).hasReceiver }
+        let api = router.apis.jetStream
+        return api?.route(
+            message,
+            in: account,
+            with: nil,
+            inbox: { nil },
+            isPrivate: { _ in false }
+        )
+            != nil
+    }
+
+    var hasLeaves: Bool { router.hub.leafCount > 0 }
+
+    func leadsToLeaf(_ subject: [UInt8], in account: AccountName) -> Bool {
+        let matches = subject.withUnsafeBytes(sessions.spaces[account].match)
+        let ids = matches.queues.reduce(into: matches.plain) { $0 += $1.members }
+        router.shard.work.charge(bytes: 8 * ids.count)
+        return ids.contains { router.hub[$0]?.origin != nil }
+    }
 
     func isServedElsewhere(_ subject: UnsafeRawBufferPointer, in account: AccountName) -> Bool {
         router.isServedBeyondLeaf(subject, in: sessions.spaces[account])

@@ -2,6 +2,7 @@ package import WiberAuth
 package import WiberBase
 import WiberJetStream
 package import WiberReplica
+import WiberShardContext
 import WiberSubject
 
 /// A request that a user's permissions forbid.
@@ -210,10 +211,16 @@ package struct TopicAccess {
         try Self.check(subjects + [topic], against: denied, in: topic)
         if !isNew { try checkRead(of: topic, filters: []) }
         let renames = copying.transform != nil || copying.republish != nil
+        var copying = copying
+        if let old = configuration(of: topic) { copying.inheritModes(of: old.stream.copying) }
         for origin in copying.origins {
             // The node reads a remote with its own credentials, which not every user may borrow.
             if origin.isRemote {
-                let endpoint = origin.remote.isEmpty ? "CONSUMER.CREATE" : "STREAM.MSG.GET"
+                let isMirror = copying.mirror != nil
+                let onlyReads =
+                    !origin.remote.isEmpty
+                    && groups.remotes.isPassive(origin, isMirror: isMirror, in: account)
+                let endpoint = onlyReads ? "STREAM.MSG.GET" : "CONSUMER.CREATE"
                 try checkPublish(to: "\(origin.apiPrefix).\(endpoint).\(origin.name)")
             }
             // The copy acknowledges the messages of the consumer that it names.

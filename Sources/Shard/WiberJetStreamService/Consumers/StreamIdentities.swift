@@ -54,6 +54,6 @@ struct StreamIdentities {
     }
 
     private static func identity(_ created: Timestamp) -> ByteString {
-        ByteString(String(created.rawValue, radix: 36))
+        ByteString(OriginIdentity.header(for: created))
     }
 }

@@ -65,7 +65,7 @@ struct StreamPlanner {
         _ requested: TopicConfiguration,
         besides record: TopicRecord?
     ) throws(APIError) -> Step? {
-        let topic = try checkOrigins(of: requested)
+        let topic = try checkOrigins(of: requested, replacing: record?.configuration)
         if let record {
             guard !record.isLost, !record.configuration.isRestoring else { throw .streamOffline }
             guard StreamConfiguration(record.configuration) == StreamConfiguration(topic) else {
@@ -89,7 +89,7 @@ struct StreamPlanner {
     ) throws(APIError) -> Step? {
         let old = record.configuration
         guard !record.isLost, !old.isRestoring else { throw .streamOffline }
-        var new = try checkOrigins(of: settings.updated(old))
+        var new = try checkOrigins(of: settings.updated(old), replacing: old)
         let added = Set(new.subjects).subtracting(old.subjects).sorted()
         guard !meta.state.overlaps(added, in: old.account, except: record.group) else {
             throw .subjectsOverlap
@@ -132,9 +132,18 @@ struct StreamPlanner {
 
     /// Checks a topic against its origins, and turns `mirror_direct` off if they forbid it.
     private func checkOrigins(
-        of requested: TopicConfiguration
+        of requested: TopicConfiguration,
+        replacing old: TopicConfiguration?
     ) throws(APIError) -> TopicConfiguration {
         var topic = requested
+        if let old { topic.stream.copying.inheritModes(of: old.stream.copying) }
+        for origin in topic.stream.copying.origins where !origin.deliverPrefix.isEmpty {
+            // A topic would store the consumer's heartbeats.
+            let subjects: [ByteString] = ["\(origin.deliverStart)*.*"]
+            guard meta.state.overlaps(subjects, in: topic.account, except: nil) else { continue }
+            let text = "stream external delivery prefix \"\(origin.deliverPrefix)\" overlaps with"
+            throw APIError(400, 10_022, "\(text) the subjects of a stream")
+        }
         for name in requested.stream.copying.localOrigins.map(\.name) {
             guard let slot = groups.slot(named: name.utf8, in: topic.account) else { continue }
             let origin = groups[slot].configuration

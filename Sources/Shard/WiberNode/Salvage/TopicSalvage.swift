@@ -88,7 +88,7 @@ public struct TopicSalvage {
             last = message.sequence
         }
         if messages.count > 0 { try visit(writer.block(.messages, messages.finish())) }
-        for records in consumers.checkpoint {
+        for records in consumers.portableCheckpoint {
             let block = ConsumerBlock(last: last, nextSequence: nextSequence, records: records)
             try visit(writer.block(.consumers, block.payload))
         }

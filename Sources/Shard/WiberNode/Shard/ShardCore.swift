@@ -165,6 +165,7 @@ public final class ShardCore {
             }
         case .inputEnded(let connection): frontend.inputEnded(connection)
         case .writable(let connection, let isWritable): writable(connection, isWritable)
+        case .sendProgressed(let connection): frontend.sendProgressed(connection)
         case .backlog(let connection, let backlog): frontend.charge(backlog, to: connection)
         case .limitsReloaded(let limits): frontend.reload(limits)
         case .mappingsReloaded(let mappings): frontend.reload(mappings)
@@ -183,8 +184,7 @@ public final class ShardCore {
             repair.segmentRepair.recoveryCompleted(token, result)
         case .idsCompleted(let token, let result): replicas.ids.jobCompleted(token, result)
         case .archiveCompleted(let token, let result): storage.archive.jobCompleted(token, result)
-        case .remoteRead(let reply): copies.receive(reply)
-        case .domainRequest(let token, let request): frontend.domains.send(request, token)
+        case .remote(let event): copies.handle(event)
         case .admin(let token, let command, let account):
             jetStream.commands.submit(token, command, in: account)
         case .lameDuck: shutdown.beginLameDuck()

@@ -20,7 +20,7 @@ struct TopicComponents {
         let (replicas, cluster, broker) = (lower.replicas, lower.cluster, lower.broker)
         let (subscriptions, consumers) = (lower.text.subscriptions, lower.consumers)
         broker.idle.hasSubscribers = { [unowned subscriptions, unowned consumers] slot in
-            !subscriptions.subscribers(slot).isEmpty || consumers[slot]?.count ?? 0 > 0
+            !subscriptions.subscribers(slot).isEmpty || consumers[slot]?.hasReaders == true
         }
         let withoutSweep: [any TopicComponent] = [
             lower.jetStream.leader, lower.repair.eraser, cluster.leadership, broker.commits,

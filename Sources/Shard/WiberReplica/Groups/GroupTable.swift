@@ -134,6 +134,9 @@ package final class GroupTable {
         return lend(&groups[slot].topic)
     }
 
+    /// The remotes that the origins of topics can name.
+    package var remotes: [RemoteRoute] { shard.remotes }
+
     /// Finds the committed message with a sequence.
     ///
     /// A read plan covers at most `byteBudget` bytes, but at least one chunk. A caller that needs

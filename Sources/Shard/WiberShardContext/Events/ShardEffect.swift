@@ -61,10 +61,10 @@ public enum ShardEffect: Sendable {
     ///
     /// The host answers with `.archiveCompleted`.
     indirect case runArchive(token: UInt64, ArchiveJob)
-    /// Reads a stream in another cluster.
+    /// Acts on a channel to a remote.
     ///
-    /// The host answers with `.remoteRead`, also after a failure or a timeout.
-    indirect case readRemote(RemoteRead)
+    /// The host answers with `.remote` events until the channel is closed or has failed.
+    indirect case remote(channel: UInt64, RemoteOperation)
     /// Reports the outcome of the `.admin` event with this token.
     indirect case adminDone(UInt64, AdminOutcome)
     /// Writes a line to the node's log.

@@ -44,6 +44,8 @@ public enum ShardEvent: Sendable {
     case inputEnded(ConnectionID)
     /// The output buffer of a connection has fallen below (`true`) or risen above its limit.
     case writable(ConnectionID, Bool)
+    /// The other end of a leaf node connection has taken some output, although more is waiting.
+    case sendProgressed(ConnectionID)
     /// The amount of output that the host buffers for a client has changed.
     indirect case backlog(ConnectionID, WriteBacklog)
     /// The configuration file was reloaded.
@@ -81,13 +83,8 @@ public enum ShardEvent: Sendable {
     indirect case idsCompleted(token: UInt64, IDJob.Result)
     /// A `.runArchive` has finished.
     indirect case archiveCompleted(token: UInt64, Result<ArchiveAnswer, ArchiveError>)
-    /// A `.readRemote` has finished.
-    indirect case remoteRead(RemoteReply)
-
-    /// A `.readRemote` needs responses from a JetStream domain.
-    ///
-    /// The shard answers with `.adminDone` and the same token.
-    indirect case domainRequest(UInt64, DomainRequest)
+    /// The host has news about the remotes.
+    indirect case remote(RemoteEvent)
     /// An operator's command, which can name only the topics of one account.
     ///
     /// The shard answers with `.adminDone` and the same token.

@@ -8,6 +8,8 @@ public struct JetStreamSettings: Equatable, Sendable {
     public var defaultReplicas = 1
     /// The tag key over which new streams spread their replicas (nats-server's `unique_tag`).
     public var defaultSpread: String?
+    /// The remotes at the start, which ``RemoteEvent/reloaded(_:)`` replaces.
+    public var remotes: [RemoteRoute] = []
 
     /// Creates the defaults.
     public init() {}

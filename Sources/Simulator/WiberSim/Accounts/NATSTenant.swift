@@ -12,6 +12,8 @@ final class NATSTenant {
     private let team: Team
     /// Whether the client subscribes to all subjects.
     private let isWatcher: Bool
+    /// Whether the client is on a leaf node, where it uses no topics.
+    private let isOnLeaf: Bool
     private let session: NATSSession
     private let checker: IsolationChecker
     private let usage: IsolationChecker.Usage
@@ -20,7 +22,8 @@ final class NATSTenant {
     private var round: [Action] = []
 
     init(_ number: Int, of team: Team, seed: UInt64, _ world: World) {
-        (self.team, isWatcher, checker) = (team, number == 1, world.checker.isolation)
+        (self.team, isWatcher, checker) = (team, number % 2 == 1, world.checker.isolation)
+        isOnLeaf = world.leading != nil
         usage = world.checker.isolation.usage(of: team)
         random = RandomSource(seed: seed)
         session = NATSSession(name: "t\(number)", of: team, seed: seed &+ 1)
@@ -29,7 +32,9 @@ final class NATSTenant {
     func act(_ world: World) {
         guard session.isOpen else { return connect(world) }
         guard !random.chance(perMille: 20) else { return session.disconnect(world) }
-        if round.isEmpty { round = Action.allCases.shuffled(using: &random) }
+        let actions: [Action] =
+            isOnLeaf ? [.chat, .event, .request, .remoteRequest] : Action.allCases
+        if round.isEmpty { round = actions.shuffled(using: &random) }
         switch round.removeLast() {
         case .chat: publish(below: "chat", mark(world), world)
         case .event: publish(below: "events", mark(team == .a ? .events : nil, world), world)
@@ -72,14 +77,17 @@ final class NATSTenant {
             }
         }
         session.subscribe("svc.* workers", world) { [unowned self] in answer($0, $1) }
-        session.subscribe("pull", world) { [unowned self] in consume($0, on: .pull, $1) }
-        session.subscribe("push", world) { [unowned self] in consume($0, on: .push, $1) }
+        if !isOnLeaf {
+            session.subscribe("pull", world) { [unowned self] in consume($0, on: .pull, $1) }
+            session.subscribe("push", world) { [unowned self] in consume($0, on: .push, $1) }
+        }
         guard isWatcher else { return }
         session.subscribe(">", world) { [unowned self] message, world in
             // The nodes' own messages have no mark.
-            guard message.status == nil,
-                !["$JS.", "$SYS.", "_INBOX."].contains(where: message.subject.hasPrefix)
-            else { return }
+            let own = ["$JS.", "$JSC.R.", "$SYS.", "_INBOX.", "\(Team.mirrorAPI)."]
+            guard message.status == nil, !own.contains(where: message.subject.hasPrefix) else {
+                return
+            }
             checker.requireMark(in: message.payload, "a message for \(session.name)", world)
         }
     }

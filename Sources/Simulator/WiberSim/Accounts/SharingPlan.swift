@@ -12,7 +12,10 @@ final class SharingPlan {
     /// The longest time until a change has been passed to all nodes, in nanoseconds.
     static let reloadSpan: UInt64 = 800_000_000
 
+    private let region: Region?
     private var states: [Grant: State] = [:]
+
+    init(_ region: Region?) { self.region = region }
 
     /// The configuration that a starting node reads.
     var policy: AccessPolicy {
@@ -22,7 +25,9 @@ final class SharingPlan {
             users: users + [User(name: "guest", proof: .none)],
             anonymousUser: "guest"
         )
-        policy.accounts = AccountTable(Team.allCases.map(account))
+        // A leaf node gets the imports and the topics of its hub.
+        let teams = Team.allCases.map { region == .edge ? Account($0.account) : account(of: $0) }
+        policy.accounts = AccountTable(teams + (region?.accounts ?? []))
         return policy
     }
 

@@ -17,6 +17,8 @@ enum Team: String, CaseIterable {
     static let origin = "shared"
     /// A mirror of the imported ``origin``, which must stay empty without the import.
     static let mirror = "copy"
+    /// The prefix under which each account looks for the API of the mirror's origin.
+    static let mirrorAPI = "b.API"
     static let topicNames = [main, origin, mirror]
 
     /// Finds the account of a qualified topic name.
@@ -49,7 +51,7 @@ enum Team: String, CaseIterable {
             topic.subjects.append("from_a.>")
         } else if name == Self.mirror {
             var origin = TopicConfiguration.Origin(name: ByteString(Self.origin))
-            origin.importPrefix = "b.API"
+            origin.importPrefix = ByteString(Self.mirrorAPI)
             (topic.subjects, topic.dedupWindow, topic.stream.copying.mirror) = ([], 0, origin)
         }
         return topic

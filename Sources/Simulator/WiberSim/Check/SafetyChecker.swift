@@ -52,8 +52,9 @@ final class SafetyChecker {
     let copies = CopyChecker()
     let archive = ArchiveChecker()
     let features = FeatureChecker()
-    let isolation = IsolationChecker()
+    var isolation = IsolationChecker()
     let mqtt = MQTTChecker()
+    var regions = RegionChecker()
 
     /// Records a violation unless `condition` holds.
     ///
@@ -264,7 +265,7 @@ final class SafetyChecker {
                 continue
             }
             if world.history.restores[view.name] == nil, !CopyChecker.isCopy(view.name),
-                !view.name.hasSuffix("/\(Team.mirror)")
+                !view.name.hasSuffix("/\(Team.mirror)"), !RegionChecker.isMirror(view.name)
             {
                 causality.applied(chunk, on: machine)
             }
@@ -315,6 +316,8 @@ final class SafetyChecker {
             return  // This replica has not learned of the deletion yet.
         } else if view.name == DeadLetterChecker.topic {
             return consumers.deadLetters.committed(chunk, world)
+        } else if world.settings.region != nil, RegionChecker.names.contains(view.name) {
+            return regions.committed(chunk, in: view.name, world)
         } else if FeatureChecker.names.contains(view.name) {
             features.committed(chunk, in: view.name, world)
             return checkRelocation(chunk, view, world)

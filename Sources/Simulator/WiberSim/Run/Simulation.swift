@@ -79,11 +79,13 @@ package enum Simulation {
         }
         let tenants = world.sharing.map { TenantWorkload($0, in: world) }
         let fleet = settings.scenario == .mqtt ? Fleet(in: world) : nil
+        let edge = settings.region == nil ? nil : EdgeSite(beside: world)
         world.run(until: FaultPlan.end)
         world.checkLiveness()
         consumers?.pause(world)
         world.checkConvergence()
         consumers?.finish(world)
+        edge?.finish(world)
         tenants?.finish(world)
         fleet?.finish(world)
         world.checker.copies.finish(world)

@@ -17,6 +17,14 @@ package struct Statistics: Sendable {
         package var wills = 0
     }
 
+    /// The numbers of messages copied between clusters, of outages of their link, and of
+    /// reinstallations.
+    package struct Regions: Sendable {
+        package var copies = 0
+        package var outages = 0
+        package var reinstallations = 0
+    }
+
     /// The numbers of simulator events, of node turns, and of injected faults.
     package var events = 0
     package var turns = 0
@@ -56,6 +64,7 @@ package struct Statistics: Sendable {
     package var importedMarks = 0
     package var accountCounts = 0
     package var mqtt = MQTT()
+    package var regions = Regions()
     /// The number of times that a node has found a socket full.
     package var fullSockets = 0
     /// The number of complete checkpoints in the meta log.

@@ -75,6 +75,12 @@ package enum Scenario: String, CaseIterable, Sendable {
     /// `./dev check` also runs this scenario.
     case mqtt
 
+    /// Like ``accounts``, with a second cluster behind a leaf node connection and a remote.
+    ///
+    /// The clusters copy each other's topics over a link that fails and slows down, and the second
+    /// one is reinstalled with a wrong clock. `./dev check` also runs this scenario.
+    case regions
+
     /// The kinds of fault, weighted by how often each is listed, or `nil` if the seed chooses them.
     var kinds: [Fault.Kind]? {
         switch self {
@@ -167,7 +173,7 @@ package enum Scenario: String, CaseIterable, Sendable {
                 .isolate, .pause, .powerCut, .powerCutAll, .crashAtEffect, .crashInWrite, .shutdown,
                 .transfer, .cutAtInstall,
             ]
-        case .features, .accounts:
+        case .features, .accounts, .regions:
             [
                 .kill, .kill, .powerCut, .powerCutAll, .crashAtEffect, .shutdown, .pause, .isolate,
                 .isolate, .oneWay, .split, .partial, .reset, .stall, .hungDisk, .fullDisk,
@@ -197,7 +203,7 @@ package enum Scenario: String, CaseIterable, Sendable {
 
     /// Whether topics move between a fixed set of nodes.
     var hasMoves: Bool {
-        [.moves, .repairs, .copies, .metadata, .features, .accounts, .mqtt].contains(self)
+        [.moves, .repairs, .copies, .metadata, .features, .accounts, .mqtt, .regions].contains(self)
             || hasConsumers
     }
 
@@ -223,7 +229,8 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .moves, .repairs, .removals, .nodes, .turnover, .upgrades, .operations, .clocks,
             .relocations, .handovers:
             700_000_000
-        case .leaders, .wipes, .absences, .consumers, .queues, .copies, .features, .accounts, .mqtt:
+        case .leaders, .wipes, .absences, .consumers, .queues, .copies, .features, .accounts, .mqtt,
+            .regions:
             1_000_000_000
         }
     }
@@ -247,7 +254,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .leaders, .wipes, .moves, .repairs, .removals, .nodes, .turnover, .upgrades,
             .operations, .clocks, .relocations, .handovers:
             2_000_000_000
-        case .idleExpiry, .consumers, .queues, .copies, .metadata, .features, .accounts:
+        case .idleExpiry, .consumers, .queues, .copies, .metadata, .features, .accounts, .regions:
             4_000_000_000
         case .mqtt: 6_000_000_000
         case .absences: 8_000_000_000
@@ -311,6 +318,9 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .queues: settings.drawForQueues(&random)
         case .handovers: settings.drawForHandovers(&random)
         case .features: settings.drawForFeatures(&random)
+        case .regions:
+            settings.drawForFeatures(&random)
+            settings.region = .hub
         case .accounts, .mqtt:
             settings.drawForConsumers(&random)
             settings.workload.clients = 2

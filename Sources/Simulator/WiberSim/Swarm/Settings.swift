@@ -58,6 +58,8 @@ package struct Settings {
     /// Whether machines run releases with different feature levels.
     var levelsVary = false
     var scenario = Scenario.swarm
+    /// The cluster's part in the scenario `regions`; `nil` in all others.
+    var region: Region?
     package var network = Network()
     package var disk = Storage()
     package var clock: ClockPlan
@@ -84,6 +86,9 @@ package struct Settings {
             return Team.topics(replicas: 1).map(\.qualifiedName.description) + ["ids"]
         }
         if scenario == .mqtt { return MQTTChecker.topics }
+        if let region {
+            return region.topics(seed: seed, replicas: 1).map(\.qualifiedName.description)
+        }
         return scenario == .features ? FeatureChecker.names + [FeatureChecker.jobs, "ids"] : topics
     }
     /// The number of subjects in `keys`.
@@ -304,6 +309,7 @@ package struct Settings {
             configuration.mqtt = MQTTSettings()
             configuration.mqtt?.ackWait = .seconds(4)
         }
+        region?.adjust(&configuration)
         return configuration
     }
 
@@ -357,6 +363,10 @@ package struct Settings {
             return common + FeatureChecker.topics(self, replicas: replicas)
         }
         if scenario == .mqtt { return common + [MQTTChecker.capturing(replicas: replicas)] }
+        if let region {
+            let own = region.topics(seed: seed, replicas: replicas)
+            return region == .hub ? common + Team.topics(replicas: replicas) + own : own
+        }
         if scenario == .accounts { return common + Team.topics(replicas: replicas) }
         guard scenario.hasKeys else { return common }
         var keys = TopicConfiguration(name: "keys", replicas: replicas)

@@ -3,10 +3,13 @@ import WiberBase
 /// Mixed releases with different feature levels.
 extension World {
     /// Gives each machine an old or a new release at random.
+    ///
+    /// Only the scenario `regions` uses a feature of level 2. The others stay at level 1.
     func drawLevels() {
+        if settings.region != nil { for machine in machines { machine.levels = .supported } }
         guard settings.levelsVary else { return }
         for machine in machines {
-            machine.levels = random.chance(perMille: 600) ? .supported : .testing
+            machine.levels = random.chance(perMille: 600) ? .firstRelease : .testing
         }
     }
 

@@ -72,6 +72,7 @@ extension World {
     }
 
     private func perform(_ effect: ShardEffect, _ machineIndex: Int) {
+        if wideLink?.perform(effect, of: machineIndex, in: self) == true { return }
         switch effect {
         case .write(let connection, let bytes):
             trace.note(.write, machineIndex, connection.rawValue, UInt64(bytes.count), now)
@@ -102,7 +103,7 @@ extension World {
         case .authenticate(let connection, let login):
             sharing?.authenticate(login, on: connection, of: machineIndex, self)
         case .resolve: break  // Simulated nodes have no operator.
-        case .dialHub: break  // No simulated node is a leaf.
+        case .dialHub, .remote: break  // The wide link has performed them.
         case .stopListening: break  // No simulated fault asks for lame duck mode.
         case .runLog(let job):
             machines[machineIndex].logJob = job
@@ -128,11 +129,6 @@ extension World {
             }
         case .runIDs(let token, let job): run(job, token: token, machineIndex)
         case .runArchive(let token, let job): runArchive(machineIndex, token, job)
-        case .readRemote(let read):
-            onMachine(machineIndex, after: diskTime(machineIndex)) { world, _ in
-                let reply = RemoteReply(to: read, problem: .unknownRemote)
-                world.handle(machineIndex, .remoteRead(reply))
-            }
         case .trace(let event): record(event, machineIndex)
         case .fatal(let reason): gaveUp(machineIndex, reason)
         case .stopped: stopped(machineIndex)
@@ -142,6 +138,10 @@ extension World {
     private func record(_ event: TraceEvent, _ machineIndex: Int) {
         trace.note(.event, machineIndex, UInt64(event.metadata.count), 0, now)
         trace.note(event)
+        if let leading, leading.trace.isVerbose {
+            let name = "edge-\(machines[machineIndex].name)"
+            leading.trace.record(event, node: name, leading.time(0).wall)
+        }
         guard trace.isVerbose else { return }
         trace.record(event, node: machines[machineIndex].name, time(machineIndex).wall)
     }

@@ -16,12 +16,17 @@ package final class World {
     let settings: Settings
     var random: RandomSource
     /// True time, in nanoseconds since the start.
-    package private(set) var now: UInt64 = 1_000_000_000
+    package var now: UInt64 { leading?.clock ?? clock }
+    private var clock: UInt64 = 1_000_000_000
+    /// The cluster whose clock and queue of events this one shares, if it is the second of two.
+    private(set) unowned var leading: World?
+    /// The link between the clusters of the scenario `regions`.
+    weak var wideLink: WideLink?
     package var machines: [Machine] = []
     package private(set) lazy var network = SimNetwork(self)
     var clients: [SimClient] = []
     let checker = SafetyChecker()
-    /// The users and imports of the scenario `accounts`; `nil` in all others.
+    /// The users and imports of the scenarios `accounts` and `regions`; `nil` in all others.
     let sharing: SharingPlan?
     var references = ReferenceNodes()
     let archive = SimArchive()
@@ -54,7 +59,8 @@ package final class World {
         history = ClientHistory(shortWindow: settings.shortWindow)
         if let hold = settings.keysHold { history.raiseHold("keys", to: hold) }
         self.settings = settings
-        sharing = settings.scenario == .accounts ? SharingPlan() : nil
+        let hasAccounts = settings.scenario == .accounts || settings.region != nil
+        sharing = hasAccounts ? SharingPlan(settings.region) : nil
         self.trace = trace
         archiveFaults = ArchiveFaults(random: RandomSource(seed: settings.seed &* 31 &+ 5))
         random = RandomSource(seed: settings.seed &* 0x9e37_79b9 &+ 17)
@@ -72,18 +78,30 @@ package final class World {
 
     // MARK: Time
 
+    /// Makes this cluster run on the time of another one, which also reports its violations.
+    func follow(_ other: World) {
+        leading = other
+        (checker.isolation, checker.regions) = (other.checker.isolation, other.checker.regions)
+    }
+
     func at(_ time: UInt64, _ action: @escaping Action) {
-        eventQueue.add(action, at: max(time, now))
+        guard let leading else { return eventQueue.add(action, at: max(time, now)) }
+        leading.at(time) { [self] leading in
+            action(self)
+            guard let found = checker.violation else { return }
+            leading.checker.require(false, found.check, "in the second cluster, \(found.text)")
+        }
     }
 
     package func after(_ span: UInt64, _ action: @escaping Action) {
+        guard leading == nil else { return at(now &+ span, action) }
         eventQueue.add(action, at: now &+ span)
     }
 
     /// Runs until `end`, or until a check fails.
     func run(until end: UInt64) {
         while checker.violation == nil, let next = eventQueue.nextTime, next <= end { runNext() }
-        now = max(now, end)
+        clock = max(now, end)
     }
 
     /// Runs until `condition` holds, and returns whether it did within `span` nanoseconds.
@@ -96,7 +114,7 @@ package final class World {
                 nextCheck = now + 10_000_000
             }
             guard let next = eventQueue.nextTime, next <= end else {
-                now = end
+                clock = end
                 return condition()
             }
             runNext()
@@ -109,7 +127,7 @@ package final class World {
     /// Returns `false` if there is none.
     package func step(until end: UInt64) -> Bool {
         guard let next = eventQueue.nextTime, next <= end else {
-            now = max(now, end)
+            clock = max(now, end)
             return false
         }
         runNext()
@@ -118,7 +136,7 @@ package final class World {
 
     private func runNext() {
         guard let (time, action) = eventQueue.popFirst() else { return }
-        now = max(now, time)
+        clock = max(now, time)
         statistics.events += 1
         action(self)
     }

@@ -14,7 +14,12 @@ extension Dispatcher {
     mutating func tendSubscriber(_ host: any DispatchHost) {
         findSubscriber(host)
         guard let due = push?.deadline, due <= host.now else { return }
-        let last = heartbeatPosition
+        var last = heartbeatPosition
+        if backlog == nil, definition.configuration.servesCopy {
+            // A standby must learn of the deleted messages at the end.
+            let next = min(host.firstKept(from: tracker.progress.cursor), host.nextSequence)
+            last.stream = max(last.stream, next.previous)
+        }
         push?.sendHeartbeatIfDue(host, last: last)
         requestFlowAcknowledgement(isIdle: true, host)
     }

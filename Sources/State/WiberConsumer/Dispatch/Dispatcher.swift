@@ -111,7 +111,7 @@ public struct Dispatcher {
         isDefinitionLogged = origin == .failover || origin == .handover
         isLogTrusted = origin == .handover
         lastActive = host.now
-        push = configuration.isPush ? PushTarget(configuration.push) : nil
+        push = configuration.isPush ? PushTarget(configuration) : nil
         pacer = Pacer(configuration, end: host.nextSequence, now: host.now)
         if configuration.reorderWindow > 0 {
             order = EventTimeOrder(window: configuration.reorderWindow, stored.progress)
@@ -166,7 +166,7 @@ public struct Dispatcher {
             tracker.updateMarks(.soon) { $0.scanFrom = .zero }
             restartScan(host)
         }
-        if new.push != old.push { push = new.isPush ? PushTarget(new.push) : nil }
+        if new.push != old.push { push = new.isPush ? PushTarget(new) : nil }
         if new.push.subject != old.push.subject { abandonDeliveries(host) }
         if new.push.rateMax != old.push.rateMax {
             pacer = Pacer(new, end: host.nextSequence, now: host.now)
@@ -200,7 +200,9 @@ public struct Dispatcher {
     }
 
     /// Handles the client's reply to the flow control request with this number.
-    public mutating func confirmFlow(_ number: UInt64) { push?.confirm(number) }
+    public mutating func confirmFlow(_ number: UInt64, at now: Instant) {
+        push?.confirm(number, at: now)
+    }
 
     /// Queues a pull request, or refuses it with a status.
     ///
@@ -346,6 +348,11 @@ public struct Dispatcher {
 
     /// Whether the settings have changed since they were last written.
     public var hasNewDefinition: Bool { !isDefinitionLogged }
+
+    /// Records that a delivery has crossed a leaf node connection.
+    public mutating func serveLeaves() {
+        (definition.servesLeaves, isDefinitionLogged) = (true, false)
+    }
 
     /// Turns a volatile consumer into a logged one with this ID.
     ///

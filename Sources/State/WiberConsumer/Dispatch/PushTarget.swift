@@ -2,9 +2,6 @@ import WiberBase
 
 /// The subscriber of a push consumer: its interest, heartbeats and flow control.
 struct PushTarget {
-    /// The window of unconfirmed bytes doubles with each reply, as in nats-server.
-    private static let window = (first: 2 << 20, last: 32 << 20)
-
     let subject: [UInt8]
     private let audience: Audience
     private let settings: ConsumerConfiguration.Push
@@ -13,20 +10,21 @@ struct PushTarget {
     /// Whether the next heartbeat is due as soon as there is a subscriber.
     var announcesItself = false
 
-    private var window = Self.window.first
+    private var window: FlowWindow
     /// The bytes that were sent after the last confirmed flow control request.
     private var unconfirmedBytes = 0
     /// The request that waits for a reply, and the unconfirmed bytes before it.
-    private var request: (number: UInt64, bytes: Int)?
+    private var request: (number: UInt64, bytes: Int, sentAt: Instant)?
 
-    init(_ settings: ConsumerConfiguration.Push) {
-        self.settings = settings
+    init(_ configuration: ConsumerConfiguration) {
+        settings = configuration.push
+        window = FlowWindow(isForCopy: configuration.servesCopy)
         subject = Array(settings.subject.utf8)
         audience = settings.group.isEmpty ? .plain : .queue(Array(settings.group.utf8))
     }
 
     var isBound: Bool { reach != .none }
-    var isStalled: Bool { request != nil && unconfirmedBytes > window }
+    var isStalled: Bool { request != nil && unconfirmedBytes > window.bytes }
     var deadline: Instant { isBound ? nextHeartbeat : .distantFuture }
 
     /// Looks up the subscriber.
@@ -36,7 +34,8 @@ struct PushTarget {
         let wasBound = isBound
         reach = host.reach(of: subject, audience)
         guard isBound, !wasBound else { return }
-        (window, unconfirmedBytes, request) = (Self.window.first, 0, nil)
+        window.reset()
+        (unconfirmedBytes, request) = (0, nil)
         let isDue = announcesItself && settings.heartbeat > 0
         nextHeartbeat = isDue ? host.now : host.now.adding(limit: settings.heartbeat)
         announcesItself = false
@@ -47,21 +46,21 @@ struct PushTarget {
         nextHeartbeat = now.adding(limit: settings.heartbeat)
         guard settings.hasFlowControl else { return }
         unconfirmedBytes += size
-        if unconfirmedBytes > window / 2 { requestConfirmation(number, host) }
+        if unconfirmedBytes > window.bytes / 2 { requestConfirmation(number, host) }
     }
 
     /// Sends a flow control request, unless one is waiting for its reply.
     mutating func requestConfirmation(_ number: UInt64, _ host: any DispatchHost) {
         guard request == nil else { return }
-        request = (number, unconfirmedBytes)
+        request = (number, unconfirmedBytes, host.now)
         host.send(.flowControl(number), to: subject)
     }
 
     /// Handles the client's reply to a flow control request.
-    mutating func confirm(_ number: UInt64) {
+    mutating func confirm(_ number: UInt64, at now: Instant) {
         guard let request, request.number == number else { return }
         unconfirmedBytes -= request.bytes
-        window = min(2 * window, Self.window.last)
+        window.adapt(to: now.since(request.sentAt))
         self.request = nil
     }
 

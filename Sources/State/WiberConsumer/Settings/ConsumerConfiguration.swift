@@ -153,6 +153,12 @@ public struct ConsumerConfiguration: Equatable, Sendable {
     /// The start of the names of the consumers that a node keeps for mirrors and sources.
     public static let copyPrefix = "JS_COPY_"
 
+    /// The metadata key that names the Wiber topic for which a consumer exists.
+    public static let copyKey: ByteString = "copied_to"
+
+    /// Whether the consumer serves a mirror or a source of a Wiber cluster.
+    public var servesCopy: Bool { !metadata.isEmpty && metadata[Self.copyKey] != nil }
+
     /// The time after which a delivery with the ack policy `flow_control` is repeated: one day.
     private static let flowControlAckWait: UInt64 = 86_400_000_000_000
 

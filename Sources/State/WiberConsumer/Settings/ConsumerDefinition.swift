@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// The facts about a consumer that only a client's command changes.
+/// The facts about a consumer that change rarely, unlike its progress.
 public struct ConsumerDefinition: Equatable, Sendable {
     /// The number by which the records of the log name the consumer.
     ///
@@ -19,6 +19,10 @@ public struct ConsumerDefinition: Equatable, Sendable {
     /// With ``ConsumerConfiguration/DeliverPolicy/lastPerSubject``, that applies to each subject.
     /// The value is zero if all messages are delivered.
     public var latestBefore = Sequence.zero
+    /// Whether a delivery has crossed a leaf node connection, so that acknowledgements come from there.
+    ///
+    /// It needs feature level 2.
+    public var servesLeaves = false
 
     /// Creates a definition.
     public init(

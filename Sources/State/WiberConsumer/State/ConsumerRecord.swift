@@ -7,6 +7,7 @@ import WiberBase
 ///     record    fields
 ///     define    1, id u64, created u64, start u64, firstStart u64, latestBefore u64,
 ///               settings as a blob
+///               5, the same for a consumer that serves leaf nodes
 ///     delete    2, id u64
 ///     progress  3, id u64, the eight numbers of `ProgressMarks` as u64, count u32, runs
 ///               4, the same with `recentFrom` u64 before the count
@@ -42,7 +43,7 @@ enum ConsumerRecord: Equatable {
     func encode(into bytes: inout [UInt8]) {
         switch self {
         case .define(let definition):
-            bytes.append(1)
+            bytes.append(definition.servesLeaves ? 5 : 1)
             bytes.appendInteger(definition.id)
             bytes.appendInteger(definition.created.rawValue)
             bytes.appendInteger(definition.start.rawValue)
@@ -101,7 +102,7 @@ enum ConsumerRecord: Equatable {
         let tag = try reader.integer(UInt8.self)
         let id = try reader.integer(UInt64.self)
         switch tag {
-        case 1:
+        case 1, 5:
             let created = try reader.identifier(Timestamp.self)
             let (start, firstStart) = (try sequence(&reader), try sequence(&reader))
             let latestBefore = try sequence(&reader)
@@ -113,6 +114,7 @@ enum ConsumerRecord: Equatable {
                 start: start
             )
             (definition.firstStart, definition.latestBefore) = (firstStart, latestBefore)
+            definition.servesLeaves = tag == 5
             return .define(definition)
         case 2: return .delete(id: id)
         case 3, 4:

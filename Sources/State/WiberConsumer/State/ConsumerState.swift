@@ -48,6 +48,13 @@ public struct ConsumerState: Sendable {
         return writer.pieces + (positions.count == 0 ? [] : [positions.restated])
     }
 
+    /// Like ``checkpoint``, for a backup or an archive, which another cluster may restore.
+    public var portableCheckpoint: [[UInt8]] {
+        var state = self
+        for id in consumers.keys { state.consumers[id]?.definition.servesLeaves = false }
+        return state.checkpoint
+    }
+
     /// The approximate memory that the open and exhausted messages need, in bytes.
     public var memoryBytes: Int {
         consumers.values.reduce(0) { sum, consumer in

@@ -10,6 +10,9 @@ import WiberBase
 ///                subject of its consumer, which are empty if it has none
 ///
 /// The prefix of an imported API takes the place of the remote, and is followed by a dot.
+///
+/// Feature level 2 adds a second setting, which has the mode (8 bits) and the deliver prefix of each
+/// external origin. Without it, these origins have the mode `legacy`.
 extension TopicConfiguration.Copying {
     private typealias Transform = TopicConfiguration.Transform
 
@@ -43,6 +46,26 @@ extension TopicConfiguration.Copying {
         return bytes
     }
 
+    var encodedModes: [UInt8] {
+        origins.filter(\.isRemote).reduce(into: []) { bytes, origin in
+            bytes.append(origin.mode.rawValue)
+            bytes.appendString(origin.deliverPrefix)
+        }
+    }
+
+    mutating func decodeModes(_ reader: inout ByteReader) throws(CodecError) {
+        var all = origins
+        for index in all.indices where all[index].isRemote {
+            let number = try reader.integer(UInt8.self)
+            guard let mode = TopicConfiguration.Origin.Mode(rawValue: number) else {
+                throw .invalid(field: "mode", value: UInt64(number))
+            }
+            all[index].mode = mode
+            all[index].deliverPrefix = try reader.byteString(limit: 255)
+        }
+        if mirror == nil { sources = all } else { mirror = all.first }
+    }
+
     init(_ reader: inout ByteReader) throws(CodecError) {
         self.init()
         let flags = try reader.integer(UInt8.self)
@@ -60,6 +83,7 @@ extension TopicConfiguration.Copying {
             } else {
                 origin.remote = place
             }
+            if origin.isRemote { origin.mode = .legacy }
             origin.startSequence = try reader.integer()
             origin.startTime = try reader.identifier()
             origin.filter = try reader.byteString(limit: 4_096)

@@ -44,6 +44,8 @@ extension MetaCommand {
     private static let inheritedTag: UInt8 = 131
     /// The tag of the account's name, which is left out for the global account.
     private static let accountTag: UInt8 = 132
+    /// The tag of the modes of external origins, which follows the origins.
+    private static let originModesTag: UInt8 = 133
     private static let overheadMax: UInt64 = 1 << 10
 
     static func encodeSettings(of topic: TopicConfiguration, into bytes: inout [UInt8]) {
@@ -66,6 +68,9 @@ extension MetaCommand {
         }
         if stream.copying != TopicConfiguration.Copying() {
             settings.append((copyingTag, stream.copying.encoded))
+        }
+        if stream.copying.level > .base {
+            settings.append((originModesTag, stream.copying.encodedModes))
         }
         for (key, text) in stream.metadata.sorted(by: { $0.key < $1.key }) {
             var value: [UInt8] = []
@@ -103,6 +108,8 @@ extension MetaCommand {
                 stream.retentionPolicy = policy
             } else if tag == copyingTag {
                 stream.copying = try TopicConfiguration.Copying(&value)
+            } else if tag == originModesTag {
+                try stream.copying.decodeModes(&value)
             } else if tag == accountTag {
                 guard let name = AccountName(bytes: try value.slice(value.remaining)) else {
                     throw .invalid(field: "account", value: 0)

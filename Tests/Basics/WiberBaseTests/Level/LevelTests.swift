@@ -46,7 +46,7 @@ struct LevelTests {
         let text = WireVersions.conflict("n1", WireVersions(6, 7), "n2", WireVersions(5, 5))
         #expect(text.contains("Node n1 supports peer protocol version 6 to 7"))
         #expect(text.contains("node n2 supports version 5. Start n2 with a newer release"))
-        let conflict = LevelConflict(node: "n3", software: "0.1", levels: one, at: .test)
+        let conflict = LevelConflict(node: "n3", software: "0.1", levels: one, at: .second)
         #expect(
             conflict?.description
                 == "The cluster is at feature level 2, but node n3 (wiber 0.1) supports"

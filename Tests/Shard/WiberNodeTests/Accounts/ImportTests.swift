@@ -32,6 +32,26 @@ struct ImportTests {
         #expect(harness.run { service.deliveries.count == 2_000 })
     }
 
+    @Test func `a leaf of the exporter learns the exact subjects of the importer`() {
+        let harness = NodeHarness.tenantsWithAllPorts(nodes: 3) {
+            Self.share(.stream, "up.*.*", as: "from.$2.$1", in: &$0)
+        }
+        let leaf = harness.tenantLeaf("A", at: 1)
+        func changes(_ action: () -> Void) -> [String] {
+            let count = leaf.replies.count
+            action()
+            harness.run(for: .seconds(1))
+            return leaf.replies[count...].filter { $0.contains(" up.") && !$0.contains("*") }
+        }
+        let client = harness.tenant("B", at: 2)
+        let subscriptions = "SUB from.b.a 7\r\nSUB from.*.c 8\r\nSUB up.x.y 9"
+        #expect(changes { harness.say(client, subscriptions) } == ["LS+ up.a.b"])
+        #expect(changes { harness.reloadTenants { _ in } } == ["LS- up.a.b"])
+        let added = changes { harness.reloadTenants { Self.share(.stream, "up.>", in: &$0) } }
+        #expect(added == ["LS+ up.>", "LS+ up.x.y"])
+        #expect(changes { harness.say(client, "UNSUB 9") } == ["LS- up.x.y"])
+    }
+
     @Test func `a stream reaches the importer on all nodes, and is not passed on`() {
         let harness = NodeHarness.tenants {
             Self.share(.stream, "ev.>", as: "a.ev.>", in: &$0)

@@ -412,23 +412,16 @@ final class NodeHarness {
             }
         case .runIDs(let token, let job): runIDs(nodeIndex, token, job)
         case .runArchive(let token, let job): runArchive(nodeIndex, token, job)
-        case .readRemote(let read): refuse(nodeIndex, read)
         case .trace(let event):
             let facts = event.metadata.map { "\($0.0)=\($0.1)" }.joined(separator: " ")
             note(nodeIndex, "\(event.message) \(facts)")
         case .authenticate(let connection, let login): authenticate(nodeIndex, connection, login)
-        case .stopListening, .resolve: break
+        case .stopListening, .resolve, .remote: break
         case .fatal(let reason): failed(nodeIndex, reason)
         case .stopped:
             note(nodeIndex, "stopped")
             ended(nodeIndex)
             resetLinks(of: nodeIndex)
-        }
-    }
-
-    private func refuse(_ nodeIndex: Int, _ read: RemoteRead) {
-        onMachine(nodeIndex, after: microseconds(50...2_000)) { harness, _ in
-            harness.handle(nodeIndex, .remoteRead(RemoteReply(to: read, problem: .unknownRemote)))
         }
     }
 
@@ -496,7 +489,7 @@ struct Release: Equatable {
     var levels: LevelRange
     var wire = WireVersions.supported
 
-    static let old = Release(name: "0.1", levels: .supported)
+    static let old = Release(name: "0.1", levels: .firstRelease)
     static let new = Release(name: "0.2", levels: .testing)
     static let current = Release(name: "0.2", levels: .supported)
 }

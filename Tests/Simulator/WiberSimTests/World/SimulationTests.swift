@@ -54,6 +54,12 @@ struct SimulationTests {
         #expect(counts.mqtt.publishes > 200 && counts.deliveries > 400)
     }
 
+    @Test func `the regions scenario has copies, outages and reinstallations`() {
+        let counts = Simulation.run(seed: 9, SimulationOptions(.regions)).statistics
+        #expect(counts.regions.copies > 200 && counts.importedMarks > 20)
+        #expect(counts.regions.outages > 0 && counts.regions.reinstallations > 0)
+    }
+
     @Test func `the accounts scenario has imported messages and checked counts`() {
         let counts = Simulation.run(seed: 9, SimulationOptions(.accounts)).statistics
         #expect(counts.importedMarks > 20 && counts.accountCounts > 200)

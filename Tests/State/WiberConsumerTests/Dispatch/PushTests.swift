@@ -38,9 +38,9 @@ struct PushTests {
         let last = ConsumerPosition(consumer: 5, stream: Sequence(5))
         #expect(rig.host.statuses == [.flowControl(3), .heartbeat(last: last, stalledOn: 3)])
         #expect(rig.info.condition == .flowControlStalled)
-        rig.dispatcher.confirmFlow(2)
+        rig.dispatcher.confirmFlow(2, at: .zero)
         #expect(rig.run().isEmpty)
-        rig.dispatcher.confirmFlow(3)
+        rig.dispatcher.confirmFlow(3, at: .zero)
         #expect(rig.run().count == 7)
     }
 

@@ -45,6 +45,8 @@ struct FrozenRecordTests {
             start: Sequence(3)
         )
         (definition.firstStart, definition.latestBefore) = (Sequence(4), Sequence(5))
+        var forLeaves = definition
+        forLeaves.servesLeaves = true
         var marks = ProgressMarks(start: Sequence(90))
         (marks.scanFrom, marks.oldestTime, marks.watermark) = (
             Sequence(2), Timestamp(3), Timestamp(4)
@@ -68,7 +70,7 @@ struct FrozenRecordTests {
             .progress(id: 1, recent, open),
             .deadLetterCounts(id: 1, counts),
             .activity(id: 1, ConsumerActivity(lastDelivery: Timestamp(2), lastAck: Timestamp(3))),
-            .position(key: 1, position, awaitsChunk: true),
+            .position(key: 1, position, awaitsChunk: true), .define(forLeaves),
         ]
     }
 

@@ -23,7 +23,7 @@ struct FrozenMetaTests {
             sample[keyPath: flag] = true
             return sample
         }
-        return single + [numbered, mirror]
+        return single + [numbered, mirror, withModes]
     }
 
     private static var numbered: TopicConfiguration {
@@ -37,7 +37,7 @@ struct FrozenMetaTests {
         (sample.stream.metadata, sample.stream.inheritedSubjects) = (["k": "v", "a": ""], ["i"])
         sample.stream.retentionPolicy = .workQueue
         var imported = TopicConfiguration.Origin(name: "other")
-        imported.importPrefix = "JS.shop"
+        (imported.importPrefix, imported.mode) = ("JS.shop", .legacy)
         sample.stream.copying.sources = [origin, imported]
         sample.stream.copying.transform = .init(source: "a.*", destination: "b.*")
         sample.stream.copying.republish = .init(.init(source: "c", destination: "d"))
@@ -52,11 +52,26 @@ struct FrozenMetaTests {
         return sample
     }
 
+    /// The sources of feature level 2, with each mode and a local one between them.
+    private static var withModes: TopicConfiguration {
+        var sample = topic("t", [])
+        let modes: [TopicConfiguration.Origin.Mode] = [.standard, .consuming, .passive, .legacy]
+        sample.stream.copying.sources = modes.map { mode in
+            var source = TopicConfiguration.Origin(name: "s\(mode.rawValue)")
+            (source.remote, source.mode) = ("east", mode)
+            return source
+        }
+        sample.stream.copying.sources[0].deliverPrefix = "up"
+        sample.stream.copying.sources.insert(.init(name: "local"), at: 1)
+        return sample
+    }
+
     private static var origin: TopicConfiguration.Origin {
         var origin = TopicConfiguration.Origin(name: "origin")
         (origin.remote, origin.startSequence, origin.startTime) = ("east", 8, Timestamp(9))
         (origin.filter, origin.transforms) = ("f", [.init(source: "g", destination: "h")])
         origin.consumer = .init(name: "c", deliverSubject: "to")
+        origin.mode = .legacy
         return origin
     }
 

@@ -69,7 +69,7 @@ final class IsolationChecker {
         guard let end = client.unscanned.lastIndex(of: UInt8(ascii: "\n")) else { return }
         for mark in scan(client.unscanned[...end], for: client.team, "client \(client.name)", world)
         {
-            world.statistics.importedMarks += 1
+            (world.leading ?? world).statistics.importedMarks += 1
             guard let team = client.team, let grant = mark.grant, mark.createdAt >= awaitedSince
             else { continue }
             arrived("\(grant)", at: team)
@@ -123,8 +123,10 @@ final class IsolationChecker {
             let mark = number.flatMap { marks.indices.contains($0) ? marks[$0] : nil }
             // A service learns the name of the account that has sent a request.
             let isRequester =
-                owner == Grant.service.importer && reader == Grant.service.exporter
-                && rest.dropFirst().first == UInt8(ascii: "\"")
+                rest.dropFirst().first == UInt8(ascii: "\"")
+                && [Grant.service, .mirror].contains {
+                    ($0.importer, $0.exporter) == (owner, reader)
+                }
             let context = bytes[max(bytes.startIndex, end - 60)...].prefix(100)
             world.checker.require(
                 mark.map { isShared($0, with: reader) } ?? isRequester,

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import WiberRemote
+@testable import WiberJetStream
 
 @Suite("Finding the messages of a remote stream")
 struct SequenceSurveyTests {

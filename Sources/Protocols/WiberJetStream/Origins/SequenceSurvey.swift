@@ -4,7 +4,7 @@
 /// unknown sequences are divided into lanes, and each round asks for the start of every lane. A
 /// range without gaps takes one round.
 struct SequenceSurvey {
-    private let end: UInt64
+    let end: UInt64
     /// The sorted ranges in which there may be further messages.
     private var unknown: [Range<UInt64>]
 

@@ -1,0 +1,156 @@
+import WiberBase
+import WiberJetStream
+import WiberPeerProtocol
+import WiberShardContext
+
+/// Carries the messages between this node's copies and their origins in other clusters.
+///
+/// A remote is reached through the host. A domain or an imported API is reached through the
+/// router, so its leaf node connection may end on any node (decision 93).
+final class OriginLinks {
+    private let shard: ShardContext
+    private let output: ClientOutput
+
+    /// The most memory for messages that wait for a log, besides a little for each origin.
+    private static let heldBytesMax = 128 << 20
+    /// The number of copies that start to catch up over one route at a time.
+    private static let turnsMax = 8
+
+    private var channels: [UInt64: OriginChannel] = [:]
+    /// The start of the reply subjects in each account that has sent a request through the router.
+    private var replyPrefixes: [AccountName: String] = [:]
+    /// The channels that catch up on each route, followed by those that wait for their turn.
+    private var turns: [OriginRoute: [UInt64]] = [:]
+    /// The requests that delete the consumers of removed copies.
+    private var deletions: [(route: OriginRoute, endpoint: String)] = []
+    private var budget: SharedBudget
+    private var counts = (reads: UInt64(0), failures: UInt64(0))
+
+    init(_ context: DeliveryContext) {
+        (shard, output) = (context.shard, context.output)
+        budget = SharedBudget(limit: Self.heldBytesMax, shard.tenancy)
+    }
+
+    // MARK: Channels
+
+    /// Opens a channel, whose input wakes a job.
+    func open(_ route: OriginRoute, wake: @escaping () -> Void) -> OriginChannel {
+        sweep()  // A deletion must not overtake the creation of a consumer with the same name.
+        counts.reads += 1
+        let id = shard.token()
+        let start = route.remote.map { "\($0.inboxPrefix).\(randomToken())" }
+        let replies = start ?? replyPrefix(in: route.account) + String(id, radix: 36)
+        let channel = OriginChannel(id, route, replyPrefix: replies + ".", shard, output, wake)
+        channels[id] = channel
+        if let remote = route.remote {
+            shard.emit(.remote(channel: id, .open(remote, replies: replies + ".*")))
+        }
+        return channel
+    }
+
+    func close(_ channel: OriginChannel, hasFailed: Bool) {
+        if hasFailed { counts.failures += 1 }
+        endTurn(of: channel)
+        channels[channel.id] = nil
+        channel.close()
+    }
+
+    /// Asks an origin once to delete a consumer, as soon as no other component is running.
+    func deleteConsumer(_ name: String, of stream: ByteString, on route: OriginRoute) {
+        deletions.append((route, "CONSUMER.DELETE.\(stream).\(name)"))
+    }
+
+    func sweep() {
+        guard !deletions.isEmpty else { return }
+        let due = deletions
+        deletions = []
+        for (route, endpoint) in due {
+            let channel = open(route) {}
+            _ = channel.request(endpoint)
+            if channel.failure != nil {
+                let text: StaticString = "the origin of a removed copy may still have its consumer"
+                shard.trace(.warning, text, [("request", "\(route.apiPrefix).\(endpoint)")])
+            }
+            close(channel, hasFailed: false)
+        }
+    }
+
+    func handle(_ event: RemoteEvent) {
+        switch event {
+        case .received(let id, let messages, let areReplies):
+            guard let channel = channels[id] else { return }
+            messages.forEachMessage { message in
+                shard.work.charge(bytes: 64 + message.payload.count)
+                if areReplies { channel.receive(reply: message) } else { channel.receive(message) }
+            }
+        case .failed(let id, let problem): channels[id]?.fail(problem)
+        case .reloaded(let remotes):
+            shard.remotes = remotes
+            for id in channels.keys.sorted() where channels[id]?.route.isCurrent(shard) == false {
+                channels[id]?.fail(.unreachable)
+            }
+        }
+    }
+
+    /// Returns a subject token that nobody can guess.
+    func randomToken() -> String { String(shard.random.next() >> 12, radix: 36) }
+
+    /// Subscribes to the replies in an account, when the first request is sent there.
+    private func replyPrefix(in account: AccountName) -> String {
+        if let prefix = replyPrefixes[account] { return prefix }
+        let prefix = "\(Sourcing.replyStart)\(randomToken())."
+        replyPrefixes[account] = prefix
+        _ = output.outlet?.subscribe(to: Array("\(prefix)*.*".utf8), in: account) {
+            [unowned self] message in
+            let token = message.subject.dropFirst(prefix.utf8.count).prefix(16)
+                .prefix { $0 != UInt8(ascii: ".") }
+            guard let id = UInt64(String(decoding: token, as: UTF8.self), radix: 36),
+                let channel = channels[id], channel.route.account == account,
+                channel.route.remote == nil
+            else { return }
+            channel.receive(reply: message)
+        }
+        return prefix
+    }
+
+    // MARK: Limits
+
+    /// Returns whether a channel may ask for many messages now, and wakes it later otherwise.
+    ///
+    /// An origin disconnects a link for which all its streams send their backlog at once.
+    func takeTurn(_ channel: OriginChannel) -> Bool {
+        if !channel.isInLine { turns[channel.route, default: []].append(channel.id) }
+        channel.isInLine = true
+        return turns[channel.route]?.prefix(Self.turnsMax).contains(channel.id) == true
+    }
+
+    func endTurn(of channel: OriginChannel) {
+        guard channel.isInLine else { return }
+        channel.isInLine = false
+        turns[channel.route]?.removeAll { $0 == channel.id }
+        let line = turns[channel.route] ?? []
+        if line.count >= Self.turnsMax { channels[line[Self.turnsMax - 1]]?.wake() }
+        if line.isEmpty { turns[channel.route] = nil }
+    }
+
+    func hasSpace(for bytes: Int, in account: AccountName) -> Bool {
+        budget.admits(bytes, in: account)
+    }
+
+    func charge(_ bytes: Int, to account: AccountName) { budget.charge(bytes, to: account) }
+
+    var metrics: [Metric] {
+        [
+            .counter(
+                "wiber_remote_reads_total",
+                "Attempts to start reading a stream in another cluster.",
+                counts.reads
+            ),
+            .counter(
+                "wiber_remote_read_failures_total",
+                "Reads of streams in other clusters that have failed.",
+                counts.failures
+            ),
+        ]
+    }
+}

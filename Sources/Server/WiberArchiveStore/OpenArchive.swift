@@ -35,7 +35,11 @@ extension ArchiveLocation {
                 transport: transport
             )
             let client = S3Client(address: address, credentials: credentials, transport: transport)
-            store = S3Archive(client: client, prefix: prefix)
+            store = S3Archive(
+                client: client,
+                prefix: prefix,
+                creationHeaders: try encryptionHeaders
+            )
         }
         return OpenArchive(store: EncryptedArchive(store: store, keys: keys), key: keys.current)
     }

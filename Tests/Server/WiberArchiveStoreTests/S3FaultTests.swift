@@ -1,4 +1,5 @@
 import Foundation
+import NIOHTTP1
 import Testing
 import WiberArchiveStore
 import WiberBackup
@@ -10,6 +11,26 @@ struct S3FaultTests {
         let server = try ScriptedServer(.error(503, "SlowDown"), .disconnect, .status(200, "ab"))
         #expect(try server.store().read("x", 0..<9) == Array("ab".utf8))
         #expect(server.requests.count == 3)
+    }
+
+    @Test func `an upload has a checksum, and asks for encryption`() throws {
+        let server = try ScriptedServer(.status(200))
+        var location = try ArchiveLocation("s3://bucket")
+        (location.endpoint, location.kmsKey) = (server.url, "alias/wiber")
+        try location.open(environment: ScriptedServer.keys).store.put("x", Array("abc".utf8))
+        let headers = try #require(server.heads.first).headers
+        #expect(headers["content-md5"] == ["kAFQmDzST7DWlj99KOF/cg=="])
+        #expect(headers["x-amz-server-side-encryption"] == ["aws:kms"])
+        #expect(headers["x-amz-server-side-encryption-aws-kms-key-id"] == ["alias/wiber"])
+        #expect(headers["authorization"].joined().contains("x-amz-server-side-encryption;"))
+    }
+
+    @Test func `a refusal has the explanation of the store`() throws {
+        let message = "<Message>Object Lock needs a checksum</Message>"
+        let server = try ScriptedServer(.error(400, "InvalidRequest", message))
+        #expect(
+            failure { try server.store().put("x", [1]) }.contains("Object Lock needs a checksum")
+        )
     }
 
     @Test func `a silent server is asked again`() throws {

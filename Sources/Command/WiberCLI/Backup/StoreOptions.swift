@@ -28,6 +28,15 @@ struct StoreOptions: ParsableArguments {
     private var s3Credentials: String?
     @Option(help: ArgumentHelp("Trust this authority for the S3 server.", valueName: "file"))
     private var s3Ca: String?
+    @Option(
+        help: ArgumentHelp(
+            "Ask the S3 server to encrypt new objects: AES256, aws:kms or aws:kms:dsse.",
+            valueName: "method"
+        )
+    )
+    private var s3Encryption: String?
+    @Option(help: ArgumentHelp("The KMS key with which the S3 server encrypts.", valueName: "id"))
+    private var s3KmsKey: String?
     @Option(help: ArgumentHelp("The file with the encryption keys.", valueName: "file"))
     private var keyFile: String?
     @Option(
@@ -58,6 +67,8 @@ struct StoreOptions: ParsableArguments {
             location.usesPathStyle = s3PathStyle ?? base?.usesPathStyle
             location.credentialsFile = s3Credentials ?? base?.credentialsFile
             location.caFile = s3Ca ?? base?.caFile
+            location.serverEncryption = s3Encryption ?? base?.serverEncryption
+            location.kmsKey = s3KmsKey ?? base?.kmsKey
             location.keyFile = keyFile ?? base?.keyFile
             let opened = try location.open()
             return StoreAccess(opened.store, key: opened.key, at: text)

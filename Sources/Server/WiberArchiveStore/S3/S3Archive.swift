@@ -14,6 +14,8 @@ struct S3Archive: ArchiveStore {
     let client: S3Client
     /// The start of all keys, without a `/` at either end.
     let prefix: String
+    /// The headers of each request that creates an object.
+    var creationHeaders: [String: String] = [:]
 
     func list(_ folder: String) throws(ArchiveError) -> [String] {
         let start = try keyPrefix(of: folder)
@@ -38,7 +40,8 @@ struct S3Archive: ArchiveStore {
         let parts = min((bytes.count + Self.partBytes / 2) / Self.partBytes, 10_000)
         try attempt("store \(path)") { () throws(RequestFailure) in
             guard parts < 2 else { return try upload(bytes, as: key, parts: parts) }
-            try client.send(S3Request(method: .PUT, key: key, body: Self.buffer(bytes[...])))
+            let body = Self.buffer(bytes[...])
+            try client.send(S3Request(method: .PUT, key: key, headers: creationHeaders, body: body))
         }
     }
 
@@ -101,7 +104,8 @@ struct S3Archive: ArchiveStore {
     }
 
     private func upload(_ bytes: [UInt8], as key: String, parts: Int) throws(RequestFailure) {
-        let begin = S3Request(method: .POST, key: key, query: ["uploads": ""], element: "UploadId")
+        var begin = S3Request(method: .POST, key: key, query: ["uploads": ""], element: "UploadId")
+        begin.headers = creationHeaders
         let id = try client.send(begin).xml["UploadId"] ?? ""
         // Some servers require that all parts but the last have the same size.
         let size = (bytes.count + parts - 1) / parts

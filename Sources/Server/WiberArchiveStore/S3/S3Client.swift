@@ -1,3 +1,4 @@
+import Crypto
 import Foundation
 import NIOCore
 import NIOHTTP1
@@ -9,6 +10,8 @@ struct S3Request {
     /// The object's key; empty for the bucket itself.
     var key = ""
     var query: [String: String] = [:]
+    /// Further headers, whose names are in lower case.
+    var headers: [String: String] = [:]
     var body: ByteBuffer?
     /// The bytes to read, of which there is at least one.
     var range: Range<Int>?
@@ -58,9 +61,13 @@ struct S3Client: Sendable {
 
     private func start(_ request: S3Request, isRetry: Bool) throws(RequestFailure) -> PendingReply {
         let (path, query) = (address.path(of: request.key), SignatureV4.query(request.query))
-        var headers = ["host": address.endpoint.authority]
+        var headers = request.headers
+        headers["host"] = address.endpoint.authority
         headers["range"] = request.range.map { "bytes=\($0.lowerBound)-\($0.upperBound - 1)" }
-        if request.body != nil {
+        if let body = request.body {
+            // A bucket with Object Lock demands a checksum, and every server knows this one.
+            let digest = body.withUnsafeReadableBytes { Data(Insecure.MD5.hash(data: $0)) }
+            headers["content-md5"] = digest.base64EncodedString()
             headers["content-type"] =
                 request.element == nil ? "application/octet-stream" : "application/xml"
         }
@@ -117,7 +124,7 @@ struct S3Client: Sendable {
         }
         if reply.isSuccess, isComplete ?? true { return reply }
         if reply.errorCode == request.harmlessCode { return reply }
-        var failure = RequestFailure(reply, from: address)
+        var failure = RequestFailure(reply, from: address, hiding: try? credentials.current())
         if failure.code == "ExpiredToken", credentials.expire() { failure.isTransient = true }
         throw failure
     }

@@ -6,7 +6,8 @@ import Yams
 /// Reads the `archive` setting.
 enum ArchiveParser {
     private static let bucketKeys = [
-        "endpoint", "region", "path_style", "credentials_file", "ca_file",
+        "endpoint", "region", "path_style", "credentials_file", "ca_file", "server_side_encryption",
+        "kms_key_id",
     ]
     private static let keys =
         ["directory", "url"] + bucketKeys + ["key_file", "interval", "cache"]
@@ -84,6 +85,17 @@ enum ArchiveParser {
         location.credentialsFile =
             reader.text(fields["credentials_file"], "archive.credentials_file", limit: 1_024)
         location.caFile = reader.text(fields["ca_file"], "archive.ca_file", limit: 1_024)
+        location.serverEncryption =
+            reader.text(fields["server_side_encryption"], "archive.server_side_encryption")
+        location.kmsKey = reader.text(fields["kms_key_id"], "archive.kms_key_id", limit: 2_048)
+        do {
+            _ = try location.encryptionHeaders
+        } catch {
+            reader.error(
+                fields["server_side_encryption"] ?? fields["kms_key_id"],
+                error.description
+            )
+        }
         do {
             if let endpoint = location.endpoint { _ = try ArchiveEndpoint(endpoint) }
         } catch {

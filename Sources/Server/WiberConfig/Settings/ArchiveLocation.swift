@@ -35,6 +35,10 @@ package struct ArchiveLocation: Hashable, Sendable, CustomStringConvertible {
     package var credentialsFile: String?
     /// A PEM file with the authorities that replace those of the system.
     package var caFile: String?
+    /// The value of `x-amz-server-side-encryption`, such as `AES256` or `aws:kms`.
+    package var serverEncryption: String?
+    /// The ID or the ARN of the key with which the server encrypts.
+    package var kmsKey: String?
     /// The file with the encryption keys.
     package var keyFile: String?
 
@@ -93,6 +97,32 @@ package struct ArchiveLocation: Hashable, Sendable, CustomStringConvertible {
     package static func check(region: String) throws(ArchiveSetupError) {
         guard (1...64).contains(region.count), isWord(region[...], adding: "") else {
             throw ArchiveSetupError("Invalid archive region: expected a name such as eu-west-1.")
+        }
+    }
+
+    /// The headers that ask the server to encrypt a new object.
+    ///
+    /// - Throws: ``ArchiveSetupError`` if the two options are invalid, or do not fit together.
+    package var encryptionHeaders: [String: String] {
+        get throws(ArchiveSetupError) {
+            guard let method = serverEncryption ?? kmsKey.map({ _ in "aws:kms" }) else {
+                return [:]
+            }
+            guard ["AES256", "aws:kms", "aws:kms:dsse"].contains(method) else {
+                throw ArchiveSetupError(
+                    "Invalid server-side encryption: expected AES256, aws:kms or aws:kms:dsse."
+                )
+            }
+            var headers = ["x-amz-server-side-encryption": method]
+            guard let kmsKey else { return headers }
+            guard method != "AES256", !kmsKey.isEmpty, Self.isWord(kmsKey[...], adding: ":/.")
+            else {
+                throw ArchiveSetupError(
+                    "Invalid KMS key: give a key's ID or ARN, and use it with aws:kms, not AES256."
+                )
+            }
+            headers["x-amz-server-side-encryption-aws-kms-key-id"] = kmsKey
+            return headers
         }
     }
 

@@ -268,8 +268,8 @@ targets += folder(
         pure(
             "WiberDelivery",
             [
-                "WiberAuth", "WiberBase", "WiberBroker", "WiberClientProtocols", "WiberCluster",
-                "WiberConsumer", "WiberJSON",
+                "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker", "WiberClientProtocols",
+                "WiberCluster", "WiberConsumer", "WiberJSON",
                 "WiberJetStream", "WiberLog", "WiberMeta", "WiberPeerProtocol", "WiberRaft",
                 "WiberReplica", "WiberShardContext", "WiberStorage", "WiberSubject", "WiberTopic",
                 "WiberTransport",
@@ -635,7 +635,8 @@ targets += folder(
                 "WiberConsumer", "WiberCredentials", "WiberHTTP", "WiberJSON", "WiberJetStream",
                 "WiberLog", "WiberMeta", "WiberNIO", "WiberNode", "WiberPeerProtocol",
                 "WiberProcess", "WiberRemote", "WiberServer", "WiberShardContext",
-                "WiberSimCommand", "WiberTerminal", "WiberTime", "ArgumentParser", "HTTPTypes",
+                "WiberSimCommand", "WiberSnapshot", "WiberSubject", "WiberTerminal", "WiberTime",
+                "WiberTopic", "ArgumentParser", "HTTPTypes",
                 "Hummingbird", "NIOCore", "NIOPosix", "UnixSignals",
             ]
         ),

@@ -59,7 +59,7 @@ struct Wiber: AsyncParsableCommand {
                 name: "Storage",
                 subcommands: [
                     BackupCommand.self, RestoreCommand.self, ArchiveCommand.self, DataCommand.self,
-                    MigrateCommand.self,
+                    MigrateCommand.self, StandbyCommand.self,
                 ]
             ),
             CommandGroup(

@@ -46,6 +46,10 @@ public struct OriginStatus: Sendable, Equatable {
         case unconfirmed
         /// The server of an external origin lacks a feature without which messages could be lost.
         case outdated
+        /// A standby lacks some topics of its primary, or is far behind.
+        case incomplete
+        /// The primary of a standby is another cluster or account than before.
+        case replaced
 
         /// The problem that stands for this one at feature level 1, whose nodes know no later ones.
         public var atBaseLevel: Problem { rawValue > Self.notImported.rawValue ? .denied : self }
@@ -103,7 +107,13 @@ public struct OriginStatus: Sendable, Equatable {
                 "The origin gets no acknowledgements. Permit or import `$JS.FC.>` on the way to it."
             case .outdated:
                 "The origin's server is too old for this copy. A work queue or an interest stream"
-                    + " needs nats-server 2.14. Before 2.15, STREAM.INFO must also be permitted."
+                    + " needs nats-server 2.14. Before 2.15, STREAM.INFO must also be permitted. A"
+                    + " standby needs Wiber 0.2."
+            case .incomplete:
+                "The standby lacks data of the primary. `wiber standby status` names the topics."
+            case .replaced:
+                "The remote is no longer the cluster and the account that this standby has followed."
+                    + " Run `wiber standby promote`, or `wiber standby stop --delete-topics`."
             }
         }
     }

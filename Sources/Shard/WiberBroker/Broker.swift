@@ -19,6 +19,7 @@ package final class Broker {
     private let quotas: AccountQuotas
     private let admission: PublishAdmission
     private let restorer: Restorer
+    private let outlines: OutlineImporter
 
     package let commits: CommitQueue
     package let consumerLog: ConsumerLog
@@ -80,9 +81,10 @@ package final class Broker {
         purger = Purger(lower, commits)
         timers = TimerWriter(lower, commits, admission, purger)
         restorer = Restorer(lower, commits, consumerLog, purger, archiver)
+        outlines = OutlineImporter(lower, commits, consumerLog, retention)
         messages = MessageReader(lower)
         admin = AdminService(lower, backups, messages)
-        copies = CopyWriter(lower, commits, consumerLog, idle, admission)
+        copies = CopyWriter(lower, commits, consumerLog, idle, admission, restorer)
         cluster.reports.describeArchive = { [unowned archiver] in archiver.status($0) }
         idle.hasQueuedPublishes = { [unowned publisher] in publisher.hasQueued($0) }
         backups.onEnd = { [unowned retention] slot in retention.trimFiles(slot) }
@@ -92,7 +94,7 @@ package final class Broker {
     package func connect(to interest: any InterestOracle) { admission.interest = interest }
 
     /// The components with state for each topic that other targets cannot name.
-    package var privateComponents: [any TopicComponent] { [admission, restorer, timers] }
+    package var privateComponents: [any TopicComponent] { [admission, restorer, outlines, timers] }
 
     // MARK: - Group events
 
@@ -104,6 +106,7 @@ package final class Broker {
         publisher.flush(slot)
         backups.endTurn(of: slot)
         restorer.advance(slot)
+        outlines.advance(slot)
         consumerLog.checkpointPositions(slot)
         commits.answerWaiters(slot)  // A duplicate of a committed message needs no new commit.
     }
@@ -119,8 +122,9 @@ package final class Broker {
 
     /// Fails any requests that this node accepted while it led the group.
     package func didStepWithoutLeading(_ slot: GroupSlot) {
-        guard commits.hasWaiters(slot) || purger.hasPurges(slot) || restorer.isImporting(slot)
-        else { return }
+        guard commits.hasWaiters(slot) || purger.hasPurges(slot) || isImporting(slot) else {
+            return
+        }
         failAccepted(slot)
     }
 
@@ -135,6 +139,7 @@ package final class Broker {
         topics[slot].discardBuilder()
         purger.failPurges(slot)
         restorer.failImport(slot)
+        outlines.fail(slot)
         commits.failWaiters(slot)
     }
 
@@ -149,14 +154,20 @@ package final class Broker {
             return commands.answer(origin, .refused, text: text)
         }
         if case .importBlock(let block) = command {
-            return restorer.begin(block, slot, origin)
+            let isStandby = groups[slot].configuration.standby != nil
+            return isStandby
+                ? outlines.begin(block, slot, origin) : restorer.begin(block, slot, origin)
         }
         purger.begin(command, slot, origin)
     }
 
     /// Returns whether the group has queued publishes, a purge or a restore block in progress.
     package func hasWaitingRequests(_ slot: GroupSlot) -> Bool {
-        publisher.hasQueued(slot) || purger.hasPurges(slot) || restorer.isImporting(slot)
+        publisher.hasQueued(slot) || purger.hasPurges(slot) || isImporting(slot)
+    }
+
+    private func isImporting(_ slot: GroupSlot) -> Bool {
+        restorer.isImporting(slot) || outlines.isImporting(slot)
     }
 
     // MARK: - Metrics

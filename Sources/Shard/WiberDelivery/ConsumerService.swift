@@ -83,19 +83,29 @@ package final class ConsumerService: InterestOracle, TopicComponent {
 
     /// Takes over the consumers of a topic, if this node has become ready to.
     package func endTurn(of slot: GroupSlot) {
-        if let topic = topics[slot] { return topic.followPolicy() }
+        if topics[slot] != nil { return didUpdate(slot) }
         let group = groups[slot]
         guard group.electedAt != nil, group.id != .meta, group.isTermCommitted,
             !group.configuration.isRestoring, let logged = consumerLog.consumers(slot),
+            consumerLog.isSettled(slot),
             // The logged deadlines are in cluster time.
             logged.count == 0 || context.shard.clock.isReady(electedAt: group.electedAt)
         else { return }
         let copied = copies.removeValue(forKey: slot)?.consumers ?? ConsumerState()
-        topics[slot] = TopicConsumers(context, slot, logged: logged, copied: copied)
+        let running = group.configuration.standby == nil ? logged : ConsumerState()
+        topics[slot] = TopicConsumers(context, slot, logged: running, copied: copied)
     }
 
     /// Follows a change of a topic's settings.
-    package func didUpdate(_ slot: GroupSlot) { topics[slot]?.followPolicy() }
+    package func didUpdate(_ slot: GroupSlot) {
+        guard let topic = topics[slot] else { return }
+        guard topic.isStandby, groups[slot].configuration.standby == nil else {
+            return topic.followPolicy()
+        }
+        // A promoted topic takes over the origin's consumers, before its retention applies.
+        stopLeading(slot)
+        groups.markDirty(slot)
+    }
 
     package func isWanted(
         _ sequence: Sequence,

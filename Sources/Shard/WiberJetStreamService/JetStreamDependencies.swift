@@ -15,5 +15,6 @@ struct JetStreamDependencies {
     let cluster: Cluster
     let broker: Broker
     let consumers: ConsumerService
+    let copies: CopyService
     let output: ClientOutput
 }

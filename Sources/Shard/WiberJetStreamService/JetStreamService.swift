@@ -28,7 +28,8 @@ package final class JetStreamService {
         _ replicas: Replicas,
         _ cluster: Cluster,
         _ broker: Broker,
-        _ consumers: ConsumerService
+        _ consumers: ConsumerService,
+        _ copies: CopyService
     ) {
         let lower = JetStreamDependencies(
             shard: shard,
@@ -38,6 +39,7 @@ package final class JetStreamService {
             cluster: cluster,
             broker: broker,
             consumers: consumers,
+            copies: copies,
             output: consumers.output
         )
         gateway = APIGateway(lower)

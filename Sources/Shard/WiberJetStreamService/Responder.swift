@@ -58,15 +58,28 @@ final class Responder {
     ///
     /// A large one needs memory, a turn with budget left, and a client that has read the last one.
     func mayRespond(to request: APIRequest, length: Int) -> Bool {
-        length <= MessageSize.large
-            || !work.isExhausted && hasSpace(for: length)
-                && request.reply.map { output[request.account].reach(of: $0) } != .congested
+        length <= MessageSize.large || !work.isExhausted && canBuffer(length, for: request)
+    }
+
+    private func canBuffer(_ length: Int, for request: APIRequest) -> Bool {
+        hasSpace(for: length)
+            && request.reply.map { output[request.account].reach(of: $0) } != .congested
     }
 
     /// Answers a request with the stored message that `body` writes, which has `length` bytes.
     func respond(to request: APIRequest, length: Int, _ body: (inout JSONWriter) -> Void) {
         if length > MessageSize.large { work.charge(bytes: max(length, work.budget)) }
         send(APIResponse.success(request.endpoint, body), to: request.reply, in: request.account)
+    }
+
+    /// Answers a request with blocks of a backup, which may have a large message.
+    func respond(to request: APIRequest, blocks: [UInt8]) {
+        // Reading them has used up the turn's budget, so only the memory can refuse them.
+        guard blocks.count <= 4 * MessageSize.large || canBuffer(blocks.count, for: request) else {
+            return fail(request, .tooManyRequests)
+        }
+        work.charge(bytes: 2 * blocks.count)
+        send(blocks, to: request.reply, in: request.account)
     }
 
     /// Answers a request with an error.

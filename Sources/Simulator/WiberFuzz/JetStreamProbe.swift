@@ -43,6 +43,8 @@ struct JetStreamProbe {
         case .streamPeerRemove: try check(PeerRemoveRequest.table)
         case .streamStepDown, .consumerStepDown: try check(StepDownRequest.table)
         case .messageDelete: try check(MessageDeleteRequest.table)
+        case .streamExport: try check(ExportRequest.table)
+        case .streamPromote: try check(PromoteRequest.table)
         case .streamPurge: _ = try StreamPurgeRequest.decode(payload)
         case .streamRedrive: _ = try RedriveRequest(payload: payload)
         case .messageGet: _ = try MessageGetRequest.decode(payload)
@@ -64,7 +66,8 @@ struct JetStreamProbe {
         case .flowControl: _ = FlowControlSubject.parse(subject.rest)
         case .streamSnapshot: _ = try SnapshotRequest.decode(payload)
         case .streamRestore: _ = try RestoreRequest(payload, for: stream, defaultReplicas: 1)
-        case .accountInfo, .consumerDelete, .directGet, .consumerUnpin, .snapshotAck, .restoreChunk:
+        case .accountInfo, .consumerDelete, .directGet, .consumerUnpin, .snapshotAck, .restoreChunk,
+            .streamImport:
             break
         }
     }

@@ -57,7 +57,7 @@ enum SnapshotProbe {
         for _ in 0..<Self.stepsMax {
             do {
                 switch try decoder.advance() {
-                case .working: continue
+                case .working, .queueBlock: continue
                 case .needsInput where rest.isEmpty: decoder.endInput()
                 case .needsInput:
                     rest.prefix(chunkSize).withUnsafeBytes { decoder.append($0) }
@@ -84,7 +84,7 @@ enum SnapshotProbe {
             _ = try consumers.records.withUnsafeBytes {
                 try CheckpointPiece($0, nextSequence: consumers.nextSequence)
             }
-        case .end, .topic, .contents: _ = try EndBlock(block)
+        case .end, .topic, .contents, .outline, .objects: _ = try EndBlock(block)
         }
     }
 }

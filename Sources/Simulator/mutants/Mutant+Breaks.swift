@@ -115,6 +115,7 @@ extension Mutant {
         case .originAckedBeforeCommit, .deliveryGapIgnored, .recreatedOriginContinued,
             .recreatedOriginByTime, .standbyConsumes:
             "invariant: Copies between clusters"
+        case .standbyAppliesAtOnce, .standbyLagTooLow: "invariant: A standby"
         case .leafAcksNotAnnounced: "invariant: Acknowledgements from leaf nodes"
         }
     }

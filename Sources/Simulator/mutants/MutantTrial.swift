@@ -159,7 +159,8 @@ extension Mutant {
             .willLostInTakeover:
             .nodes(.mqtt)
         case .originAckedBeforeCommit, .deliveryGapIgnored, .recreatedOriginContinued,
-            .recreatedOriginByTime, .standbyConsumes, .leafAcksNotAnnounced, .leafAccountLost:
+            .recreatedOriginByTime, .standbyConsumes, .leafAcksNotAnnounced, .leafAccountLost,
+            .standbyAppliesAtOnce, .standbyLagTooLow:
             .nodes(.regions)
         default: .nodes(.swarm)
         }

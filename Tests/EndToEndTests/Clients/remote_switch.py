@@ -141,15 +141,20 @@ class Load:
 
 async def check_consumers(wiber, load):
     for (stream, name), handled in load.handled.items():
-        pending = (await api(wiber, f"CONSUMER.INFO.{stream}.{name}"))["num_pending"]
+        # The messages that were open at the cut-over return after the ack wait.
+        config = (await api(wiber, f"CONSUMER.INFO.{stream}.{name}"))["config"] | {"ack_wait": 10**9}
+        info = await api(wiber, f"CONSUMER.CREATE.{stream}.{name}", {"stream_name": stream, "config": config})
+        pending = info["num_pending"] + info["num_ack_pending"]
         pulls = await wiber.jetstream().pull_subscribe_bind(name, stream)
         delivered = []
         while len(delivered) < pending:
-            delivered += [m.data.decode() for m in await pulls.fetch(pending, timeout=5)]
+            for message in await pulls.fetch(1, timeout=30):
+                await message.ack_sync(timeout=10)
+                delivered = sorted({*delivered, message.data.decode()})
         assert load.published[stream] <= handled | set(delivered), f"{name} has lost messages"
-        assert len(set(delivered)) == len(delivered) and not {"old", "1"} & set(delivered), name
-        if stream == "JOBS":
-            assert not load.confirmed[stream, name] & set(delivered), "jobs have returned"
+        assert not {"old", "1"} & set(delivered), name
+        if stream == "JOBS" or f"Consumer {name} had" not in load.report:
+            assert not load.confirmed[stream, name] & set(delivered), f"{name} has forgotten acknowledgements"
 
 
 async def check(old, wiber, load):
@@ -187,7 +192,7 @@ async def main():
     add_to_configuration(re.sub(r"nats://[\d.:]+", lambda _: next(urls), blocks("yaml")[0]))
     await load.advance(30)
     wiber = await connect(WIBER)
-    assert "FULL: first_seq is dropped" in await run(plan)
+    assert "dropped" not in await run(plan)
     assert "has no stream JOB." in await run(plan.strip() + " --exclude JOB", status=1)
     assert not (await api(wiber, "STREAM.NAMES"))["streams"]
 
@@ -211,12 +216,13 @@ async def main():
         return len({info["state"]["last_seq"] for info in infos}) == 1
 
     await until("the copies of the old cluster", is_idle)
-    assert "JOBS: Moved with 1 consumer." in await run(finish)
-    assert "Moved" not in await run(finish.strip() + " --quick")
+    load.report = await run(finish)
+    assert "JOBS: Moved with 1 consumer." in load.report
+    assert "Moved" not in await run(finish)
     assert "billing" in await run(inspect)
     await check(old, wiber, load)
     await old.jetstream(timeout=20).publish("jobs.late", b"0")
-    assert "looks like an earlier copy" in await run(f"{plan.strip()} --stream JOBS", status=1)
+    assert "is an earlier copy" in await run(f"{plan.strip()} --stream JOBS", status=1)
 
 
 asyncio.run(main())

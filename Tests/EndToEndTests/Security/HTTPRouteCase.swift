@@ -32,7 +32,7 @@ struct HTTPRouteCase {
         guard parts.first == "api" else { return "cluster" }
         return switch parts[1] {
         case "routes", "console": "shared"
-        case "topics", "consumers", "buckets", "kv", "objects", "mqtt": "account"
+        case "topics", "consumers", "buckets", "kv", "objects", "mqtt", "standby": "account"
         case "subscribe", "publish", "request", "users", "account", "doctor", "remotes": "account"
         case "series", "usage": "cluster"
         case "cluster": parts.count == 2 ? "account" : "cluster"
@@ -85,7 +85,7 @@ struct HTTPRouteCase {
         Self("GET /api/nodes/{name}/leafz", name: "n1"),
         Self("GET /api/nodes/{name}/usage", name: "n1"), Self("GET /api/usage"),
         Self("GET /api/doctor"),
-        Self("GET /api/mqtt/sessions", status: 404),
+        Self("GET /api/mqtt/sessions", status: 404), Self("GET /api/standby", status: 404),
         Self("GET /api/topics"), Self("GET /api/topics/{name}"),
         Self("GET /api/topics/{name}/history", isDenied: true),
         Self("GET /api/topics/{name}/search", query: "?text=private", isDenied: true),
@@ -151,7 +151,9 @@ struct HTTPRouteCase {
         Self("DELETE /api/topics/{name}/messages/{sequence}"),
         Self("POST /api/topics/{name}/delayed/{sequence}", body: #"{"delay":"1h"}"#, status: 400),
         Self("DELETE /api/topics/{name}/delayed/{sequence}", status: 400),
-        Self("DELETE /api/mqtt/sessions/{id}", status: 400),
+        Self("DELETE /api/mqtt/sessions/{id}", status: 400), Self("POST /api/standby", status: 400),
+        Self("POST /api/standby/promote", status: 404, isDenied: true),
+        Self("DELETE /api/standby", status: 404, isDenied: true),
         Self("POST /api/topics/{name}/purge"),
         Self("POST /api/topics", body: #"{"name":"extra"}"#),
         Self("PATCH /api/topics/{name}", name: "extra", body: #"{"description":"x"}"#),

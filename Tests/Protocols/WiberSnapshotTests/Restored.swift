@@ -59,7 +59,7 @@ struct Restored {
         case .removals:
             let ranges = try RemovalBlock(block).ranges
             messages.removeAll { message in ranges.contains { $0.contains(message.sequence) } }
-        case .end, .topic, .contents: next = try EndBlock(block).nextSequence
+        case .end, .topic, .contents, .outline, .objects: next = try EndBlock(block).nextSequence
         }
     }
 }

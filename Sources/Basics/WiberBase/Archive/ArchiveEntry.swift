@@ -8,8 +8,7 @@
 ///     8     8     asOf
 ///     16    4     count     of ranges, which continue each other
 ///     20    80·n  ranges    see ``ArchivedRange``
-///     …           gaps      for each: its distance from the end of the one before, or from the
-///                           first sequence, and its length; both in LEB128
+///     …           gaps      see `appendRanges(_:from:)`
 public struct ArchiveEntry: Equatable, Sendable {
     /// The newest earlier entry with a range that is still valid, or zero if there is none.
     public var previous: LogIndex
@@ -50,17 +49,18 @@ public struct ArchiveEntry: Equatable, Sendable {
         bytes.appendInteger(asOf.rawValue)
         bytes.appendInteger(UInt32(ranges.count))
         for range in ranges { range.encode(into: &bytes) }
-        var position = sequences.lowerBound.rawValue
-        for gap in gaps {
-            Self.append(gap.lowerBound.rawValue - position, to: &bytes)
-            Self.append(gap.upperBound.rawValue - gap.lowerBound.rawValue, to: &bytes)
-            position = gap.upperBound.rawValue
-        }
+        bytes.appendRanges(gaps, from: sequences.lowerBound)
         return bytes
     }
 
-    private static func decode(_ chunk: UnsafeRawBufferPointer) throws(CodecError) -> Self {
-        var reader = ByteReader(chunk, at: ChunkHeader.size)
+    /// Decodes the control bytes, which start at `offset`.
+    ///
+    /// - Throws: ``CodecError`` if a field is truncated or invalid.
+    public static func decode(
+        _ bytes: UnsafeRawBufferPointer,
+        at offset: Int = ChunkHeader.size
+    ) throws(CodecError) -> Self {
+        var reader = ByteReader(bytes, at: offset)
         var entry = Self(previous: try reader.identifier(), asOf: try reader.identifier())
         for _ in 0..<max(1, try reader.integer(UInt32.self)) {
             let range = try ArchivedRange(&reader)
@@ -68,36 +68,7 @@ public struct ArchiveEntry: Equatable, Sendable {
             else { throw .invalid(field: "range", value: range.sequences.lowerBound.rawValue) }
             entry.ranges.append(range)
         }
-        var position = entry.sequences.lowerBound.rawValue
-        let end = entry.sequences.upperBound.rawValue
-        while reader.remaining > 0 {
-            let (distance, length) = (try number(&reader), try number(&reader))
-            guard distance < end - position, length <= end - position - distance else {
-                throw .invalid(field: "gap", value: distance)
-            }
-            let start = position + distance
-            position = start + length
-            entry.gaps.append(Sequence(start)..<Sequence(position))
-        }
+        entry.gaps = try reader.ranges(within: entry.sequences)
         return entry
-    }
-
-    private static func append(_ number: UInt64, to bytes: inout [UInt8]) {
-        var rest = number
-        while rest >= 0x80 {
-            bytes.append(UInt8(truncatingIfNeeded: rest) | 0x80)
-            rest >>= 7
-        }
-        bytes.append(UInt8(rest))
-    }
-
-    private static func number(_ reader: inout ByteReader) throws(CodecError) -> UInt64 {
-        var number: UInt64 = 0
-        for shift in stride(from: 0, to: 64, by: 7) {
-            let byte = try reader.integer(UInt8.self)
-            number |= UInt64(byte & 0x7f) << shift
-            if byte < 0x80 { return number }
-        }
-        throw .invalid(field: "gap", value: number)
     }
 }

@@ -20,6 +20,8 @@ public struct ArchiveName: Hashable, Comparable, Sendable {
     public var attempt: UInt64
     /// The key with which the object is encrypted.
     public var key: ArchiveKeyID
+    /// The number of the borrowed folder that has the object, or 0 for the topic's own folder.
+    public var lender = 0
 
     /// Creates a name from its fields.
     public init(_ kind: Kind, term: Term, attempt: UInt64, key: ArchiveKeyID) {

@@ -1,7 +1,7 @@
 /// A range of a topic's sequences, and the object in the archive that has its messages.
 ///
 ///     byte  size  field
-///     0     24    name           term u64, attempt u64, key u64
+///     0     24    name           term u48, lender u16, attempt u64, key u64
 ///     24    16    sequences      the first one, and the one after the last
 ///     40    8     asOf
 ///     48    8     lastTime
@@ -16,6 +16,7 @@ public struct ArchivedRange: Equatable, Sendable {
     public static let encodedSize = 80
     /// The maximum of every size of an object, in bytes.
     public static let sizeMax = 1 << 30
+    private static let termBits: UInt64 = 48
 
     /// The name of the object, which does not exist if the range has no messages.
     public var name: ArchiveName
@@ -47,12 +48,14 @@ public struct ArchivedRange: Equatable, Sendable {
     ///
     /// - Throws: ``CodecError`` if the bytes end early, or a field is out of its range.
     public init(_ reader: inout ByteReader) throws(CodecError) {
+        let origin = try reader.integer(UInt64.self)
         name = ArchiveName(
             .messages,
-            term: try reader.identifier(),
+            term: Term(origin & (1 << Self.termBits - 1)),
             attempt: try reader.integer(),
             key: ArchiveKeyID(try reader.integer())
         )
+        name.lender = Int(origin >> Self.termBits)
         let (start, end): (Sequence, Sequence) = (try reader.identifier(), try reader.identifier())
         guard start > .zero, start < end, end.rawValue < .max / 2 else {
             throw .invalid(field: "archived sequences", value: start.rawValue)
@@ -73,8 +76,9 @@ public struct ArchivedRange: Equatable, Sendable {
 
     /// Appends the encoding.
     public func encode(into bytes: inout [UInt8]) {
+        let origin = name.term.rawValue | UInt64(name.lender) << Self.termBits
         for field in [
-            name.term.rawValue, name.attempt, name.key.rawValue, sequences.lowerBound.rawValue,
+            origin, name.attempt, name.key.rawValue, sequences.lowerBound.rawValue,
             sequences.upperBound.rawValue, asOf.rawValue, lastTime.rawValue,
         ] {
             bytes.appendInteger(field)

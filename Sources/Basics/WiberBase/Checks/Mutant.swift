@@ -381,6 +381,10 @@ package enum Mutant: String, CaseIterable, Sendable {
     case leafAcksNotAnnounced
     /// All connections of a leaf node to its hub join the same account.
     case leafAccountLost
+    /// A standby marks a job as done before it has what the worker has published.
+    case standbyAppliesAtOnce
+    /// A standby counts a topic as current before its mirror has the messages.
+    case standbyLagTooLow
 
     #if Mutants
     /// The active mutant, which is set once at startup.

@@ -40,6 +40,12 @@ public struct MessageBody {
     /// Whether the message has an ID of either kind.
     public var hasID: Bool { id != nil || internalID != nil }
 
+    /// Whether the body stands for a deleted message, and has only the digest of its ID.
+    ///
+    /// Such a *remnant* carries the deduplication window into a backup or a standby (decision 94).
+    /// The digest is its ``internalID``, and it has the highest number of ``hops``.
+    public var isRemnant: Bool { hops == .max && internalID?.count == 16 }
+
     /// The cluster time at which the leader examines a delayed message or a schedule.
     ///
     /// A timer takes the place of the TTL, where it looks like one of more than 292 years.
@@ -48,7 +54,7 @@ public struct MessageBody {
         set { timeToLive = newValue.map { min($0.rawValue, Self.timerBit - 1) | Self.timerBit } }
     }
 
-    /// The longest TTL in nanoseconds, which is 292 years.
+    /// The longest TTL in nanoseconds, which means `never` and also exempts from `max_age`.
     public static let timeToLiveMax = timerBit - 1
     private static let timerBit: UInt64 = 1 << 63
 

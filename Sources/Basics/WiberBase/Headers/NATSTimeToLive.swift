@@ -1,11 +1,16 @@
 /// The value of a `Nats-TTL` header.
 public enum NATSTimeToLive: Equatable, Sendable {
-    /// The message has no TTL, even if the topic has a default.
+    /// The message never expires, whatever the default TTL and `max_age` of its topic are.
     case never
     /// The message expires after this many nanoseconds.
     case nanoseconds(UInt64)
 
     private static let second: UInt64 = 1_000_000_000
+
+    /// The value of ``MessageBody/timeToLive``.
+    public var stored: UInt64 {
+        if case .nanoseconds(let length) = self { length } else { MessageBody.timeToLiveMax }
+    }
 
     /// Parses whole seconds (`60`), a Go duration (`1h30m`, `1.5s`) or `never`.
     ///

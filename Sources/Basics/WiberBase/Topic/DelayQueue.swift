@@ -5,6 +5,8 @@
 public enum DelayQueue {
     /// The start of a queue's name, which the name of its target follows.
     public static let namePrefix = "DELAYED_"
+    /// The start of a queue's description.
+    public static let descriptionPrefix = "Delayed messages of topic "
     /// The start of the subject of a message that is not due yet.
     public static let waitingPrefix = "waiting."
     /// The start of the subject of a message that the target has yet to copy.
@@ -16,7 +18,7 @@ public enum DelayQueue {
     /// Returns the settings of a new queue for a topic.
     public static func configuration(for target: TopicConfiguration) -> TopicConfiguration {
         var queue = TopicConfiguration(name: name(for: target.name), replicas: target.replicas)
-        queue.description = "Delayed messages of topic \(target.name)."
+        queue.description = "\(descriptionPrefix)\(target.name)."
         (queue.account, queue.subjects) = (target.account, [])
         inherit(from: target, into: &queue)
         queue.stream.overhead = target.stream.overhead

@@ -84,6 +84,10 @@ extension TopicConfiguration {
         public var isDelayQueue = false
         /// Whether such a queue exists for this topic, which only the metadata changes.
         public var hasDelayQueue = false
+        /// The limit on bytes that a migration has set, so that all messages fit; 0 for none.
+        public var raisedMaxBytes: UInt64 = 0
+        /// The original `max_bytes`, which the API shows while the limit is ``raisedMaxBytes``.
+        public var statedMaxBytes: UInt64 = 0
 
         /// The highest value of ``firstSequence``, which leaves space for all later sequences.
         public static let firstSequenceMax = UInt64.max / 4 - 1

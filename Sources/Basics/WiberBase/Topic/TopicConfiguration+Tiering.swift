@@ -12,6 +12,25 @@ extension TopicConfiguration {
         }
     }
 
+    /// The part of the archive that a restore has taken over without copying it (decision 95).
+    public struct BorrowedArchive: Equatable, Sendable {
+        /// The maximum number of folders, which grows with each restore of a restored topic.
+        public static let foldersMax = 64
+
+        /// The folders that ``ArchiveName/lender`` numbers from 1; the last one was restored.
+        public var folders: [String] = []
+        /// The sequence before which the messages have never been in the topic's log.
+        public var end = Sequence.zero
+
+        /// Creates the value for a topic that borrows nothing.
+        public init() {}
+
+        /// Returns the folder of an object of the topic whose own folder is `own`.
+        public func folder(of name: ArchiveName, besides own: String) -> String {
+            folders.indices.contains(name.lender - 1) ? folders[name.lender - 1] : own
+        }
+    }
+
     /// Whether the topic copies its messages to the archive, and keeps only the newest on disk.
     public var isTiered: Bool { localRetention != LocalRetention() }
 

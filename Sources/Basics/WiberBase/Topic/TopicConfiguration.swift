@@ -83,7 +83,7 @@ public struct TopicConfiguration: Equatable, Sendable {
     ///
     /// It is set only when a backup is restored under another name.
     public var ownSubject: ByteString?
-    /// The backup that the topic was restored from, or is being restored from.
+    /// The backup that the topic was restored from, or the origin for which it was a standby.
     public var restoredFrom: UniqueID?
     /// Whether the restore is still in progress.
     ///
@@ -108,6 +108,10 @@ public struct TopicConfiguration: Equatable, Sendable {
     public var compression = Compression.none
     /// The limits beyond which messages are kept only in the archive.
     public var localRetention = LocalRetention()
+    /// The objects of other topics in the archive that have the oldest messages.
+    public var borrowed = BorrowedArchive()
+    /// The settings after a promotion, if this is a standby topic.
+    public var standby: Standby?
     /// The settings of the JetStream API.
     public var stream = Stream()
 

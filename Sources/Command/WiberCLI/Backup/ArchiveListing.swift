@@ -29,6 +29,17 @@ struct ArchiveListing {
         var notes = topics.filter(\.topic.isReplaced).map { topic, _ in
             "To restore the replaced topic \(topic.name), add /\(topic.folder) to the location."
         }
+        for topic in topics.map(\.topic) where !topic.borrowers.isEmpty {
+            notes.append(
+                "Do not delete \(topic.folder): these restored topics read its objects: "
+                    + topic.borrowers.joined(separator: ", ") + "."
+            )
+        }
+        for topic in topics.map(\.topic) where topic.manifest.configuration.stream.hasDelayQueue {
+            notes.append(
+                "The archive lacks the delayed messages of \(topic.name). Use `wiber backup`."
+            )
+        }
         notes += unreadable.map(\.description)
         notes += topics.flatMap { topic, problems in problems.map { "\(topic.name): \($0)" } }
         return (lines + notes.map(Terminal.safe) + [summary]).joined(separator: "\n")
@@ -71,6 +82,7 @@ struct ArchiveListing {
             "consumers": topic.manifest.consumerCount, "objects": objects.count,
             "stored_bytes": objects.reduce(0) { $0 + UInt64($1.size) },
             "encrypted": topic.encryption.rawValue, "problems": problems,
+            "borrowers": topic.borrowers,
         ]
     }
 }

@@ -12,8 +12,9 @@ struct BackupCommand: AsyncParsableCommand {
         commandName: "backup",
         abstract: "Back up topics while they are in use, or verify a backup.",
         discussion: """
-            Each topic is saved as of one point in time: its configuration, its consumers, and \
-            every message with its sequence, time, subject, headers and ID. Publishing continues. \
+            Each topic is saved as of one point in time: its configuration, its consumers, its \
+            delayed messages, the IDs that it deduplicates, and every message with its sequence, \
+            time, subject and headers. Publishing continues. \
             An interrupted backup is never mistaken for a complete one. To restore topics, use \
             `wiber restore`.
 
@@ -33,7 +34,8 @@ struct BackupCommand: AsyncParsableCommand {
             """
     )
     @Argument(help: "The topics to back up.") var topics: [ProtocolToken] = []
-    @Flag(help: "Back up all topics of the account.") var all = false
+    @Flag(help: "Back up all topics that the user can reach, or those of --account.") var all =
+        false
     @Flag(help: "Back up all topics of all accounts.") var allAccounts = false
     @Option(help: "A new or empty directory, s3://bucket/prefix, or - for standard output.") var to:
         String?
@@ -43,6 +45,8 @@ struct BackupCommand: AsyncParsableCommand {
     ) var verify: String?
     @Flag(help: "Verify a backup that is not encrypted, although a key is given.")
     var allowUnencrypted = false
+    @Option(help: ArgumentHelp("Leave out unavailable-topics.", valueName: "what"))
+    var without: [Omission] = []
     @OptionGroup(title: "Storage options") var store: StoreOptions
     @OptionGroup var client: ClientOptions
 
@@ -94,14 +98,7 @@ struct BackupCommand: AsyncParsableCommand {
         guard !allAccounts || line.servers.account == nil else {
             throw ClientError.bothAccountOptions
         }
-        let wanted =
-            topics.isEmpty
-            ? try await BackupOperation.allTopics(line, ofAllAccounts: allAccounts)
-            : topics.map { BackupOperation.Topic($0.text) }
-        // Saved after its topic, a queue would lack the messages that became due in between.
-        let names =
-            wanted.filter { $0.name.text.hasPrefix(DelayQueue.namePrefix) }
-            + wanted.filter { !$0.name.text.hasPrefix(DelayQueue.namePrefix) }
+        let (names, skipped) = try await selection(line)
         guard !names.isEmpty else { throw ClientError.refused("There are no topics to back up.") }
         let target = try target(at: destination)
         var report = BackupReport(doing: "Backing up")
@@ -110,12 +107,48 @@ struct BackupCommand: AsyncParsableCommand {
         for name in run.deleted {
             Terminal.printError("Skipped topic \(name), which was deleted during the backup.")
         }
-        let summary = report.summary("Backed up", saved, to: isStream ? nil : destination)
+        var summary = report.summary("Backed up", saved, to: isStream ? nil : destination)
+        summary.add(lacking: skipped)
         if isStream {
             Terminal.printError(summary.text)
         } else {
             say(summary)
         }
+    }
+
+    /// Returns the topics to back up, and a sentence for each that the user has agreed to leave out.
+    private func selection(
+        _ line: LineClient
+    ) async throws -> (topics: [BackupOperation.Topic], skipped: [String]) {
+        guard topics.isEmpty else {
+            // The operation finds a queue by itself too, but only by starting the topic twice.
+            let listed = (try? await BackupOperation.list(line, ofAllAccounts: false)) ?? []
+            let named = topics.map { BackupOperation.Topic($0.text) }
+            let queues = listed.filter { $0.report.partOf != nil }.map(\.topic)
+            return (
+                named + named.map(\.queue).filter { queues.contains($0) && !named.contains($0) }, []
+            )
+        }
+        var coversAll = allAccounts
+        if !coversAll, line.servers.account == nil {
+            coversAll = try await ClusterReport(json: line.read("/api/cluster")).account == nil
+        }
+        let listed = try await BackupOperation.list(line, ofAllAccounts: coversAll).filter {
+            !$0.report.isSupervisor
+        }
+        let unavailable = listed.filter { $0.report.restoring != nil || $0.report.lost != nil }
+        let skipped = unavailable.map { topic, report in
+            "Topic \(topic) is \(report.lost == nil ? "being restored" : "lost"), so the backup lacks it."
+        }
+        guard skipped.isEmpty || without.contains(.unavailableTopics) else {
+            throw ClientError.refused(
+                (skipped + [Omission.unavailableTopics.advice]).joined(separator: "\n")
+            )
+        }
+        return (
+            listed.map(\.topic).filter { name in !unavailable.contains { $0.topic == name } },
+            skipped
+        )
     }
 
     private func target(at destination: String) throws -> BackupTarget {
@@ -137,11 +170,29 @@ struct BackupCommand: AsyncParsableCommand {
     private func check(_ source: BackupSource) async throws {
         var report = BackupReport(doing: "Verifying")
         var found: [ContentsBlock.Entry] = []
+        var (queues, lacking) = (Set<TopicName>(), [String]())
         try await source.forEachBlock { item, _ in
             report.show(item)
+            if case .topic(let block) = item, case let topic = block.configuration {
+                if let owner = topic.delayTarget {
+                    queues.insert(TopicName(owner, in: topic.account))
+                }
+                if topic.stream.hasDelayQueue, !queues.contains(topic.qualifiedName) {
+                    lacking.append(
+                        "The backup lacks the delayed messages of \(topic.qualifiedName)."
+                    )
+                }
+            }
             if case .end(_, let entry) = item { found.append(entry) }
         }
-        say(report.summary("The backup is intact. Verified", found, to: nil))
+        var summary = report.summary(
+            lacking.isEmpty ? "The backup is intact. Verified" : "Verified",
+            found,
+            to: nil
+        )
+        summary.add(lacking: lacking)
+        say(summary)
+        if !lacking.isEmpty { throw ExitCode(1) }
     }
 
     private func say(_ summary: BackupReport.Summary) {

@@ -38,8 +38,14 @@ struct BackupReport {
 
     /// The final report, as text and as JSON fields.
     struct Summary {
-        let text: String
-        let fields: [String: Any]
+        private(set) var text: String
+        private(set) var fields: [String: Any]
+
+        /// Adds a sentence for each thing that is left out.
+        mutating func add(lacking sentences: [String]) {
+            text = ([text] + sentences.map(Terminal.safe)).joined(separator: "\n")
+            if !sentences.isEmpty { fields["lacks"] = sentences }
+        }
     }
 
     func summary(
@@ -50,10 +56,13 @@ struct BackupReport {
         let messages = topics.reduce(0) { $0 + $1.totals.messages }
         let bytes = topics.reduce(0) { $0 + $1.totals.bytes }
         let seconds = (ContinuousClock.now - start) / .seconds(1)
-        var lines = topics.map {
-            "\($0.name): \(Units.count($0.totals.messages, "message")), "
-                + Units.bytes($0.totals.bytes)
-                + ($0.consumers > 0 ? ", \(Units.count(Int($0.consumers), "consumer"))" : "")
+        var lines = topics.map { entry in
+            let isQueue = TopicName(qualified: entry.name).name.starts(with: DelayQueue.namePrefix)
+            let noun = isQueue ? "delayed message" : "message"
+            let consumers = isQueue ? 0 : Int(entry.consumers)
+            return "\(entry.name): \(Units.count(entry.totals.messages, noun)), "
+                + Units.bytes(entry.totals.bytes)
+                + (consumers > 0 ? ", \(Units.count(consumers, "consumer"))" : "")
         }
         let rate = Units.rate(Double(messages) / max(seconds, 0.001))
         let size = "\(Units.count(messages, "message")), \(Units.bytes(bytes))"

@@ -11,8 +11,9 @@ struct RestoreCommand: AsyncParsableCommand {
         abstract: "Restore topics from a backup or an archive, into any cluster.",
         discussion: """
             Each topic is created with its saved configuration. Its messages keep their sequences, \
-            times, subjects, headers and IDs, and its consumers keep their positions. An existing \
-            topic is never overwritten: the command restores the others and then fails.
+            times, subjects, headers and IDs, its consumers keep their positions, and its delayed \
+            messages stay due. An existing topic is never overwritten: the command restores the \
+            others and then fails.
 
             A topic accepts no publishes and deletes no messages until its restore is complete. To \
             resume an interrupted restore, run the command again. Afterwards the topic's limits \
@@ -31,7 +32,8 @@ struct RestoreCommand: AsyncParsableCommand {
 
             An archive has the tiered topics as of their newest manifests. The command reports \
             the messages that were not archived yet. If several clusters have written to the \
-            archive, choose one with --cluster.
+            archive, choose one with --cluster. If the cluster uses the same archive, it reads the \
+            old objects where they are, so the restore takes seconds.
 
             Examples:
               wiber restore backup-monday
@@ -69,6 +71,15 @@ struct RestoreCommand: AsyncParsableCommand {
         )
     )
     var cluster: String?
+    @Flag(help: "Copy the objects of an archive, instead of reading them where they are.")
+    var copy = false
+    @Option(
+        help: ArgumentHelp(
+            "Leave out delayed-messages or message-ids. Can be repeated.",
+            valueName: "what"
+        )
+    )
+    var without: [Omission] = []
     @Flag(help: "Restore data that is not encrypted, although a key is given.")
     var allowUnencrypted = false
     @OptionGroup(title: "Storage options") var store: StoreOptions
@@ -101,6 +112,7 @@ struct RestoreCommand: AsyncParsableCommand {
             changes.keepsAll = keepAll
             changes.omitsConsumers = noConsumers
             changes.omitsTiering = noTiering
+            (changes.copiesArchive, changes.omissions) = (copy, Set(without))
             let saved = try await store.find(source, allowsUnencrypted: allowUnencrypted)
             if case .backup(let backup) = saved { try await Self.verify(backup, changes.selection) }
             var report = BackupReport(doing: "Restoring")
@@ -121,6 +133,14 @@ struct RestoreCommand: AsyncParsableCommand {
                     requiresEncryption: try store.hasKey && !allowUnencrypted
                 )
                 summary = report.summary(of: outcome)
+            }
+            for (folder, end) in run.lenders.sorted(by: { $0.key < $1.key }) {
+                Terminal.printError(
+                    Terminal.safe(
+                        "The messages before \(end) stay in \(folder). Keep that folder while `wiber"
+                            + " archive` says that a topic reads it."
+                    )
+                )
             }
             for topic in run.alreadyRestored {
                 Terminal.printError(

@@ -1,20 +1,31 @@
 import WiberAdminClient
+import WiberBase
+import WiberConsumer
+import WiberJetStream
 
-/// A consumer of the origin, and the position at which it continues.
+/// A consumer of the origin, as `CONSUMER.INFO` describes it.
 struct ConsumerPlan {
     let name: String
     /// Whether the consumer is worth moving, which readers and those of mirrors are not.
     let isMoved: Bool
     /// The number of messages that are delivered and not acknowledged.
     let unacknowledged: UInt64
-    /// The sequence of the first message that the consumer may still need.
-    ///
-    /// It is `nil` if the settings give the start.
-    let start: UInt64?
+    /// The number of messages that are not delivered yet.
+    let pending: UInt64
+    let delivered: ConsumerPosition
+    let ackFloor: ConsumerPosition
+    let created: Timestamp
     private var settings: RawSettings
 
     /// Reads the response to `CONSUMER.INFO`.
     init(_ info: EncodedObject, keepsReplicas: Bool) {
+        func position(_ field: String) -> ConsumerPosition {
+            let (object, most) = (info.object(field), PortableProgress.numberMax)
+            return ConsumerPosition(
+                consumer: min(object?.number("consumer_seq") ?? 0, most),
+                stream: Sequence(min(object?.number("stream_seq") ?? 0, most))
+            )
+        }
         let config = info.object("config")
         name = info.text("name") ?? ""
         settings = RawSettings(config)
@@ -22,22 +33,26 @@ struct ConsumerPlan {
         let policy = config?.text("ack_policy")
         let isInternal =
             config?.flag("direct") == true || config?.flag("sourcing") == true
-            || policy == "flow_control" || name.hasPrefix("JS_COPY_")
+            || policy == "flow_control" || name.hasPrefix(ConsumerConfiguration.copyPrefix)
         isMoved = !isInternal && (config?.text("durable_name") != nil || policy != "none")
         unacknowledged = info.number("num_ack_pending") ?? 0
-        // The floor stays at zero until the first acknowledgement, wherever the consumer started.
-        let position = info.object(unacknowledged > 0 ? "ack_floor" : "delivered")
-        let done = min(position?.number("stream_seq") ?? 0, .max - 1)
-        let isByTime = done == 0 && config?.text("opt_start_time") != nil
-        start = isByTime ? nil : max(done + 1, config?.number("opt_start_seq") ?? 0)
+        pending = min(info.number("num_pending") ?? 0, PortableProgress.numberMax)
+        (delivered, ackFloor) = (position("delivered"), position("ack_floor"))
+        created = info.text("created").flatMap(Timestamp.init(clampingRFC3339:)) ?? .zero
     }
 
-    /// The request that creates the consumer at its position, with unchanged settings.
-    func request(in stream: String) -> RawSettings {
-        var request = RawSettings()
-        request.set("stream_name", stream)
-        request["config"] = settings.bytes
-        if let start { request.set("wiber_start_seq", start) }
-        return request
+    /// Whether no client has moved the consumer since an earlier description.
+    func isUnchanged(since earlier: ConsumerPlan) -> Bool {
+        (ackFloor.consumer, unacknowledged) == (earlier.ackFloor.consumer, earlier.unacknowledged)
+            && delivered.consumer == earlier.delivered.consumer
+    }
+
+    /// Checks the settings for a topic; `nil` if the consumer's client creates it again.
+    func configuration(in topic: TopicConfiguration) throws(APIError) -> ConsumerConfiguration? {
+        try ConsumerConfiguration.restored(
+            from: settings.bytes,
+            name: ByteString(name),
+            topic: topic
+        )
     }
 }

@@ -39,7 +39,7 @@ struct MigrateCommand: ParsableCommand {
         @OptionGroup var options: MigrationOptions
 
         func run() async throws {
-            try await options.run { migration, _ in
+            try await options.run { migration, _, _ in
                 migration.report.conclude("Nothing was changed. Next, run `wiber migrate copy`.")
             }
         }
@@ -62,8 +62,8 @@ struct MigrateCommand: ParsableCommand {
         @OptionGroup var options: MigrationOptions
 
         func run() async throws {
-            try await options.run { migration, items in
-                try await migration.copy(items, trustsCounts: false)
+            try await options.run { migration, items, _ in
+                try await migration.copy(items)
                 migration.report.conclude(
                     "The mirrors keep following the origin. To cut over, stop its clients, and run"
                         + " `wiber migrate finish`."
@@ -78,21 +78,26 @@ struct MigrateCommand: ParsableCommand {
             abstract: "Cut over: move the consumers, and turn the mirrors into ordinary topics.",
             discussion: """
                 Stop the origin's publishers and consumers first. The command copies the last \
-                messages, removes those that the origin has deleted, and verifies the result. It \
-                promotes no mirror while the origin is still in use.
+                messages, removes those that the origin has deleted, and verifies what `copy` has \
+                not. It promotes no mirror while the origin is still in use.
 
                 Examples:
                   wiber migrate finish old --config cluster.yaml
-                  wiber migrate finish old --config cluster.yaml --quick
+                  wiber migrate finish old --config cluster.yaml --without mqtt-sessions
                 """
         )
-        @Flag(help: "Do not read a stream again if its counts match on both sides.")
+        @Flag(
+            help: ArgumentHelp(
+                "Ignored. Release 0.1 needed it for a short pause.",
+                visibility: .hidden
+            )
+        )
         var quick = false
         @OptionGroup var options: MigrationOptions
 
         func run() async throws {
-            try await options.run { migration, items in
-                try await migration.finish(items, trustsCounts: quick)
+            try await options.run { migration, items, mqtt in
+                try await migration.finish(items, mqtt: mqtt)
                 migration.report.conclude("Done. Point the clients at this cluster.")
             }
         }
@@ -120,16 +125,24 @@ struct MigrationOptions: ParsableArguments {
     private var keepImport: [String] = []
     @Option(help: "Number of replicas of each topic. (default: as at the origin)")
     private var replicas: UInt64?
+    @Option(
+        help: ArgumentHelp(
+            "Leave out mqtt-sessions, delayed-messages or placement. (repeatable)",
+            valueName: "what"
+        )
+    )
+    private var without: [Omission] = []
     @OptionGroup private var client: ClientOptions
 
     /// Connects to both clusters and prints the plan, then runs `step` unless a stream cannot move.
-    func run(_ step: (Migration, [Migration.Item]) async throws -> Void) async throws {
+    func run(
+        _ step: (Migration, [Migration.Item], MQTTMigration?) async throws -> Void
+    ) async throws {
         try await client.guarded {
             let settings = try readRemote()
             let origin = MigrationOrigin(
                 jetStream: try await connect(to: settings),
-                replicas: replicas,
-                imports: keepImport
+                choices: .init(replicas: replicas, imports: keepImport, omissions: Set(without))
             )
             try await client.connected(as: "migrate") { target in
                 guard target.server.isWiber else {
@@ -145,14 +158,27 @@ struct MigrationOptions: ParsableArguments {
                 let names = try await origin.explained(as: remote) {
                     try await origin.streamNames(chosen: stream, excluded: exclude)
                 }
-                let items = try await migration.survey(names)
+                let items = try await migration.survey(
+                    names.filter { !$0.hasPrefix(MQTTMigration.prefix) }
+                )
+                let mqtt = try await origin.explained(as: remote) {
+                    try await MQTTMigration(among: names, on: origin.jetStream)
+                }
+                let isBlocked = mqtt?.loss != nil && !without.contains(.mqttSessions)
                 migration.report.show(items)
+                if let mqtt { migration.report.show(mqtt, isBlocked: isBlocked) }
+                guard !isBlocked else {
+                    throw ClientError.refused(
+                        "MQTT sessions cannot move. \(Omission.mqttSessions.advice)"
+                    )
+                }
                 guard items.allSatisfy(\.plan.obstacles.isEmpty) else {
                     throw ClientError.refused(
                         "Some streams cannot move. Follow the advice above, or leave them out with --exclude."
                     )
                 }
-                try await step(migration, items)
+                if stream.isEmpty { try await migration.reportOrphans(besides: names + exclude) }
+                try await step(migration, items, mqtt)
             }
         }
     }

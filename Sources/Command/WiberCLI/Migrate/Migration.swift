@@ -1,10 +1,10 @@
 import WiberAdminClient
+import WiberBase
 import WiberClient
 import WiberJetStream
-import WiberRemote
 import WiberTerminal
 
-/// Moves the streams of a remote into this cluster (decision 66).
+/// Moves the streams of a remote into this cluster (decisions 66 and 94).
 ///
 /// It keeps no state of its own. Each step finds out from both clusters what is left to do.
 struct Migration {
@@ -28,6 +28,8 @@ struct Migration {
     struct Item {
         var plan: StreamPlan
         let stage: Stage
+        /// The state of the standby in this cluster.
+        var origin: StandbyOrigin
     }
 
     // MARK: Planning
@@ -36,63 +38,56 @@ struct Migration {
     func survey(_ names: [String]) async throws -> [Item] {
         var items: [Item] = []
         for name in names {
-            var plan = try await origin.explained(as: remote) {
+            let plan = try await origin.explained(as: remote) {
                 let plan = try await origin.plan(name)
                 try await origin.checkRead(of: plan)
                 return plan
             }
-            let stage = try await stage(of: plan)
-            if stage == .taken { plan.obstacles.append(try await conflict(with: plan)) }
-            if stage != .moved, let other = try await topic(overlapping: plan) {
-                plan.obstacles.append("Its subjects overlap those of topic \(other).")
+            var item = item(for: plan, besides: try await target.describe(stream: name))
+            if item.stage != .moved, let other = try await topic(overlapping: plan) {
+                item.plan.obstacles.append("Its subjects overlap those of topic \(other).")
             }
-            items.append(Item(plan: plan, stage: stage))
+            items.append(item)
         }
         return items
     }
 
-    private func stage(of plan: StreamPlan) async throws -> Stage {
-        guard let info = try await target.describe(stream: plan.name) else { return .new }
-        let mirror = info.object("config")?.object("mirror")
-        if mirror?.object("external")?.text("api") == "$JS.\(remote).API" {
-            return mirror?.text("name") == plan.name ? .copying : .taken
+    private func item(for given: StreamPlan, besides existing: EncodedObject?) -> Item {
+        var (plan, wanted) = (given, given.origin(on: remote))
+        guard let existing else { return Item(plan: plan, stage: .new, origin: wanted) }
+        let found = try? StandbyOrigin.field.decode(existing.bytes)
+        let last = existing.object("state")?.number("last_seq") ?? 0
+        let removal = "delete the topic with `wiber topic rm \(plan.name)`."
+        if let found, found.created == wanted.created, !found.isSupervised {
+            wanted.verifiedBefore = found.verifiedBefore
+            if !found.remote.isEmpty { return Item(plan: plan, stage: .copying, origin: wanted) }
+            if last >= plan.lastSequence { return Item(plan: plan, stage: .moved, origin: wanted) }
+            plan.obstacles.append(
+                "The topic here is an earlier copy that ends at sequence \(last), but the origin has"
+                    + " stored messages up to \(plan.lastSequence). Stop the origin's publishers. If"
+                    + " no client has written here, \(removal) Otherwise publish the missing messages again."
+            )
+        } else {
+            plan.obstacles.append(
+                "This cluster has another topic of that name. If it has no data that you need, \(removal)"
+            )
         }
-        let last = info.object("state")?.number("last_seq") ?? 0
-        guard last >= plan.lastSequence else { return .taken }
-        return try await wasPromoted(plan) ? .moved : .taken
+        return Item(plan: plan, stage: .taken, origin: wanted)
     }
 
-    /// Explains why the topic with a stream's name is not its copy, and what to do.
-    private func conflict(with plan: StreamPlan) async throws -> String {
-        let info = try await target.describe(stream: plan.name)
-        let removal = "`wiber topic rm \(plan.name)`"
-        guard info?.object("config")?.object("mirror") == nil else {
-            return
-                "This cluster has a mirror of that name with another origin. Delete it with \(removal)."
-        }
-        guard try await wasPromoted(plan) else {
-            return "This cluster has another topic of that name. If it has no data that you need,"
-                + " delete it with \(removal)."
-        }
-        let last = info?.object("state")?.number("last_seq") ?? 0
-        return "The topic here looks like an earlier copy that ends at sequence \(last), but the"
-            + " origin has stored messages up to \(plan.lastSequence). Stop the origin's"
-            + " publishers. If no client has written here, delete the topic with \(removal)."
-            + " Otherwise publish the missing messages again."
-    }
-
-    /// Whether an ordinary topic has the origin's consumers and its oldest message.
-    ///
-    /// A mark in the topic's metadata would make clients fail that create it with its old settings.
-    private func wasPromoted(_ plan: StreamPlan) async throws -> Bool {
-        let consumers = try await target.names("CONSUMER.NAMES.\(plan.name)", field: "consumers")
-        guard Set(consumers).isSuperset(of: plan.consumers.map(\.name)) else { return false }
-        return try await StreamCursor.retrying {
-            let original = RemoteStream(plan.name, on: origin.jetStream)
-            guard let first = try await original.message(from: 1) else { return true }
-            let copy = try await RemoteStream(plan.name, on: target).message(from: first.sequence)
-            return copy?.sequence == first.sequence && copy?.subject == first.subject
-                && copy?.payload == first.payload
+    /// Names the standbys whose streams the origin has deleted since an earlier step.
+    func reportOrphans(besides names: [String]) async throws {
+        let others = Set(try await target.names("STREAM.NAMES", field: "streams")).subtracting(
+            names
+        )
+        for name in others.sorted() {
+            guard let info = try? await target.describe(stream: name),
+                let found = try? StandbyOrigin.field.decode(info.bytes),
+                found.remote.text == remote, !found.isSupervised
+            else { continue }
+            Terminal.printError(
+                Terminal.safe("\(name): The origin has deleted it. Run `wiber topic rm \(name)`.")
+            )
         }
     }
 
@@ -108,23 +103,57 @@ struct Migration {
 
     // MARK: Copying
 
-    /// Starts the mirrors that are missing, waits until each has caught up, and verifies it.
-    func copy(_ items: [Item], trustsCounts: Bool) async throws {
-        for item in items where item.stage == .new {
-            let filters = try await origin.filters(for: item.plan)
-            let settings = item.plan.mirrorSettings(remote: remote, filters: filters)
-            try await target.ask("STREAM.CREATE.\(item.plan.name)", settings)
-        }
-        for item in items where item.stage != .moved {
+    /// Creates the standbys that are missing, waits until each has caught up, and verifies it.
+    func copy(_ items: [Item]) async throws {
+        for item in items where item.stage == .new { try await create(item) }
+        for var item in items where item.stage != .moved {
             try await awaitMirror(of: item.plan)
-            var comparison = try StreamComparison(
+            var comparison = StreamComparison(
                 item.plan,
                 origin: origin.jetStream,
-                target: target
+                copy: standby(of: item),
+                verifiedBefore: item.origin.verifiedBefore
             )
-            try await comparison.run(trustsCounts: trustsCounts)
+            try await comparison.run()
+            item.origin.verifiedBefore = comparison.verifiedBefore
+            item.origin.hasOtherSubjects = await origin.hasOtherSubjects(item.plan)
+            // Wiber counts a few more bytes for some messages, which must not push others out.
+            let state = try await target.ask("STREAM.INFO.\(item.plan.name)").object("state")
+            item.origin.neededBytes = state?.number("bytes") ?? 0
+            try await target.ask(
+                "STREAM.UPDATE.\(item.plan.name)",
+                item.plan.request(for: item.origin)
+            )
             report.didVerify(item.plan, comparison)
         }
+    }
+
+    private func create(_ item: Item) async throws {
+        var unchecked = item.origin
+        unchecked.hasOtherSubjects = true
+        do {
+            try await target.ask(
+                "STREAM.CREATE.\(item.plan.name)",
+                item.plan.request(for: unchecked)
+            )
+        } catch let error as WiberError
+            where item.plan.hasPlacement && error.message.contains("peers")
+        {
+            throw ClientError.refused(
+                "Too few nodes have the tags that the placement of \(item.plan.name) needs. Give them"
+                    + " those tags. \(Omission.placement.advice)"
+            )
+        }
+        // Release 0.1 ignores the field, and would take publishes.
+        guard try await target.describe(stream: item.plan.name)?["wiber_origin"] == nil else {
+            return
+        }
+        try await target.ask("STREAM.DELETE.\(item.plan.name)")
+        throw ClientError.refused("This cluster is older than this command. Upgrade it first.")
+    }
+
+    private func standby(of item: Item) -> StandbyTopic {
+        StandbyTopic(name: item.plan.name, jetStream: target, identity: item.origin.identity)
     }
 
     /// Waits until a mirror has the messages that the origin had at the survey.
@@ -155,16 +184,38 @@ struct Migration {
 
     // MARK: Cutting over
 
-    /// Completes the copies, moves the consumers, and then promotes the mirrors.
+    /// Completes the copies, moves the consumers, and then promotes all standbys at once.
     ///
-    /// No mirror is promoted unless the whole origin has been idle since the survey.
-    func finish(_ items: [Item], trustsCounts: Bool) async throws {
-        try await copy(items, trustsCounts: trustsCounts)
-        let plans = items.filter { $0.stage != .moved }.map(\.plan)
-        for plan in plans { try await requireIdle(plan) }
-        for plan in plans { try await moveConsumers(of: plan) }
-        for plan in plans { try await promote(plan) }
-        for plan in plans where try await origin.plan(plan.name).lastSequence != plan.lastSequence {
+    /// Nothing is promoted unless the whole origin has been idle since the survey.
+    func finish(_ items: [Item], mqtt: MQTTMigration?) async throws {
+        try await copy(items)
+        let moving = items.filter { $0.stage != .moved }
+        var inexact: [[ConsumerPlan]] = []
+        for item in moving {
+            inexact.append(
+                try await ConsumerMover(plan: item.plan, origin: origin, copy: standby(of: item))
+                    .run()
+            )
+        }
+        for item in moving { try await requireIdle(item.plan) }
+        if let count = try await mqtt?.convertRetained(into: target) { report.didConvert(count) }
+        if let first = moving.first {
+            var request = PromoteRequest()
+            request.others = moving.dropFirst().map { ByteString($0.plan.name) }
+            let payload = Payload(PromoteRequest.table.encode(request))
+            _ = try await target.request(
+                "STREAM.PROMOTE.\(first.plan.name)",
+                payload,
+                isRepeatable: true
+            )
+        }
+        for (item, consumers) in zip(moving, inexact) {
+            report.didMove(item.plan, inexact: consumers)
+        }
+        for plan in moving.map(\.plan)
+        where try await origin.jetStream.describe(stream: plan.name)?.object("state")?.number(
+            "last_seq"
+        ) ?? 0 != plan.lastSequence {
             throw ClientError.refused(
                 "The origin has stored messages in \(plan.name) after sequence"
                     + " \(plan.lastSequence), which were not moved. Stop its publishers. Then delete"
@@ -175,39 +226,15 @@ struct Migration {
 
     private func requireIdle(_ plan: StreamPlan) async throws {
         let now = try await origin.plan(plan.name)
-        let starts = Dictionary(plan.consumers.map { ($0.name, $0.start) }) { $1 }
+        let before = Dictionary(plan.consumers.map { ($0.name, $0) }) { $1 }
         guard now.lastSequence == plan.lastSequence, now.messages == plan.messages || plan.expires,
-            !now.isSourcing, now.consumers.allSatisfy({ starts[$0.name] == .some($0.start) })
+            !now.isSourcing,
+            now.consumers.allSatisfy({ before[$0.name].map($0.isUnchanged) == true })
         else {
             throw ClientError.refused(
                 "Stream \(plan.name) is still in use at the origin, so nothing was cut over. Stop"
                     + " its publishers and consumers, and run this command again."
             )
         }
-    }
-
-    private func moveConsumers(of plan: StreamPlan) async throws {
-        let existing = try await target.names("CONSUMER.NAMES.\(plan.name)", field: "consumers")
-        for consumer in plan.consumers {
-            let path = "\(plan.name).\(consumer.name)"
-            // An interrupted run has left the consumer at an earlier position.
-            if existing.contains(consumer.name) { try await target.ask("CONSUMER.DELETE.\(path)") }
-            try await target.ask("CONSUMER.CREATE.\(path)", consumer.request(in: plan.name))
-        }
-    }
-
-    private func promote(_ plan: StreamPlan) async throws {
-        var (settings, raisedLimit) = (plan.settings, UInt64?.none)
-        if !plan.sources.isEmpty { settings.set("sources", try await origin.sources(of: plan)) }
-        // Wiber counts a few more bytes for some messages, which must not push others out.
-        let size = try await target.ask("STREAM.INFO.\(plan.name)").object("state")?.number("bytes")
-        if let size, let limit = plan.info.object("config")?.number("max_bytes"), limit > 0,
-            size > limit
-        {
-            settings.set("max_bytes", size)
-            raisedLimit = size
-        }
-        try await target.ask("STREAM.UPDATE.\(plan.name)", settings)
-        report.didMove(plan, raisedLimit: raisedLimit)
     }
 }

@@ -6,10 +6,7 @@ import WiberRemote
 /// The deployment that a migration reads, to which it sends only requests that change nothing.
 struct MigrationOrigin {
     let jetStream: JetStream
-    /// The number of replicas that replaces each stream's own, if any.
-    let replicas: UInt64?
-    /// The prefixes of the JetStream APIs that the target account imports, as the origin does.
-    let imports: [String]
+    let choices: MigrationChoices
 
     /// Returns the `chosen` streams, or all but the `excluded` ones, and refuses unknown names.
     func streamNames(chosen: [String], excluded: [String]) async throws -> [String] {
@@ -51,56 +48,36 @@ struct MigrationOrigin {
         for consumer in try await jetStream.names("CONSUMER.NAMES.\(name)", field: "consumers") {
             do {
                 let info = try await describe("CONSUMER.INFO.\(name).\(consumer)")
-                consumers.append(ConsumerPlan(info, keepsReplicas: replicas == nil))
+                consumers.append(ConsumerPlan(info, keepsReplicas: choices.replicas == nil))
             } catch let error as WiberError where error.code == .consumerNotFound {
                 continue
             }
         }
         let info = try await describe("STREAM.INFO.\(name)")
-        return StreamPlan(
-            name,
-            info: info,
-            consumers: consumers,
-            replicas: replicas,
-            imports: imports
-        )
+        return StreamPlan(name, info: info, consumers: consumers, choices)
     }
 
-    /// Returns the stream's subjects if all of its messages have one of them, and otherwise none.
+    /// Returns whether the stream may have messages on subjects that its settings do not imply.
     ///
-    /// Permissions treat a mirror without filters as if it could have messages on any subject.
-    func filters(for plan: StreamPlan) async throws -> [String] {
+    /// Permissions must then treat the topic as if it could have any subject.
+    func hasOtherSubjects(_ plan: StreamPlan) async -> Bool {
+        guard !plan.ownSubjects.isEmpty, plan.ownSubjects.count <= 256 else { return true }
         var (matching, all) = (UInt64(0), UInt64?.none)
         for subject in plan.ownSubjects {
             var query = RawSettings()
             query.set("subjects_filter", subject)
             query.set("offset", UInt64(Int32.max))
             guard let info = try? await jetStream.ask("STREAM.INFO.\(plan.name)", query) else {
-                return []  // There are too many subjects to count.
+                return true  // There are too many subjects to count.
             }
             matching &+= info.number("total") ?? 0
             all = all ?? info.object("state")?.number("num_subjects") ?? 0
         }
-        return matching >= all ?? 0 ? plan.ownSubjects : []
-    }
-
-    /// Returns the stream's sources, each of which starts after the messages that it has copied.
-    func sources(of plan: StreamPlan) async throws -> [RawSettings] {
-        var sources: [RawSettings] = []
-        for source in plan.sources {
-            var settings = RawSettings(source)
-            if let last = try await lastCopied(from: source, by: plan), last > 0 {
-                settings.set("opt_start_seq", max(last &+ 1, source.number("opt_start_seq") ?? 0))
-                settings["opt_start_time"] = nil
-            }
-            sources.append(settings)
-        }
-        return sources
+        return matching < all ?? 0
     }
 
     /// Returns the sequence, in its own stream, of the last message that a source has copied.
-    private func lastCopied(from source: EncodedObject, by plan: StreamPlan) async throws -> UInt64?
-    {
+    func lastCopied(from source: EncodedObject, by plan: StreamPlan) async throws -> UInt64? {
         let name = source.text("name") ?? ""
         guard StreamPlan.isExternal(source) else {
             return try await jetStream.describe(stream: name)?.object("state")?.number("last_seq")
@@ -111,7 +88,9 @@ struct MigrationOrigin {
         var (end, span) = (min(state.end, plan.lastSequence &+ 1), UInt64(256))
         while end > state.first {
             let start = end - min(span, end - state.first)
-            var (cursor, last) = (StreamCursor(stream, state, from: start, end: end), UInt64?.none)
+            var (cursor, last) = (
+                StreamCursor(plan.name, on: jetStream, state, from: start, end: end), UInt64?.none
+            )
             while let message = try await cursor.next() {
                 last = message.sequence(inImported: name) ?? last
             }

@@ -1,4 +1,5 @@
 import Foundation
+import WiberAdminClient
 import WiberTerminal
 
 /// Prints the steps of a migration, as text or as one JSON object on each line.
@@ -35,18 +36,31 @@ struct MigrationReport {
         }
     }
 
-    func didVerify(_ plan: StreamPlan, _ result: StreamComparison) {
-        let checksum = result.checksum.map { String(format: "%08x", $0) }
+    func show(_ mqtt: MQTTMigration, isBlocked: Bool) {
+        let loss =
+            mqtt.loss.map { [isBlocked ? "\($0) \(Omission.mqttSessions.advice)" : $0] } ?? []
         guard format == .text else {
-            var fields: [String: Any] = [
-                "event": "verified", "stream": plan.name, "messages": result.verified,
-                "removed": result.removed, "retimed": result.retimed,
-            ]
-            fields["checksum"] = checksum
-            return Terminal.printJSON(fields)
+            return Terminal.printJSON([
+                "event": "mqtt", "notes": mqtt.notes + loss, "sessions": mqtt.sessionCount,
+            ])
         }
-        var text = Units.count(result.verified, "message")
-        text = checksum.map { "Verified \(text), checksum \($0)." } ?? "Counted \(text)."
+        for line in mqtt.notes + loss { Terminal.say(Terminal.safe("MQTT: \(line)")) }
+    }
+
+    func didVerify(_ plan: StreamPlan, _ result: StreamComparison) {
+        let checksum = String(format: "%08x", result.checksum)
+        guard format == .text else {
+            return Terminal.printJSON([
+                "event": "verified", "stream": plan.name, "messages": result.total,
+                "compared": result.verified, "removed": result.removed, "retimed": result.retimed,
+                "checksum": checksum,
+            ])
+        }
+        var text = "Verified \(Units.count(result.verified, "message")), checksum \(checksum)."
+        if result.total > result.verified {
+            text =
+                "Verified \(Units.count(result.verified, "new message")), and has \(Units.count(result.total))."
+        }
         if result.removed > 0 {
             text += " Removed \(Units.count(result.removed)) that the origin no longer has."
         }
@@ -56,19 +70,28 @@ struct MigrationReport {
         say(plan, text)
     }
 
-    func didMove(_ plan: StreamPlan, raisedLimit: UInt64?) {
+    func didConvert(_ count: Int) {
         guard format == .text else {
-            var fields: [String: Any] = ["event": "moved", "stream": plan.name]
-            fields["max_bytes"] = raisedLimit
-            return Terminal.printJSON(fields)
+            return Terminal.printJSON(["event": "retained", "messages": count])
+        }
+        Terminal.say("MQTT: Converted \(Units.count(count, "retained message")).")
+    }
+
+    /// `inexact` has the consumers whose acknowledgements above the ack floor are unknown.
+    func didMove(_ plan: StreamPlan, inexact: [ConsumerPlan]) {
+        guard format == .text else {
+            return Terminal.printJSON([
+                "event": "moved", "stream": plan.name, "repeating": inexact.map(\.name),
+            ])
         }
         say(plan, "Moved with \(Units.count(plan.consumers.count, "consumer")).")
-        if let raisedLimit {
-            say(plan, "Raised max_bytes to \(raisedLimit), to keep all messages.")
-        }
-        for consumer in plan.consumers where consumer.unacknowledged > 0 {
+        for consumer in inexact {
             let open = Units.count(consumer.unacknowledged, "unacknowledged message")
-            say(plan, "Consumer \(consumer.name) had \(open), and continues at the oldest.")
+            say(
+                plan,
+                "Consumer \(consumer.name) had \(open). The origin does not reveal which,"
+                    + " so it continues at the oldest, and delivers the later ones again."
+            )
         }
     }
 

@@ -3,7 +3,7 @@ import WiberBase
 import WiberJetStream
 import WiberTerminal
 
-/// The way in which one stream moves: first as a mirror, and then with its own settings.
+/// The way in which one stream moves: first as a standby, and then with its own settings.
 struct StreamPlan {
     let name: String
     /// The origin's response to `STREAM.INFO`.
@@ -14,45 +14,38 @@ struct StreamPlan {
     private(set) var notes: [String] = []
     /// The reasons why the stream cannot move.
     var obstacles: [String] = []
-    /// The settings after the cut-over, except for the positions of sources.
-    private(set) var settings: RawSettings
-    /// The API prefixes whose external origins continue after the cut-over.
-    private let imports: [String]
-
-    /// The settings that a mirror cannot have, or that would make it differ from its origin.
-    ///
-    /// Until a comparison, the mirror also has messages that the origin has deleted. A limit would
-    /// count those, and delete others.
-    private static let laterSettings = [
-        "subjects", "sources", "subject_transform", "republish", "subject_delete_marker_ttl",
-        "max_msgs", "max_bytes", "max_msg_size", "discard", "discard_new_per_subject", "sealed",
-        "deny_delete", "deny_purge", "allow_atomic", "allow_batched", "allow_msg_schedules",
-    ]
+    /// The topic after the cut-over; `nil` if Wiber refuses its settings.
+    private(set) var topic: TopicConfiguration?
+    /// The settings of that topic.
+    private var settings: RawSettings
+    private let choices: MigrationChoices
 
     init(
         _ name: String,
         info: EncodedObject,
         consumers all: [ConsumerPlan],
-        replicas: UInt64?,
-        imports: [String]
+        _ choices: MigrationChoices
     ) {
-        self.name = name
-        self.imports = imports
-        self.info = info
+        (self.name, self.info, self.choices) = (name, info, choices)
         consumers = all.filter(\.isMoved)
         settings = RawSettings(info.object("config"))
-        if let replicas { settings.set("num_replicas", replicas) }
+        if let replicas = choices.replicas { settings.set("num_replicas", replicas) }
         dropExternalOrigins()
         dropUnsupportedSettings()
-        // The migration's own mirror reads through a consumer.
+        // The migration itself reads through consumers.
         for consumer in all where !consumer.isMoved && !consumer.name.hasPrefix("JS_READ_") {
             notes.append("Consumer \(consumer.name) is temporary or internal, and is not moved.")
         }
         for consumer in consumers where consumer.unacknowledged > 0 {
             let open = Units.count(consumer.unacknowledged, "unacknowledged message")
+            notes.append("Consumer \(consumer.name) has \(open), which it would deliver again.")
+        }
+        if config?.text("retention") ?? "limits" != "limits",
+            config?.number("duplicate_window") ?? 0 > 0
+        {
             notes.append(
-                "Consumer \(consumer.name) has \(open). After a cut-over now, it would continue at"
-                    + " the oldest, and deliver the later messages again."
+                "The origin does not reveal the IDs of the messages that it has removed. Stop the"
+                    + " publishers only once they have their acknowledgements."
             )
         }
         check()
@@ -66,6 +59,9 @@ struct StreamPlan {
     var messages: UInt64 { info.object("state")?.number("messages") ?? 0 }
     var bytes: UInt64 { info.object("state")?.number("bytes") ?? 0 }
     var lastSequence: UInt64 { info.object("state")?.number("last_seq") ?? 0 }
+    /// The sequence after the last message.
+    var end: Sequence { Sequence(min(lastSequence, RemoteMessage.numberMax) + 1) }
+    var hasPlacement: Bool { config?.object("placement")?.fields.isEmpty == false }
     /// The age at which messages expire, in nanoseconds; 0 for none.
     var ageMax: UInt64 { config?.number("max_age") ?? 0 }
     /// Whether messages disappear without a client's action.
@@ -81,36 +77,28 @@ struct StreamPlan {
     /// The subjects of the stream, unless it also stores messages on other ones.
     var ownSubjects: [String] {
         guard ["mirror", "sources", "subject_transform"].allSatisfy({ config?[$0] == nil }),
-            let subjects = config?.texts("subjects"),
-            subjects.count <= TopicConfiguration.Copying.transformsMax
+            let subjects = config?.texts("subjects")
         else { return [] }
         return subjects
     }
 
     private var config: EncodedObject? { info.object("config") }
 
-    // MARK: The mirror
+    // MARK: The standby
 
-    /// The settings until the cut-over, with which the topic copies the subjects `filters`.
-    func mirrorSettings(remote: String, filters: [String]) -> RawSettings {
-        var (mirror, origin, external) = (settings, RawSettings(), RawSettings())
-        mirror.remove(Self.laterSettings)
-        let retention = config?.text("retention") ?? "limits"
-        if retention != "limits" || config?.flag("discard_new_per_subject") == true {
-            mirror["max_msgs_per_subject"] = nil
-        }
-        if retention == "interest" { mirror.set("retention", "limits") }
-        external.set("api", "$JS.\(remote).API")
-        origin.set("name", name)
-        origin["external"] = external.bytes
-        let transforms = filters.map { filter in
-            var transform = RawSettings()
-            transform.set("src", filter)
-            return transform
-        }
-        origin.set("subject_transforms", transforms)
-        mirror["mirror"] = origin.bytes
-        return mirror
+    /// The field that names the origin, before anything is verified.
+    func origin(on remote: String) -> StandbyOrigin {
+        var origin = StandbyOrigin()
+        origin.remote = ByteString(remote)
+        origin.created = (try? StreamDescription(response: info.bytes))?.created.rawValue ?? 1
+        return origin
+    }
+
+    /// The request that creates or updates the standby.
+    func request(for origin: StandbyOrigin) -> RawSettings {
+        var request = settings
+        request["wiber_origin"] = StandbyOrigin.table.encode(origin)
+        return request
     }
 
     // MARK: Checking
@@ -120,7 +108,8 @@ struct StreamPlan {
     }
 
     private func isKept(_ origin: EncodedObject) -> Bool {
-        !Self.isExternal(origin) || imports.contains(origin.object("external")?.text("api") ?? "")
+        !Self.isExternal(origin)
+            || choices.imports.contains(origin.object("external")?.text("api") ?? "")
     }
 
     private mutating func dropExternalOrigins() {
@@ -134,21 +123,15 @@ struct StreamPlan {
             )
             settings["mirror"] = nil
         }
-        settings["mirror_direct"] = nil
-        guard settings["sources"] != nil else { return }
-        settings.set("sources", sources.map { RawSettings($0) })
-        guard !sources.isEmpty else { return }
-        notes.append("Its sources get an opt_start_seq, so that they continue without duplicates.")
+        if settings["mirror"] == nil { settings["mirror_direct"] = nil }
+        if settings["sources"] != nil { settings.set("sources", sources.map { RawSettings($0) }) }
     }
 
     private mutating func dropUnsupportedSettings() {
-        if config?.number("first_seq") ?? 0 > 0 {
-            notes.append("first_seq is dropped. The sequences stay the same.")
-        }
-        if config?.object("placement")?.fields.isEmpty == false {
+        if hasPlacement, choices.omissions.contains(.placement) {
             notes.append("placement is dropped. Use `wiber topic edit --tag` afterwards.")
+            settings["placement"] = nil
         }
-        settings.remove(["first_seq", "placement"])
         // A stream cannot do without its origins, so a problem with them is an obstacle.
         for field in settings.names where field != "mirror" && field != "sources" {
             var single = RawSettings()
@@ -164,7 +147,6 @@ struct StreamPlan {
 
     /// Applies the server's own rules to each step.
     private mutating func check() {
-        let stream = ByteString(name)
         let origins = sources + [config?.object("mirror")].compactMap { $0 }
         if origins.contains(where: { isKept($0) && $0.object("consumer") != nil }) {
             obstacles.append(
@@ -180,32 +162,50 @@ struct StreamPlan {
             )
             break
         }
-        if name.hasPrefix(DelayQueue.namePrefix), config?.text("retention") == "workqueue",
-            config?.texts("subjects").isEmpty != false, origins.isEmpty
-        {
-            obstacles.append("It holds delayed messages, which only `wiber backup` can move.")
-        }
-        let topic: TopicConfiguration
+        checkDelays()
         do {
-            let first = mirrorSettings(remote: "origin", filters: []).bytes
-            let mirror = try StreamConfiguration(first, for: stream).newTopic(defaultReplicas: 1)
-            topic = try StreamConfiguration(settings.bytes, for: stream).updated(mirror)
+            let standby = try origin(on: "origin").standby(
+                for: StreamConfiguration(settings.bytes, for: ByteString(name)),
+                in: .global,
+                defaultReplicas: 1
+            )
+            topic = standby.promoted
         } catch {
             return obstacles.append("Wiber refuses its settings: \(error.text)")
         }
         for consumer in consumers {
             do {
-                _ = try ConsumerCreateRequest(
-                    payload: consumer.request(in: name).bytes,
-                    endpoint: .consumerCreate,
-                    stream: stream,
-                    consumer: ByteString(consumer.name),
-                    filter: "",
-                    topic: topic
-                )
+                if let topic { _ = try consumer.configuration(in: topic) }
             } catch {
                 obstacles.append("Wiber refuses consumer \(consumer.name): \(error.text)")
             }
         }
     }
+
+    /// Finds the delayed messages of an origin that is Wiber.
+    private mutating func checkDelays() {
+        if name.hasPrefix(DelayQueue.namePrefix),
+            config?.text("description")?.hasPrefix(DelayQueue.descriptionPrefix) == true
+        {
+            obstacles.append(
+                "It holds delayed messages, which only `wiber backup` can move from 0.1."
+            )
+        }
+        guard info.flag("wiber_delay_queue") == true else { return }
+        guard !choices.omissions.contains(.delayedMessages) else {
+            return notes.append("Its delayed messages are left behind.")
+        }
+        obstacles.append(
+            "It may have delayed messages, which `wiber standby` moves. \(Omission.delayedMessages.advice)"
+        )
+    }
+}
+
+/// The options of a migration that change the streams.
+struct MigrationChoices {
+    /// The number of replicas that replaces each stream's own, if any.
+    let replicas: UInt64?
+    /// The prefixes of the JetStream APIs that the target account imports, as the origin does.
+    let imports: [String]
+    let omissions: Set<Omission>
 }

@@ -25,9 +25,11 @@ enum ConsumerTable {
     private static func row(_ report: ConsumerReport) -> [String] {
         let info = report.info
         let isPush = info.configuration.isPush
+        let isInternal = info.configuration.servesCopy || report.topic.hasPrefix("$MQTT_")
+        let kind = isInternal ? "internal" : isPush ? "push" : "pull"
         let trend = info.activity.flatMap { ActivityText($0).trend }.map { ", " + $0 } ?? ""
         return [
-            report.topic, info.configuration.name.text, isPush ? "push" : "pull",
+            report.topic, info.configuration.name.text, kind,
             Units.count(info.pending), Units.count(info.ackPending), Units.count(info.redelivered),
             isPush ? "-" : Units.count(info.waiting),
             report.condition.map { $0.replacing("_", with: " ") + trend }

@@ -38,7 +38,8 @@ extension TopicReport {
         case .leaderless: "NO LEADER"
         case .underReplicated: (["UNDER-REPLICATED"] + problems).joined(separator: ", ")
         case .healthy where !problems.isEmpty: problems.joined(separator: ", ")
-        case .healthy: restoring == true ? "restoring" : movingTo == nil ? "ok" : "moving"
+        case .healthy where restoring == true: "restoring"
+        case .healthy: movingTo != nil ? "moving" : standbyOf == nil ? "ok" : "standby"
         }
     }
 }

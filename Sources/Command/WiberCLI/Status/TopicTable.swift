@@ -52,7 +52,8 @@ enum TopicTable {
             Units.count(topic.messages), Units.bytes(topic.bytes),
             Units.count(topic.lastSequence), Units.rate(topic.publishRate), topic.leader ?? "-",
             topic.replicas.map(\.node).joined(separator: ",")
-                + (isClustered && topic.replicas.count == 1 ? " only" : ""), topic.status,
+                + (isClustered && topic.replicas.count == 1 ? " only" : ""),
+            topic.status + (topic.internal == true ? ", internal" : ""),
         ]
     }
 }

@@ -70,7 +70,7 @@ extension Headers {
     package init(fields: some Sequence<Field>) { self.fields = Array(fields) }
 
     /// Parses a header block, and skips its first line and all lines without a name.
-    init(block: [UInt8]) {
+    package init(block: [UInt8]) {
         var rest = block.drop { $0 != 10 }
         while !rest.isEmpty {
             var line = rest.dropFirst().prefix { $0 != 10 }

@@ -9,6 +9,7 @@ public enum Endpoint: Sendable, CaseIterable {
     case directGet, streamSnapshot, streamRestore, consumerUnpin
     case snapshotAck, restoreChunk
     case consumerUnacked, consumerRetry, consumerTerminate
+    case streamExport, streamImport, streamPromote
 
     /// The node that carries out a request.
     public enum Performer: Sendable {
@@ -91,6 +92,9 @@ public enum Endpoint: Sendable, CaseIterable {
             Row("CONSUMER.MSG.RETRY", .streamAndMore, .leader, "consumer_msg_retry")
         case .consumerTerminate:
             Row("CONSUMER.MSG.TERMINATE", .streamAndMore, .leader, "consumer_msg_terminate")
+        case .streamExport: Row("STREAM.EXPORT", .stream, .leader, "stream_export")
+        case .streamImport: Row("STREAM.IMPORT", .stream, .leader, "stream_import")
+        case .streamPromote: Row("STREAM.PROMOTE", .stream, .entryNode, "stream_promote")
         case .snapshotAck: Row("SNAPSHOT.ACK", .streamAndMore, .replica, "")
         case .restoreChunk: Row("SNAPSHOT.RESTORE", .consumer, .entryNode, "")
         }
@@ -103,11 +107,12 @@ public enum Endpoint: Sendable, CaseIterable {
             .streamStepDown, .messageDelete, .streamRedrive, .streamSnapshot, .streamRestore,
             .consumerCreate, .consumerDurableCreate, .consumerDelete, .consumerPause,
             .consumerReset,
-            .consumerStepDown, .consumerUnpin, .consumerRetry, .consumerTerminate:
+            .consumerStepDown, .consumerUnpin, .consumerRetry, .consumerTerminate, .streamImport,
+            .streamPromote:
             true
         case .accountInfo, .streamNames, .streamList, .streamInfo, .messageGet, .consumerInfo,
             .consumerNames, .consumerList, .pull, .acknowledge, .flowControl, .directGet,
-            .snapshotAck, .restoreChunk, .consumerUnacked:
+            .snapshotAck, .restoreChunk, .consumerUnacked, .streamExport:
             false
         }
     }

@@ -67,6 +67,18 @@ public struct RemoteMessage: Equatable, Sendable {
         guard (try? check()) != nil else { return nil }
     }
 
+    /// Creates a message that a consumer has delivered, or that a topic has stored.
+    public init(
+        subject: [UInt8],
+        headers: [UInt8],
+        payload: [UInt8],
+        sequence: UInt64,
+        time: Timestamp
+    ) {
+        (self.subject, self.headers, self.payload) = (subject, headers, payload)
+        (self.sequence, self.time) = (sequence, time)
+    }
+
     /// The memory that the message takes, in bytes.
     public var size: Int { 64 + subject.count + headers.count + payload.count }
 
@@ -117,9 +129,7 @@ public struct RemoteMessage: Equatable, Sendable {
     }
 
     private static func timeToLive(in headers: UnsafeRawBufferPointer) -> UInt64? {
-        let header = NATSHeaders.value(of: "Nats-TTL", in: headers).flatMap(NATSTimeToLive.init)
-        guard case .nanoseconds(let length) = header else { return nil }
-        return length
+        NATSHeaders.value(of: "Nats-TTL", in: headers).flatMap(NATSTimeToLive.init)?.stored
     }
 
     private func check() throws(APIError) {

@@ -134,7 +134,7 @@ extension OriginStatus.Problem {
         switch self {
         case .missing: .streamNotFound
         case .unavailable, .unreachable: APIError(503, 10_008, text)
-        case .recreated, .behind: APIError(500, 10_029, text)
+        case .recreated, .behind, .replaced: APIError(500, 10_029, text)
         case .full: APIError(503, 10_077, text)
         case .tooLarge: APIError(400, 10_054, text)
         case .sealed: APIError(400, 10_109, text)
@@ -143,7 +143,7 @@ extension OriginStatus.Problem {
         case .consumerMissing: APIError(404, 10_014, text)
         case .consumerPolicy: APIError(400, isMirror ? 10_214 : 10_217, text)
         case .consumerRefused, .consumerPaused, .notImported, .unknownRemote, .denied,
-            .undelivered, .unconfirmed, .outdated:
+            .undelivered, .unconfirmed, .outdated, .incomplete:
             APIError(500, 10_045, text)
         }
     }

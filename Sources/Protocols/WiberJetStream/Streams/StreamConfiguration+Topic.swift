@@ -22,6 +22,7 @@ extension StreamConfiguration {
             messagesPerSubject: topic.retention.maxPerSubject ?? 0,
             messageSize: stream.messageSizeMax
         )
+        if limits.bytes == stream.raisedMaxBytes { limits.bytes = stream.statedMaxBytes }
         discardsNew = stream.discardsNew
         isMemory = stream.isMemory
         replicas = Int64(topic.replicas)
@@ -89,6 +90,11 @@ extension StreamConfiguration {
         guard !topic.stream.isDelayQueue else {
             throw .invalidStream(
                 "a delay queue follows the settings of its stream, and cannot be updated"
+            )
+        }
+        guard topic.standby == nil else {
+            throw .invalidStream(
+                "a standby follows the settings of its origin, and cannot be updated before its promotion"
             )
         }
         let old = Self(topic)
@@ -180,12 +186,16 @@ extension StreamConfiguration {
             topic.quota = TopicConfiguration.Quota()
             topic.retention = TopicConfiguration.Retention()
         }
+        if limits.bytes != topic.stream.statedMaxBytes {
+            (topic.stream.statedMaxBytes, topic.stream.raisedMaxBytes) = (0, 0)
+        }
+        let bytes = limit(max(limits.bytes, topic.stream.raisedMaxBytes))
         if discardsNew {
             topic.quota.messages = limit(limits.messages)
-            topic.quota.bytes = limit(limits.bytes)
+            topic.quota.bytes = bytes
         } else {
             topic.retention.maxMessages = limit(limits.messages)
-            topic.retention.maxBytes = limit(limits.bytes)
+            topic.retention.maxBytes = bytes
         }
         topic.retention.maxAge = limit(UInt64(limits.age))
         topic.retention.maxPerSubject = limit(limits.messagesPerSubject)

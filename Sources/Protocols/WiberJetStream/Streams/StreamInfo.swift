@@ -28,6 +28,8 @@ public struct StreamInfo: Sendable {
 
     private let configuration: StreamConfiguration
     private let created: Timestamp
+    private let origin: StandbyOrigin?
+    private let hasDelayQueue: Bool
 
     /// The number of messages.
     public var messages: UInt64 = 0
@@ -57,11 +59,14 @@ public struct StreamInfo: Sendable {
     public var replicas: [Replica] = []
     /// The progress of the stream's mirror or sources.
     public var origins: [OriginStatus] = []
+    /// The state of the account's standby, if this topic supervises it.
+    public var standby: StandbyStatus?
 
     /// Describes a stream that never had a message.
     public init(_ topic: TopicConfiguration, created: Timestamp) {
         configuration = StreamConfiguration(topic)
         self.created = created
+        (origin, hasDelayQueue) = (StandbyOrigin(topic), topic.stream.hasDelayQueue)
         first = Sequence(max(1, topic.stream.firstSequence))
         next = first
     }
@@ -74,6 +79,9 @@ public struct StreamInfo: Sendable {
         if !domain.isEmpty { json.field("domain", domain) }
         if leader != nil || !replicas.isEmpty { json.object("cluster", writeCluster) }
         CopyingFields.write(configuration.copying, origins, now: now, into: &json)
+        if hasDelayQueue { json.field("wiber_delay_queue", true) }
+        if origin != nil { StandbyOrigin.field.write(origin, into: &json) }
+        if standby != nil { StandbyStatus.field.write(standby, into: &json) }
         json.field("ts", now.apiText)
     }
 

@@ -6,11 +6,21 @@ public struct StreamListRequest: Equatable, Sendable {
     public var offset: Int64 = 0
     /// Selects the streams that capture a subject that this pattern matches; empty for all.
     public var subject: ByteString = ""
+    /// Whether the list includes delay queues and the supervisor of a standby.
+    public var listsHidden = false
+    /// The name after which the list starts, which unlike an offset misses nothing after a deletion.
+    public var after: ByteString = ""
+
+    /// Creates a request for the first page.
+    public init() {}
 
     /// The request's fields.
     public static let table = FieldTable(
         Self(),
-        [Field("offset", \.offset, .signed), Field("subject", \.subject, .text)]
+        [
+            Field("offset", \.offset, .signed), Field("subject", \.subject, .text),
+            Field("wiber_hidden", \.listsHidden, .flag), Field("wiber_after", \.after, .text),
+        ]
     )
 }
 

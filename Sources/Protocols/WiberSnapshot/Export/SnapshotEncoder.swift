@@ -49,11 +49,7 @@ public struct SnapshotEncoder {
     /// Compresses one frame, or writes one consumer.
     public mutating func advance() -> Step {
         if plain.count >= S2Block.compressedLengthMax || hasEnded && !plain.isEmpty {
-            let data = plain.take(S2Block.compressedLengthMax)
-            output.append { output in
-                data.withUnsafeBytes { S2Stream.appendFrame($0, to: &output) }
-            }
-            return .worked(4 * data.count)
+            return .worked(4 * compress())
         }
         guard let consumer = consumers.popFirst() else { return hasEnded ? .done : .needsBlock }
         return .worked(32 * add(consumer))
@@ -67,12 +63,48 @@ public struct SnapshotEncoder {
             hasEnded = true
         }
         guard block.kind == .messages else { return }
-        let messages = try MessageBlock(block).messages
-        ownSubject.withUnsafeBytes { ownSubject in
-            plain.append { plain in
-                for message in messages { Self.append(message, ownSubject, to: &plain) }
+        var rest = try MessageBlock(block).messages[...]
+        while let isRemnant = rest.first?.isRemnant {
+            let run = rest.prefix { $0.isRemnant == isRemnant }
+            rest = rest.dropFirst(run.count)
+            guard !isRemnant else {
+                add(remnants: run)
+                continue
+            }
+            ownSubject.withUnsafeBytes { ownSubject in
+                plain.append { plain in
+                    for message in run { Self.append(message, ownSubject, to: &plain) }
+                }
             }
         }
+    }
+
+    /// Adds the next block of a backup of the topic's delay queue, before the topic's last block.
+    public mutating func add(queueBlock bytes: [UInt8]) {
+        output.append { S2Stream.append(.queue, bytes, to: &$0) }
+    }
+
+    /// Adds a frame of remnants, after all earlier messages.
+    private mutating func add(remnants: ArraySlice<ImportedMessage>) {
+        while !plain.isEmpty { _ = compress() }
+        var (builder, writer) = (MessageBlockBuilder(), BlockWriter())
+        for remnant in remnants {
+            remnant.body.withUnsafeBytes { bytes in
+                guard let body = try? MessageBody.decode(bytes) else { return }
+                _ = builder.append(remnant.sequence, remnant.time, lamport: 0, body)
+            }
+        }
+        let block = writer.block(.messages, builder.finish())
+        output.append { S2Stream.append(.remnants, block, to: &$0) }
+    }
+
+    /// Compresses one frame, and returns the size of its contents.
+    private mutating func compress() -> Int {
+        let data = plain.take(S2Block.compressedLengthMax)
+        output.append { output in
+            data.withUnsafeBytes { S2Stream.appendFrame($0, to: &output) }
+        }
+        return data.count
     }
 
     private static func append(

@@ -3,6 +3,7 @@ import WiberBase
 import WiberClientProtocols
 import WiberConsumer
 import WiberJetStream
+import WiberTopic
 
 /// Collects the contents of a snapshot, and turns them into blocks.
 ///
@@ -29,11 +30,12 @@ struct BlockAssembler {
     private var writer = BlockWriter()
     private var messages = MessageBlockBuilder()
     private var totals = BackupTotals()
+    private var lamport: UInt64 = 0
     /// The sequence and the time of the last message.
     private(set) var last = (sequence: Sequence.zero, time: Timestamp.zero)
     /// The topic's next sequence.
     private var next: Sequence
-    private var consumers = ConsumerState()
+    private(set) var consumers = ConsumerState()
     private var consumerCount: UInt64 = 0
     private var consumerBytes = 0
     /// The records of the consumers that are in no block yet; `nil` until all messages are.
@@ -96,6 +98,16 @@ struct BlockAssembler {
         }
     }
 
+    /// Adds the ID of a deleted message, under the same precondition.
+    mutating func add(_ remnant: ImportedMessage) throws(SnapshotError) {
+        guard remnant.sequence > last.sequence, remnant.time.rawValue < Self.numberEnd else {
+            throw .corrupt("message \(remnant.sequence) is out of order")
+        }
+        try reach(remnant.sequence.rawValue)
+        last = (remnant.sequence, max(remnant.time, last.time.next))
+        remnant.body.withUnsafeBytes { if let body = try? MessageBody.decode($0) { append(body) } }
+    }
+
     /// Returns a message with the fields that a leader takes from the headers of a publish.
     private func body(of message: NATSPublish) -> MessageBody {
         var body = MessageBody(payload: message.payload)
@@ -114,19 +126,18 @@ struct BlockAssembler {
             return body
         }
         guard topic.allowsTimeToLive else { return body }
-        switch options.value(of: .timeToLive, in: headers).flatMap(NATSTimeToLive.init) {
-        case .never: body.timeToLive = nil
-        case .nanoseconds(let length): body.timeToLive = length
-        case nil: break
-        }
+        let header = options.value(of: .timeToLive, in: headers).flatMap(NATSTimeToLive.init)
+        body.timeToLive = header?.stored ?? body.timeToLive
         return body
     }
 
     private mutating func append(_ body: MessageBody) {
         if let headers = body.headers { sources.note(headers, work: &work) }
-        totals.messages += 1
-        totals.bytes += UInt64(body.encodedLength)
-        let isAdded = messages.append(last.sequence, last.time, lamport: totals.messages, body)
+        if !body.isRemnant {
+            totals.add(BackupTotals(messages: 1, bytes: UInt64(body.encodedLength)))
+        }
+        lamport += 1
+        let isAdded = messages.append(last.sequence, last.time, lamport: lamport, body)
         invariant(isAdded, "a block that is not full takes any message")
     }
 

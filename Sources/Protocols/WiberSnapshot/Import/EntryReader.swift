@@ -10,6 +10,8 @@ struct EntryReader: SnapshotFormat {
     /// The number of consumers that are still to come; `nil` before `state.json`.
     private var consumerCount: UInt64?
 
+    var hasAllConsumers: Bool { consumerCount == 0 }
+
     mutating func read(
         _ reader: inout ByteReader,
         into blocks: inout BlockAssembler

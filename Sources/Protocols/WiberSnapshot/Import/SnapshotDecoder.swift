@@ -1,5 +1,8 @@
+import WiberBackup
 public import WiberBase
+public import WiberConsumer
 public import WiberJetStream
+import WiberTopic
 
 /// Turns a snapshot of nats-server 2.10 or later into the blocks that a restore imports.
 ///
@@ -15,6 +18,8 @@ public struct SnapshotDecoder {
         case needsInput
         /// The next block for the topic's leader.
         case block([UInt8])
+        /// The next block of a backup of the topic's delay queue, which only Wiber's snapshots have.
+        case queueBlock([UInt8])
         /// All blocks have been returned.
         case done
     }
@@ -43,6 +48,8 @@ public struct SnapshotDecoder {
     private var plain = ByteQueue()
     private var format: (any SnapshotFormat)?
     private var blocks: BlockAssembler
+    private var queue = BlockSplitter()
+    private var remnants: ArraySlice<ImportedMessage> = []
 
     /// Creates a decoder for a restore into `topic`, whose request has given `state`.
     public init(topic: TopicConfiguration, state: SnapshotState, limits: Limits, now: Timestamp) {
@@ -55,6 +62,14 @@ public struct SnapshotDecoder {
 
     /// Patterns for the subjects of restored messages that the topic's settings do not explain.
     public var foreignSubjects: [ByteString] { blocks.subjects.foreign }
+
+    /// The consumers, once all have been read; the format of nats-server 2.15 starts with them.
+    public var consumers: ConsumerState? {
+        format?.hasAllConsumers == true ? blocks.consumers : nil
+    }
+
+    /// Whether any message has been read.
+    public var hasMessages: Bool { blocks.last.sequence > .zero }
 
     /// Adds the next bytes of the snapshot.
     public mutating func append(_ bytes: UnsafeRawBufferPointer) { input.append { $0 += bytes } }
@@ -74,10 +89,16 @@ public struct SnapshotDecoder {
         while blocks.work < stop {
             if let block = blocks.takeFullBlock() { return .block(block) }
             blocks.work += 64
+            if let remnant = remnants.popFirst() {
+                try blocks.add(remnant)
+                continue
+            }
+            if let block = try nextQueueBlock() { return .queueBlock(block) }
             if try readItem() { continue }
             if try readFrame() { continue }
             guard hasAllInput else { return .needsInput }
-            guard format?.hasEnded == true, input.isEmpty, stream.isBetweenFrames else {
+            guard format?.hasEnded == true, input.isEmpty, stream.isBetweenFrames, !queue.hasRest
+            else {
                 throw .incomplete
             }
             return blocks.nextFinalBlock().map(Step.block) ?? .done
@@ -93,7 +114,24 @@ public struct SnapshotDecoder {
             }
         }
         blocks.work += 2 * (plain.count - before) + 4 * (unread - input.count)
+        guard let (kind, bytes) = stream.takeExtra() else { return isRead }
+        switch kind {
+        case .queue: queue.append(bytes[...])
+        case .remnants:
+            guard let block = try? MessageBlock(Block.decode(bytes[...])), format?.hasEnded != true,
+                block.messages.allSatisfy(\.isRemnant)
+            else { throw .corrupt("its message IDs are invalid") }
+            remnants = block.messages[...]
+        }
         return isRead
+    }
+
+    private mutating func nextQueueBlock() throws(SnapshotError) -> [UInt8]? {
+        do {
+            return try queue.next().map { Array($0.1) }
+        } catch {
+            throw .corrupt("its delayed messages are invalid")
+        }
     }
 
     private mutating func readItem() throws(SnapshotError) -> Bool {
@@ -121,6 +159,8 @@ public struct SnapshotDecoder {
 protocol SnapshotFormat {
     /// Whether the end marker has been read.
     var hasEnded: Bool { get }
+    /// Whether no further consumer follows.
+    var hasAllConsumers: Bool { get }
 
     /// Reads one item, or a part of one that is skipped.
     ///

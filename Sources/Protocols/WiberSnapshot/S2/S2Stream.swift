@@ -8,6 +8,16 @@ import WiberBase
 ///     4     4     checksum  masked CRC-32C of the decoded bytes; only in kinds 0 and 1
 ///     8     n     data
 struct S2Stream {
+    /// The kinds of the frames that Wiber adds, and that nats-server skips (decision 94).
+    enum Extra: Int {
+        /// The next bytes of a backup of the topic's delay queue.
+        case queue = 0xb7
+        /// A block with the remnants that precede the next message.
+        case remnants = 0xb8
+    }
+
+    /// The most bytes in such a frame.
+    static let extraLengthMax = 1 << 20
     /// The frame with which a stream starts.
     static let identifier: [UInt8] = [255, 6, 0, 0] + "S2sTwO".utf8
     private static let snappyIdentifier: [UInt8] = [255, 6, 0, 0] + "sNaPpY".utf8
@@ -17,6 +27,7 @@ struct S2Stream {
     private var isIdentified = false
     /// The bytes of a skipped frame that have not arrived yet.
     private var skipCount = 0
+    private var extra: (kind: Extra, bytes: [UInt8])?
 
     /// Whether the bytes so far end between two frames.
     var isBetweenFrames: Bool { skipCount == 0 }
@@ -30,6 +41,18 @@ struct S2Stream {
         output.appendInteger(checksum(data))
         if isSmaller { output += block } else { output += data }
     }
+
+    /// Appends as many frames of Wiber's own as the bytes need.
+    static func append(_ kind: Extra, _ bytes: [UInt8], to output: inout [UInt8]) {
+        for start in stride(from: 0, to: bytes.count, by: extraLengthMax) {
+            let part = bytes[start...].prefix(extraLengthMax)
+            output.appendInteger(UInt32(part.count) << 8 | UInt32(kind.rawValue))
+            output += part
+        }
+    }
+
+    /// Returns the last frame if it is one of Wiber's own, and has not been taken yet.
+    mutating func takeExtra() -> (kind: Extra, bytes: [UInt8])? { extra.take() }
 
     /// Reads one frame, or a part of a skipped one, and appends its decoded bytes.
     ///
@@ -50,6 +73,10 @@ struct S2Stream {
             return
         }
         reader = ahead
+        if let own = Extra(rawValue: kind), length <= Self.extraLengthMax {
+            extra = (own, Array(try reader.take(length)))
+            return
+        }
         guard kind < 128 else {
             skipCount = length
             return

@@ -54,6 +54,8 @@ struct StoreReader: SnapshotFormat {
 
     init(_ requested: SnapshotState) { self.requested = requested }
 
+    var hasAllConsumers: Bool { hasEnded }
+
     mutating func read(
         _ reader: inout ByteReader,
         into blocks: inout BlockAssembler

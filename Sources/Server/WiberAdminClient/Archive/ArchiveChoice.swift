@@ -8,6 +8,8 @@ package struct ArchiveChoice {
         let cluster: String
         /// Its topics, except for those that are lost or being restored.
         let topics: Set<TopicName>
+        /// Whether the cluster and the user allow a restore in place.
+        var mayBorrow = false
     }
 
     /// The contents of a marker that a restore has written, and may therefore remove.

@@ -50,6 +50,70 @@ struct ArchiveConversion {
         return (.topic(block), writer.block(.topic, block.payload)[...])
     }
 
+    /// Returns the sequence before which a restore can leave the messages in their objects.
+    ///
+    /// It copies the newest object, and those from the first one with an ID in the window on,
+    /// because a node finds IDs only in its log.
+    mutating func borrowableEnd(keepsIDs: Bool, now: Timestamp) async throws -> Sequence {
+        guard let newest = parts.last else { return .zero }
+        let settings = topic.manifest.configuration
+        let since = Timestamp(now.rawValue - min(now.rawValue, settings.dedupWindow))
+        var end = newest.sequences.lowerBound
+        var scanner = reader
+        for object in topic.objects
+        where keepsIDs && settings.dedupKey != .none && object.lastTime >= since
+            && object.sequences.upperBound <= end
+        {
+            try await scanner.read(object.sequences.clamped(to: topic.sequences)) { chunk, _ in
+                guard chunk.header.hasIDs || settings.dedupKey == .content, chunk.lastTime >= since
+                else { return }
+                end = object.sequences.lowerBound
+            }
+        }
+        return end > parts[parts.startIndex].sequences.lowerBound ? end : .zero
+    }
+
+    /// Visits the blocks with which a topic takes over the objects before `end` in place.
+    mutating func borrow(
+        before end: Sequence,
+        _ visit: (ObjectBlock) async throws -> Void
+    ) async throws {
+        let lender = topic.manifest.configuration.borrowed.folders.count + 1
+        var block = ObjectBlock()
+        for var range in topic.manifest.ranges where range.sequences.upperBound <= end {
+            var next = range.sequences.lowerBound
+            func skip(to sequence: Sequence) {
+                if next < sequence { block.entry.gaps.append(next..<sequence) }
+            }
+            if let part = parts.first, range.sequences.contains(part.sequences.lowerBound) {
+                parts.removeFirst()
+                block.totals.add(part.totals)
+                if part.totals.messages == part.sequences.sequenceCount {
+                    skip(to: part.sequences.lowerBound)
+                    next = part.sequences.upperBound
+                } else {
+                    try await reader.read(part.sequences) { chunk, sequences in
+                        chunk.forEachMessage(from: sequences.lowerBound) { message in
+                            guard message.sequence < sequences.upperBound else { return false }
+                            skip(to: message.sequence)
+                            next = message.sequence.next
+                            return true
+                        }
+                    }
+                }
+            }
+            skip(to: range.sequences.upperBound)
+            if range.name.lender == 0 { range.name.lender = lender }
+            block.entry.ranges.append(range)
+            guard
+                block.entry.approximateSize >= ObjectBlock.target
+                    || range.sequences.upperBound == end
+            else { continue }
+            try await visit(block)
+            block = ObjectBlock()
+        }
+    }
+
     /// Leaves out the objects that end with `last` or before, and returns their totals.
     ///
     /// The newest object stays, because the final blocks name its last message.

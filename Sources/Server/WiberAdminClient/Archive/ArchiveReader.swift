@@ -70,7 +70,7 @@ struct ArchiveReader {
         var start = Sequence.zero
         try await access.forEachChunk(
             of: object,
-            in: topic.folder,
+            in: topic.folder(of: object),
             pages: { page in
                 defer { start = page.end }
                 return !page.isSummary && page.end > part.lowerBound && start < part.upperBound

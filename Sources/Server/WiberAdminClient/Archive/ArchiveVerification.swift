@@ -29,7 +29,11 @@ package struct ArchiveVerification {
             var failures: [ArchiveError] = []
             for object in objects {
                 if results[object.name] == nil {
-                    results[object.name] = try await Self.check(object, in: current.folder, access)
+                    results[object.name] = try await Self.check(
+                        object,
+                        in: current.folder(of: object),
+                        access
+                    )
                 }
                 if case .failure(let error)? = results[object.name] { failures.append(error) }
                 progress.add(BackupTotals(object))

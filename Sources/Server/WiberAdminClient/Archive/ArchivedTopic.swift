@@ -15,6 +15,8 @@ package struct ArchivedTopic: Sendable {
     package let manifest: ArchiveManifest
     /// Whether the cluster has since created another topic with this name.
     package internal(set) var isReplaced = false
+    /// The restored topics that read objects of this folder, as the cluster's ID and the group.
+    package let borrowers: [String]
 
     /// Reads the newest manifest in a folder, or returns `nil` if it has none.
     init?(in folder: String, on store: any ArchiveStore) throws(ArchiveError) {
@@ -29,6 +31,7 @@ package struct ArchivedTopic: Sendable {
             }
         }
         guard let found else { return nil }
+        borrowers = Set(try ArchiveHold.all(in: folder, on: store).map(\.borrower)).sorted()
         (self.folder, manifestName, manifest) = (folder, found.name, found.manifest)
     }
 
@@ -36,6 +39,11 @@ package struct ArchivedTopic: Sendable {
     package var cluster: String { String(folder.prefix { $0 != "/" }) }
 
     package var name: TopicName { manifest.configuration.qualifiedName }
+
+    /// Returns the folder that has an object, which is another topic's after a restore in place.
+    func folder(of object: ArchivedRange) -> String {
+        manifest.configuration.borrowed.folder(of: object.name, besides: folder)
+    }
 
     /// The ranges that have an object.
     package var objects: [ArchivedRange] { manifest.ranges.filter { $0.messages > 0 } }
@@ -97,10 +105,5 @@ extension BackupTotals {
             bytes += UInt64(message.length)
             return true
         }
-    }
-
-    mutating func add(_ other: BackupTotals) {
-        messages += other.messages
-        bytes += other.bytes
     }
 }

@@ -1,3 +1,4 @@
+import Foundation
 package import WiberBackup
 import WiberBase
 
@@ -34,7 +35,13 @@ extension RestoreOperation {
             let (doneCount, refusedCount) = (done.count, refused.count)
             target = nil
             do {
-                try await restore(topic, from: choice.access, requiresEncryption)
+                let isInPlace = cluster.mayBorrow && !changes.copiesArchive && !changes.omitsTiering
+                try await restore(
+                    topic,
+                    from: choice.access,
+                    requiresEncryption,
+                    inPlace: isInPlace
+                )
             } catch let error as ArchiveError {
                 if case .failed = error { throw error }
                 refused.append("Cannot restore topic \(topic.name). \(error)")
@@ -54,7 +61,8 @@ extension RestoreOperation {
     private mutating func restore(
         _ topic: ArchivedTopic,
         from access: StoreAccess,
-        _ requiresEncryption: Bool
+        _ requiresEncryption: Bool,
+        inPlace: Bool
     ) async throws {
         var conversion = try await ArchiveConversion(
             topic,
@@ -62,8 +70,29 @@ extension RestoreOperation {
             requiresEncryption: requiresEncryption
         )
         let (first, bytes) = conversion.begin()
+        borrowed = TopicConfiguration.BorrowedArchive()
+        let folders = topic.manifest.configuration.borrowed.folders + [topic.folder]
+        if inPlace, topic.manifest.configuration.isTiered,
+            folders.count <= TopicConfiguration.BorrowedArchive.foldersMax
+        {
+            let now = Timestamp(UInt64(max(0, Date().timeIntervalSince1970) * 1e9))
+            let keepsIDs = !changes.omissions.contains(.messageIDs)
+            borrowed.end = try await conversion.borrowableEnd(keepsIDs: keepsIDs, now: now)
+            if borrowed.end > .zero { borrowed.folders = folders }
+        }
         try await take(first, bytes)
-        guard target != nil else { return }
+        guard let target else { return }
+        do {
+            try await conversion.borrow(before: borrowed.end) { block in
+                try await post("import", block.encoded[...], target)
+                progress.add(block.totals)
+            }
+        } catch ClientError.refused(let text) where inPlace {
+            onWait("\(text) The cluster cannot read the old objects in place, so they are copied.")
+            try await delete(target)
+            return try await restore(topic, from: access, requiresEncryption, inPlace: false)
+        }
+        if borrowed.end > .zero { lenders[topic.folder] = borrowed.end }
         progress.add(conversion.skip(through: Sequence(restored)))
         do {
             try await conversion.finish { try await take($0, $1) }
@@ -82,6 +111,7 @@ extension RestoreOperation {
             let topics = try [TopicReport](json: try await client.read(path))
                 .filter { $0.restoring == nil && $0.lost == nil }
             target = .init(cluster: cluster.clusterId, topics: Set(topics.map(\.qualifiedName)))
+            target.mayBorrow = cluster.account == nil && cluster.featureLevel >= 2
         }
         return target
     }

@@ -16,12 +16,16 @@ package struct BackupOperation {
         }
 
         package var description: String { TopicName(name, in: account ?? .global).description }
+
+        /// The topic that would hold this one's delayed messages.
+        package var queue: Topic { Topic(DelayQueue.name(for: name).text, in: account) }
     }
 
     private let client: LineClient
     private let target: BackupTarget
     private let observer: BackupObserver
     private var check = BackupCheck()
+    private var saved: Set<Topic> = []
     /// The optional topics that were deleted before the backup reached them.
     package private(set) var deleted: [Topic] = []
 
@@ -36,18 +40,20 @@ package struct BackupOperation {
         self.observer = observer
     }
 
-    /// The topics of one account or of all, except those that are lost or being restored.
+    /// Lists the topics of one account or of all.
     ///
     /// - Throws: ``ClientError``, also if the node cannot confirm the list within 10 seconds.
-    package static func allTopics(_ client: LineClient, ofAllAccounts: Bool) async throws -> [Topic]
-    {
+    package static func list(
+        _ client: LineClient,
+        ofAllAccounts: Bool
+    ) async throws -> [(topic: Topic, report: TopicReport)] {
         let path = ofAllAccounts ? LineClient.topicsOfAllAccounts : "/api/topics"
-        return try await [TopicReport](json: client.readAll(path))
-            .filter { $0.restoring == nil && $0.lost == nil }
-            .map { Topic($0.name, in: ofAllAccounts ? $0.qualifiedName.account : nil) }
+        return try await [TopicReport](json: client.readAll(path)).map {
+            (Topic($0.name, in: ofAllAccounts ? $0.qualifiedName.account : nil), $0)
+        }
     }
 
-    /// Backs up the topics in order.
+    /// Backs up the topics in order, each after its delay queue.
     ///
     /// If `areOptional` is true, a topic that has been deleted in the meantime is skipped.
     ///
@@ -57,38 +63,56 @@ package struct BackupOperation {
         _ topics: [Topic],
         areOptional: Bool = false
     ) async throws -> [ContentsBlock.Entry] {
-        var http = try client.http(timeout: LineClient.readWait)
-        for topic in topics {
-            http.account = topic.account ?? client.servers.account
-            let stream = try await http.follow("/api/topics/\(topic.name.text.inURL)/backup")
-            guard stream.status == 200 else {
-                let body = try await stream.text()
-                let text = NodeResponse.errorMessage(in: body) ?? String(body.prefix(200))
-                guard areOptional,
-                    try await !Self.allTopics(client, ofAllAccounts: topic.account != nil).contains(
-                        topic
-                    )
-                else {
-                    throw ClientError.refused("Cannot back up topic \(topic). " + text)
-                }
-                deleted.append(topic)
-                continue
-            }
-            try await read(topic.description, from: stream)
-            try target.end()
+        let (all, queues) = (Set(topics), Set(topics.map(\.queue)))
+        for topic in topics where !queues.contains(topic) {
+            // Saved after its topic, a queue would lack the messages that became due in between.
+            var parts = [topic]
+            while all.contains(parts[0].queue) { parts.insert(parts[0].queue, at: 0) }
+            for part in parts { try await save(part, isOptional: areOptional) }
         }
         try target.finish(ContentsBlock(topics: check.topics))
         return check.topics
     }
 
-    private mutating func read(_ topic: String, from stream: NodeResponse) async throws {
+    private mutating func save(_ topic: Topic, isOptional: Bool) async throws {
+        var http = try client.http(timeout: LineClient.readWait)
+        http.account = topic.account ?? client.servers.account
+        let stream = try await http.follow("/api/topics/\(topic.name.text.inURL)/backup")
+        guard stream.status == 200 else {
+            let body = try await stream.text()
+            let text = NodeResponse.errorMessage(in: body) ?? String(body.prefix(200))
+            guard isOptional,
+                try await !Self.list(client, ofAllAccounts: topic.account != nil)
+                    .contains(where: { $0.topic == topic })
+            else { throw ClientError.refused("Cannot back up topic \(topic). " + text) }
+            return deleted.append(topic)
+        }
+        do {
+            try await read(topic, from: stream)
+        } catch is QueueMissing {
+            try await save(topic.queue, isOptional: false)
+            return try await save(topic, isOptional: isOptional)
+        }
+        try target.end()
+        saved.insert(topic)
+    }
+
+    /// The topic has a delay queue, which was not named or has just been created.
+    private struct QueueMissing: Error {}
+
+    private mutating func read(_ topic: Topic, from stream: NodeResponse) async throws {
         var splitter = BlockSplitter()
-        var progress = BackupProgress(topic: topic)
+        var progress = BackupProgress(topic: topic.description)
         let count = check.topics.count
         do {
             while let piece = try await stream.next() {
                 splitter.append(piece[...])
                 while let (block, bytes) = try splitter.next() {
+                    if block.kind == .topic, !saved.contains(topic.queue),
+                        try TopicBlock(block).configuration.stream.hasDelayQueue
+                    {
+                        throw QueueMissing()
+                    }
                     let item = try check.take(block)
                     if case .topic(let first) = item {
                         try target.begin(first.configuration.qualifiedName.description)
@@ -121,9 +145,7 @@ extension BackupProgress {
         case .topic(let topic):
             messages.all = topic.totals.messages
             bytes.all = topic.totals.bytes
-        case .messages(let block):
-            messages.done += UInt64(block.messages.count)
-            bytes.done += block.byteCount
+        case .messages(let block): add(block.totals)
         case .consumers, .end, .contents: break
         }
     }

@@ -18,10 +18,19 @@ package struct BackupSelection: CustomStringConvertible {
         (topic.map { "topic \($0)" } ?? "any topics") + (account.map { " of account \($0)" } ?? "")
     }
 
-    /// Returns whether a topic of the backup is wanted.
+    /// Returns whether a topic of the backup is wanted, or may be the delay queue of one that is.
     package func includes(_ name: TopicName) -> Bool {
         guard account == nil || account == name.account else { return false }
-        return topic.map { TopicName(qualified: $0, default: name.account) == name } ?? true
+        guard let wanted = topic.map({ TopicName(qualified: $0, default: name.account) }) else {
+            return true
+        }
+        return wanted == name
+            || TopicName(DelayQueue.name(for: wanted.name), in: wanted.account) == name
+    }
+
+    /// Returns whether the user has asked for a topic by its name.
+    func names(_ name: TopicName) -> Bool {
+        topic.map { TopicName(qualified: $0, default: name.account) } == name
     }
 
     /// Like ``includes(_:)``, for each topic of the backup in turn.

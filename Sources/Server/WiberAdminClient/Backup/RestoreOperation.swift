@@ -1,5 +1,5 @@
 package import WiberBackup
-import WiberBase
+package import WiberBase
 import WiberConfig
 
 /// Restores topics from a backup, or from an archive that it converts into one.
@@ -23,6 +23,10 @@ package struct RestoreOperation {
         package var omitsConsumers = false
         /// Whether the topics lose their local limits, and keep all messages on disk.
         package var omitsTiering = false
+        /// Whether the objects of an archive are copied, and not read in place.
+        package var copiesArchive = false
+        /// The things that may be left behind.
+        package var omissions: Set<Omission> = []
 
         /// Creates a value that overrides nothing.
         package init() {}
@@ -41,6 +45,14 @@ package struct RestoreOperation {
     private var account = AccountName.global
     /// The last sequence that the topic already has from an earlier attempt.
     private(set) var restored: UInt64 = 0
+    /// The objects that the topic reads in place.
+    var borrowed = TopicConfiguration.BorrowedArchive()
+    /// The delay queues that the backup has had so far, by the name of their topic.
+    private var queues: Set<TopicName> = []
+    /// Whether the current topic is restored without its consumers.
+    private var omitsConsumers = false
+    /// Whether it is a delay queue, whose settings follow from its topic.
+    private var isQueue = false
     /// The retention policy that the topic has in the backup.
     private var policy = TopicConfiguration.RetentionPolicy.limits
 
@@ -49,6 +61,8 @@ package struct RestoreOperation {
     package private(set) var alreadyRestored: [String] = []
     /// One error message for each topic that the cluster refused, or that the archive cannot supply.
     package internal(set) var refused: [String] = []
+    /// The folders of the archive that topics now read in place, each up to a sequence.
+    package internal(set) var lenders: [String: Sequence] = [:]
     /// Called every few seconds with the reason why the restore is waiting.
     package var onWait: (String) -> Void = { _ in }
 
@@ -87,11 +101,11 @@ package struct RestoreOperation {
             if block.last.rawValue > restored { try await post("import", bytes, target) }
             observer(progress)
         case .consumers(let block):
-            guard let target, !changes.omitsConsumers || block.hasPositions else { return }
+            guard let target, !omitsConsumers || block.hasPositions else { return }
             try await post("import", bytes, target)
         case .end(var end, var entry):
             guard let target else { return }
-            if changes.omitsConsumers { (end.consumers, entry.consumers) = (0, 0) }
+            if omitsConsumers { (end.consumers, entry.consumers) = (0, 0) }
             var writer = BlockWriter()
             try await post("import", writer.block(.end, end.payload)[...], target)
             try await finish(target)
@@ -102,15 +116,18 @@ package struct RestoreOperation {
     }
 
     private mutating func begin(_ topic: TopicBlock, _ bytes: ArraySlice<UInt8>) async throws {
-        let name = topic.configuration.name.text
-        let isWanted = try changes.selection.admit(topic.configuration.qualifiedName)
-        target = isWanted ? changes.name ?? name : nil
+        let settings = topic.configuration
+        let isWanted = try changes.selection.admit(settings.qualifiedName)
+        if changes.selection.keepsAccounts { servers.account = settings.account }
+        target = isWanted ? try await name(for: settings) : nil
+        // A topic creates the consumer with which it copies from its queue.
+        omitsConsumers = changes.omitsConsumers || settings.delayTarget != nil
+        isQueue = settings.delayTarget != nil
         progress = BackupProgress(topic: topic.configuration.qualifiedName.description)
         progress.add(.topic(topic))
         policy = topic.configuration.stream.retentionPolicy
 
         guard let name = target else { return }
-        if changes.selection.keepsAccounts { servers.account = topic.configuration.account }
         if let existing = try await status(of: name),
             existing.restoredFrom == topic.backup.description,
             existing.restoring == nil
@@ -119,20 +136,74 @@ package struct RestoreOperation {
             return alreadyRestored.append(existing.qualifiedName.description)
         }
         do {
+            try requireQueue(of: settings)
             try await post("restore" + query, bytes, name)
-        } catch ClientError.refused(let text) where changes.selection.topic == nil {
+        } catch ClientError.refused(var text) {
+            if text.hasSuffix("Choose another subject.") {
+                text += " Use --subject or --no-subjects."
+            }
+            if text.hasSuffix("request fewer replicas.") { text += " Use --replicas." }
+            try await discardQueue(of: name, settings)
+            guard changes.selection.topic == nil else { throw ClientError.refused(text) }
             // Usually another topic has this name. Continue with the remaining topics.
+            if let owner = settings.delayTarget {
+                queues.remove(TopicName(owner, in: settings.account))
+            }
             target = nil
             return refused.append(text)
         }
         let created = try await status(of: name)
+        borrowed.end = Sequence(created?.borrowedBefore ?? 0)
         restored = created?.lastSequence ?? 0
         account = created?.qualifiedName.account ?? .global
     }
 
+    /// Returns the name under which a topic is restored, or `nil` if it is not.
+    private mutating func name(for topic: TopicConfiguration) async throws -> String? {
+        let isNamed = changes.selection.names(topic.qualifiedName)
+        guard let owner = topic.delayTarget, !isNamed else {
+            return isNamed || changes.selection.topic == nil ? changes.name ?? topic.name.text : nil
+        }
+        queues.insert(TopicName(owner, in: topic.account))
+        let name = changes.name ?? owner.text
+        // Old delayed messages must not arrive in a topic that the restore leaves as it is.
+        let existing = try await status(of: name)
+        guard existing == nil || existing?.lost == true || existing?.restoring == true,
+            !changes.omissions.contains(.delayedMessages)
+        else { return nil }
+        return DelayQueue.name(for: ByteString(name)).text
+    }
+
+    private func requireQueue(of topic: TopicConfiguration) throws {
+        guard topic.stream.hasDelayQueue, !queues.contains(topic.qualifiedName),
+            !changes.omissions.contains(.delayedMessages)
+        else { return }
+        throw ClientError.refused(
+            "Topic \(topic.qualifiedName) had delayed messages, which would be missing. An archive"
+                + " lacks them, and so does one file of a backup directory. "
+                + Omission.delayedMessages.advice
+        )
+    }
+
+    /// Deletes the queue that was restored for a topic which the cluster then refused.
+    private mutating func discardQueue(of name: String, _ topic: TopicConfiguration) async throws {
+        let queue = DelayQueue.name(for: ByteString(name)).text
+        let restored = ByteString(TopicName(queue, in: account))
+        guard topic.stream.hasDelayQueue, done.contains(where: { $0.name == restored }) else {
+            return
+        }
+        try await delete(queue)
+        done.removeAll { $0.name == restored }
+    }
+
+    func delete(_ topic: String) async throws {
+        try await withRetries { try await $0.post("/api/topics/\(topic.inURL)", method: "DELETE") }
+    }
+
     private var query: String {
-        var fields: [String] = []
-        if let subjects = changes.subjects {
+        var fields = borrowed.folders.map { "borrow=" + $0.inURL }
+        if !fields.isEmpty { fields.append("borrowed_before=\(borrowed.end)") }
+        if let subjects = changes.subjects, !isQueue {
             fields += subjects.isEmpty ? ["no_subjects=1"] : []
             fields += subjects.map { "subject=" + $0.inURL }
         }
@@ -145,7 +216,7 @@ package struct RestoreOperation {
     private func finish(_ topic: String) async throws {
         // Retention deletes messages as soon as the restore ends, so change it first. Without its
         // consumers, an interest topic would delete all of them.
-        if changes.keepsAll || changes.omitsConsumers && policy == .interest {
+        if !isQueue, changes.keepsAll || omitsConsumers && policy == .interest {
             var body: [String: Any] = ["retention": ["policy": "limits"]]
             if changes.keepsAll { body["keep_from"] = 1 }
             try await withRetries { client in
@@ -175,7 +246,7 @@ package struct RestoreOperation {
     }
 
     /// Sends a block, and waits without a limit for a leader that is uploading earlier ones.
-    private func post(_ what: String, _ bytes: ArraySlice<UInt8>, _ topic: String) async throws {
+    func post(_ what: String, _ bytes: ArraySlice<UInt8>, _ topic: String) async throws {
         while true {
             do {
                 return try await send(what, bytes, topic)

@@ -42,6 +42,14 @@ package struct SourceSelector: Sendable {
 extension Topic {
     /// Turns a mirror into an ordinary topic; a bucket's mirror gets the settings of a bucket.
     package func promote(subjects: [String]?) async throws {
+        let info = try await jetStream.request("STREAM.INFO.\(name)", isRepeatable: true)
+        if EncodedObject(info.bytes)?.object("wiber_origin")?.text("remote")?.isEmpty == false {
+            guard subjects == nil else {
+                throw ClientError.refused("A standby gets the subjects of its origin. Give none.")
+            }
+            _ = try await jetStream.request("STREAM.PROMOTE.\(name)", isRepeatable: true)
+            return
+        }
         let bucket = Bucket.Kind(topic: name).flatMap { kind in
             try? Bucket(kind, String(name.dropFirst(kind.topicPrefix.count)), in: jetStream)
         }

@@ -22,6 +22,12 @@ package struct TopicReport: JSONReply {
         package let error: String?
     }
 
+    /// The origin of a mirror or a source.
+    package struct Origin: Decodable, Sendable {
+        /// The remote or the domain, if the origin is in another cluster.
+        package let remote: String?
+    }
+
     package let name: String
     /// `nil` for the global account.
     package let account: String?
@@ -35,7 +41,13 @@ package struct TopicReport: JSONReply {
     /// The nodes that the topic is moving to, or `nil` if it is not moving.
     package let movingTo: [String]?
     /// Each is `nil` unless it applies.
-    package let restoring, lost, copyingStopped: Bool?
+    package let restoring, lost, copyingStopped, `internal`, supervised: Bool?
+    /// The topic whose delayed messages this one holds.
+    package let partOf: String?
+    /// The remote that has the origin, if this is a standby topic.
+    package let standbyOf: String?
+    /// The sequence before which a restore has left the messages in another topic's objects.
+    package let borrowedBefore: UInt64?
     /// The ID of the backup from which the topic was restored.
     package let restoredFrom: String?
     /// A replica that lags reports older values.
@@ -43,10 +55,17 @@ package struct TopicReport: JSONReply {
     package let publishRate: Double
     /// `nil` unless the topic uses the archive.
     package let tiering: Tiering?
+    /// The origins of a mirror or of sources.
+    package let origins: [Origin]?
 
     /// The topic's identity in the cluster, which prints as `account/name`.
     package var qualifiedName: TopicName {
         TopicName(name, in: account.flatMap { AccountName($0) } ?? .global)
+    }
+
+    /// Whether the topic makes its account follow a primary cluster.
+    package var isSupervisor: Bool {
+        `internal` == true && name == TopicConfiguration.supervisorName.text
     }
 
     /// The end of the longest log among the replicas.

@@ -133,7 +133,7 @@ final class JetStreamCalls: Sendable {
         return try await body(Budget(timeMax, bytesMax))
     }
 
-    private func call(
+    func call(
         _ subject: String,
         _ payload: [UInt8],
         failure: (APIError) -> JetStreamFailure
@@ -153,7 +153,7 @@ final class JetStreamCalls: Sendable {
     }
 
     /// The API gives some invalid settings the status 500, so its statuses cannot be passed on.
-    private static func status(of error: APIError, isChange: Bool) -> HTTPResponse.Status {
+    static func status(of error: APIError, isChange: Bool) -> HTTPResponse.Status {
         if error.code == APIError.unavailable.code { return .gatewayTimeout }
         if error.status == 403 { return .forbidden }
         if error.status == 429 { return .tooManyRequests }

@@ -2,6 +2,7 @@ import Hummingbird
 import NIOCore
 import Synchronization
 import WiberAdminClient
+import WiberAuth
 import WiberBackup
 import WiberBase
 import WiberConfig
@@ -140,6 +141,34 @@ struct BackupRoutes: Sendable {
 
     private struct BadParameter: Error { let text: String }
 
+    /// Lets a topic read objects of the archive in place (decision 95).
+    private static func borrow(
+        _ key: String,
+        _ value: String,
+        for topic: inout TopicConfiguration
+    ) throws {
+        // The archive has the messages of all accounts.
+        guard Caller.current.overseesCluster,
+            Caller.current.user?.permissions.isUnrestricted != false
+        else {
+            throw BadParameter(
+                text: "Only a user who oversees the cluster may restore in place. Add --copy."
+            )
+        }
+        let parts = value.split(separator: "/", omittingEmptySubsequences: false)
+        if key == "borrowed_before", let end = UInt64(value) {
+            topic.borrowed.end = Sequence(end)
+        } else if key == "borrow", parts.count == 2, value.utf8.count <= 512,
+            parts[0].count == 32, parts[0].allSatisfy(\.isHexDigit),
+            ArchiveName.group(ofFolder: String(parts[1])) != nil,
+            topic.borrowed.folders.count < TopicConfiguration.BorrowedArchive.foldersMax
+        {
+            topic.borrowed.folders.append(value)
+        } else {
+            throw BadParameter(text: "Invalid \(key).")
+        }
+    }
+
     /// The configuration of a restored topic: that of the backup, with the request's overrides.
     private static func topic(
         _ name: String,
@@ -160,6 +189,7 @@ struct BackupRoutes: Sendable {
             case "subject": subjects = (subjects ?? []) + [ByteString(bytes: value.utf8)]
             case "no_subjects": subjects = subjects ?? []
             case "no_tiering": topic.localRetention = TopicConfiguration.LocalRetention()
+            case "borrow", "borrowed_before": try borrow(String(key), String(value), for: &topic)
             case "replicas":
                 guard let count = Int(value), (1...15).contains(count) else {
                     throw BadParameter(

@@ -95,6 +95,7 @@ package struct NodeRoutes: Sendable {
         ConsumerEditRoutes(calls: clients).add(to: router)
         BucketEditRoutes(calls: clients).add(to: router)
         OriginRoutes(calls: clients, remotes: remotes).add(to: router)
+        StandbyRoutes(api: api).add(to: router)
         BackupRoutes(host: host).add(to: router)
         MessageRoutes(host: host).add(to: router)
         TopicDataRoutes(host: host).add(to: router)

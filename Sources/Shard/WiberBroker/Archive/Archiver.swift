@@ -454,7 +454,11 @@ package final class Archiver: TopicComponent {
                     [("topic", name), ("why", "\(error)")]
                 )
             }
-            topic.manifest.didCollect(since: start, isDone: isDone, settings, now: shard.now)
+            if isDone, case .release(_, let lenders) = job {
+                topic.manifest.didRelease(lenders)
+            } else {
+                topic.manifest.didCollect(since: start, isDone: isDone, settings, now: shard.now)
+            }
             finish(topic, slot)
         }
     }

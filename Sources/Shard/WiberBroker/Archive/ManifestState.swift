@@ -24,6 +24,8 @@ struct ManifestState {
     private var candidates: [ArchiveName]?
     private var collectAt = Instant.distantFuture
     private var listAt = Instant.zero
+    /// The borrowed folders whose holds this leader has given up.
+    private var released: [String] = []
 
     /// Notes an upload, which leaves an object behind even if it fails.
     mutating func willUpload(_ name: ArchiveName) {
@@ -56,9 +58,19 @@ struct ManifestState {
         collectAt = now + min(half, Self.graceMax)
     }
 
-    /// Returns the job that deletes the garbage, if one is due.
+    /// Returns the job that gives up holds or deletes the garbage, if one is due.
     func collection(in folder: @autoclosure () -> String, now: Instant) -> ArchiveJob? {
         guard collectAt <= now, let stored else { return nil }
+        let lenders = stored.manifest.configuration.borrowed.folders.enumerated()
+        let unused = lenders.filter { index, lender in
+            !released.contains(lender)
+                && !stored.manifest.ranges.contains {
+                    $0.name.lender == index + 1 && $0.messages > 0
+                }
+        }
+        guard unused.isEmpty else {
+            return .release(folder: folder(), lenders: unused.map(\.element))
+        }
         return .collect(
             folder: folder(),
             manifest: stored.name,
@@ -66,6 +78,8 @@ struct ManifestState {
             candidates: listAt <= now ? nil : candidates
         )
     }
+
+    mutating func didRelease(_ lenders: [String]) { released += lenders }
 
     /// Schedules the next collection, after one that began at `start`.
     mutating func didCollect(

@@ -3,9 +3,34 @@ import WiberBase
 import WiberConsumer
 import WiberTopic
 
+/// The message IDs that a topic remembers, which it owns even if their messages are deleted.
+struct IDWindow {
+    /// The first sequence that may have such an ID; the maximum if there is none.
+    let first: Sequence
+    private let since: Timestamp
+    private let key: TopicConfiguration.DedupKey
+    private let digester: Digester
+
+    /// Creates the window of a topic, or an empty one unless it `isWanted`.
+    init(_ topic: TopicState, isWanted: Bool, _ digester: @escaping Digester) {
+        let (last, length) = (topic.lastTime.rawValue, topic.configuration.dedupWindow)
+        first = (isWanted ? topic.oldestIDSequence : nil) ?? Sequence(.max)
+        since = Timestamp(last - min(last, length))
+        (key, self.digester) = (topic.configuration.dedupKey, digester)
+    }
+
+    /// Returns the digest of a message's ID, if that is in the window.
+    func digest(of message: Message) -> Digest128? {
+        guard message.sequence >= first, message.time >= since else { return nil }
+        return key.digest(of: message.body, digester)
+    }
+}
+
 /// A backup of a topic, which a client reads block by block.
 struct BackupSession {
     let group: GroupID
+    /// The messages that are wanted; `nil` for a whole backup.
+    var part: Backups.Part?
     /// The token of the command that waits for the next block, if there is one.
     var pendingToken: UInt64?
     /// The time at which the client last requested a block or received the first one.
@@ -21,49 +46,115 @@ struct BackupSession {
 
     /// The position of a backup, and the block that is being built.
     struct Cursor {
+        /// The bytes of chunks after which a part ends.
+        private static let partBytes = (sent: 2 << 20, read: 32 << 20)
+        /// The age up to which a part has the bodies of deleted messages, in nanoseconds.
+        ///
+        /// The standby must not lack a finished job before it has what the worker has published.
+        private static let recentAge: UInt64 = 60_000_000_000
+
         /// The messages that existed when the backup started.
         let contents: TopicContents
+        /// The first sequence that is read.
+        let start: Sequence
+        /// Whether this is a part for a standby, which ends early and has no consumers.
+        let isPart: Bool
         /// The next sequence to add.
-        var next: Sequence
+        private(set) var next: Sequence
         var writer = BlockWriter()
         var messages = MessageBlockBuilder()
-        /// The sequence of the last message added.
-        var last = Sequence.zero
-        var totals = BackupTotals()
         /// Whether a disk read is in progress.
         var isReading = false
+        /// The sequence of the last message added.
+        private var last = Sequence.zero
+        /// The totals of the added messages that are not deleted.
+        private var totals = BackupTotals()
+        private var bytes = (sent: 0, read: 0)
+        private let window: IDWindow
+        /// The time from which deleted messages keep their bodies.
+        private let bodiesSince: Timestamp
         /// The pieces of the consumers' checkpoint that are not sent yet.
         private var checkpoint: ArraySlice<[UInt8]>
         private let consumerCount: Int
 
-        init(_ contents: TopicContents, _ consumers: ConsumerState) {
+        init(
+            _ contents: TopicContents,
+            _ consumers: ConsumerState,
+            _ window: IDWindow,
+            part: Backups.Part?,
+            now: Timestamp
+        ) {
             checkpoint = consumers.portableCheckpoint[...]
             consumerCount = consumers.count
-            self.contents = contents
-            next = contents.firstSequence
+            (self.contents, self.window, isPart) = (contents, window, part != nil)
+            start = part?.start ?? min(contents.firstSequence, window.first)
+            next = start
+            let recent = now.rawValue - min(now.rawValue, Self.recentAge)
+            bodiesSince = Timestamp(part?.hasDeleted == true ? recent : .max)
+        }
+
+        /// Whether any message is left to read.
+        var hasMore: Bool {
+            next < contents.nextSequence
+                && !(isPart
+                    && (bytes.sent >= Self.partBytes.sent || bytes.read >= Self.partBytes.read))
+        }
+
+        /// Whether every message before ``next`` has been added.
+        var isComplete: Bool { totals.messages == contents.liveCount(in: start..<max(start, next)) }
+
+        /// Moves to the next message that is not deleted, or may have an ID in the window.
+        mutating func skipDeleted() {
+            if next < window.first, bodiesSince == Timestamp(.max) { _ = skipUnreadable() }
+        }
+
+        /// Moves past deleted messages that the log no longer has, and returns whether it could.
+        mutating func skipUnreadable() -> Bool {
+            guard !contents.has(next) else { return false }
+            let kept = contents.firstKept(from: next)
+            next = next < window.first ? min(kept, window.first) : kept
+            return true
         }
 
         /// Adds a chunk's messages from ``next`` on, until the block is full.
         mutating func add(_ chunk: Chunk) {
-            guard chunk.header.nextSequence > next else { return }
+            guard chunk.header.nextSequence > next, next < contents.nextSequence else { return }
+            bytes.read += chunk.bytes.count
             var isFull = false
             chunk.forEachMessage(from: next) { message in
-                guard contents.has(message.sequence) else { return true }
-                guard messages.append(message) else {
-                    isFull = true
-                    return false
+                guard message.sequence < contents.nextSequence else { return false }
+                isFull = !add(message)
+                if !isFull { next = message.sequence.next }
+                return !isFull
+            }
+            if !isFull { next = min(max(next, chunk.header.nextSequence), contents.nextSequence) }
+        }
+
+        /// Adds a message or its remnant, and returns `false` if the block has no space.
+        private mutating func add(_ message: Message) -> Bool {
+            let isLive = contents.has(message.sequence)
+            let isAdded: Bool
+            if isLive || message.time >= bodiesSince {
+                isAdded = messages.append(message)
+            } else if let digest = window.digest(of: message) {
+                isAdded = digest.withRemnant {
+                    messages.append(message.sequence, message.time, lamport: message.lamport, $0)
                 }
-                last = message.sequence
-                next = message.sequence.next
-                totals.messages += 1
-                totals.bytes += UInt64(message.length)
+            } else {
                 return true
             }
-            if !isFull { next = max(next, chunk.header.nextSequence) }
+            guard isAdded else { return false }
+            last = message.sequence
+            if isLive { totals.add(BackupTotals(messages: 1, bytes: UInt64(message.length))) }
+            return true
         }
 
         /// Returns a block with the messages that were added since the previous one.
-        mutating func messageBlock() -> [UInt8] { writer.block(.messages, messages.finish()) }
+        mutating func messageBlock() -> [UInt8] {
+            let block = writer.block(.messages, messages.finish())
+            bytes.sent += block.count
+            return block
+        }
 
         /// Returns the next block of consumers, or `nil` if all have been returned.
         mutating func consumerBlock() -> [UInt8]? {
@@ -80,7 +171,7 @@ struct BackupSession {
         mutating func endBlock() -> [UInt8] {
             let end = EndBlock(
                 last: last,
-                nextSequence: contents.nextSequence,
+                nextSequence: isPart ? max(next, last.next) : contents.nextSequence,
                 totals: totals,
                 consumers: UInt32(consumerCount)
             )

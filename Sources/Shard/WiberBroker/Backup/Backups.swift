@@ -1,5 +1,7 @@
 import WiberBackup
 package import WiberBase
+import WiberCluster
+import WiberConsumer
 import WiberReplica
 import WiberShardContext
 import WiberStorage
@@ -11,15 +13,31 @@ import WiberTopic
 /// consumers at the same log index. The client reads it block by block while publishing continues.
 /// The segments with those messages are kept until the backup ends or times out.
 package final class Backups {
+    /// The messages that a standby or a migration reads with one request.
+    package struct Part {
+        /// The first sequence.
+        package let start: Sequence
+        /// Whether the part has the IDs of deleted messages, and the bodies of recent ones.
+        package let hasDeleted: Bool
+
+        package init(from start: Sequence, hasDeleted: Bool) {
+            (self.start, self.hasDeleted) = (start, hasDeleted)
+        }
+    }
+
     private let shard: ShardContext
     private let disk: DiskHealth
     private let diskReads: DiskReads
     private let groups: GroupTable
+    private let meta: MetaStore
     private let readIndex: ReadIndex
     private let consumerLog: ConsumerLog
 
     /// The maximum number of backups in progress.
     static let sessionsMax = 16
+
+    /// The maximum number of parts that are being read for standbys.
+    private static let partsMax = 64
 
     /// The maximum number of backups whose client may be reading a large message.
     private static let largeBlocksMax = 2
@@ -42,6 +60,7 @@ package final class Backups {
         disk = lower.storage.disk
         diskReads = lower.storage.diskReads
         groups = lower.replicas.groups
+        meta = lower.cluster.meta
         readIndex = lower.replicas.readIndex
         self.consumerLog = consumerLog
     }
@@ -58,6 +77,9 @@ package final class Backups {
                 "Topic \(name) is being restored. Back it up after the restore has finished."
             )
         }
+        guard groups[slot].configuration.primary == nil else {
+            return shard.refuse(token, "Topic \(name) belongs to `wiber standby`, and has no data.")
+        }
         guard disk.fullDisk == nil else {
             return shard.refuse(
                 token,
@@ -65,10 +87,10 @@ package final class Backups {
                     + " deleted. Use another node."
             )
         }
-        guard sessions.count < Self.sessionsMax else {
+        guard wholeCount < Self.sessionsMax else {
             return shard.refuse(
                 token,
-                "This node is already serving \(sessions.count) backups. Try again when one"
+                "This node is already serving \(wholeCount) backups. Try again when one"
                     + " has finished."
             )
         }
@@ -89,6 +111,21 @@ package final class Backups {
         }
     }
 
+    /// Starts a backup of about 2 MiB, as a leader whose state is confirmed.
+    ///
+    /// It has no consumers, and its last block gives the sequence at which the next part starts.
+    package func beginPart(_ token: UInt64, _ part: Part, _ slot: GroupSlot) {
+        guard sessions.count - wholeCount < Self.partsMax else {
+            return shard.finishCommand(
+                token,
+                .busy("Too many standbys are reading from this node.")
+            )
+        }
+        let (session, id) = (shard.token(), groups[slot].id)
+        sessions[session] = .init(group: id, part: part, pendingToken: token, lastUse: shard.now)
+        sendFirstBlock(session, slot)
+    }
+
     /// Answers the command `token` with the next block of a backup.
     package func read(_ token: UInt64, _ session: UInt64) {
         guard let backup = sessions[session], backup.pendingToken == nil else {
@@ -103,10 +140,12 @@ package final class Backups {
     /// Ends a backup, and releases its segments.
     package func end(_ session: UInt64) {
         guard let backup = sessions.removeValue(forKey: session) else { return }
-        if let slot = groups.slotOfGroup[backup.group] { onEnd(slot) }
+        if backup.part == nil, let slot = groups.slotOfGroup[backup.group] { onEnd(slot) }
     }
 
     // MARK: - Sessions
+
+    private var wholeCount: Int { sessions.values.count { $0.part == nil } }
 
     /// Returns whether a session exists, and reads a topic of another account than this one.
     ///
@@ -125,7 +164,7 @@ package final class Backups {
     /// none.
     func firstPinnedSequence(_ group: GroupID) -> Sequence {
         sessions.values.filter { $0.group == group }
-            .map { $0.cursor?.contents.firstSequence ?? .zero }.min() ?? Sequence(.max)
+            .map { $0.cursor?.start ?? .zero }.min() ?? Sequence(.max)
     }
 
     /// Fails the backups that still wait for their read index, because the local replica is gone.
@@ -152,7 +191,7 @@ package final class Backups {
     /// Ends idle backups, or all backups if the disk is full.
     package func sweep() {
         for session in sessions.keys.sorted() {
-            if disk.fullDisk != nil {
+            if disk.fullDisk != nil, sessions[session]?.part == nil {
                 fail(
                     session,
                     "This node's disk is nearly full. Run the backup on another node."
@@ -185,14 +224,21 @@ package final class Backups {
     private func sendFirstBlock(_ session: UInt64, _ slot: GroupSlot) {
         guard let token = sessions[session]?.pendingToken else { return }
         consumerLog.load(slot)
-        let consumers = consumerLog.consumers(slot)
+        let part = sessions[session]?.part
+        let consumers = part == nil ? consumerLog.consumers(slot) : ConsumerState()
         sessions[session]?.awaitsConsumers = consumers == nil
         guard let consumers else { return }
         let contents = groups[slot].topic.contents
-        var cursor = BackupSession.Cursor(contents, consumers)
+        // Release 0.1 cannot read remnants.
+        let hasIDs = part?.hasDeleted ?? (meta.level >= .second)
+        let window = groups.withTopic(slot) { IDWindow($0, isWanted: hasIDs, shard.digester) }
+        let now = shard.clock.estimate
+        var cursor = BackupSession.Cursor(contents, consumers, window, part: part, now: now)
         let topic = TopicBlock(
-            backup: UniqueID(high: shard.random.next(), low: shard.random.next() | 1),
-            takenAt: shard.clock.estimate,
+            backup: part == nil
+                ? UniqueID(high: shard.random.next(), low: shard.random.next() | 1)
+                : meta.identity(of: groups[slot].id),
+            takenAt: now,
             firstSequence: contents.firstSequence,
             nextSequence: contents.nextSequence,
             totals: BackupTotals(messages: contents.liveMessages, bytes: contents.liveBytes),
@@ -222,28 +268,32 @@ package final class Backups {
             cursor.isReading = false
             guard chunks.allSatisfy({ reserve(for: $0, session, cursor) }) else { return }
             for chunk in chunks { cursor.add(chunk) }
-            guard cursor.next > before else { return fail(session, Self.gapText) }
+            guard cursor.next > before || cursor.skipUnreadable() else {
+                return fail(session, Self.gapText)
+            }
         }
         while !cursor.messages.isFull, !cursor.isReading {
-            cursor.next = cursor.contents.firstKept(from: cursor.next)
-            guard cursor.next < cursor.contents.nextSequence else { break }
+            cursor.skipDeleted()
+            guard cursor.hasMore else { break }
             let before = cursor.next
             switch groups.locate(of: before, slot, contents: cursor.contents) {
             case .chunk(let chunk):
                 guard reserve(for: chunk, session, cursor) else { return }
                 cursor.add(chunk)
-                guard cursor.next > before else {
+                guard cursor.next > before || cursor.skipUnreadable() else {
                     return sendBlock(session, cursor)
                 }
             case .plan(let plan):
                 cursor.isReading = true
-                diskReads.read(plan) { [unowned self] chunks in
-                    guard let chunks else {
+                let isDeleted = !cursor.contents.has(before)
+                diskReads.read(plan, isDeleted ? .trimmable : .plain) { [unowned self] chunks in
+                    guard let chunks = chunks ?? (isDeleted ? [] : nil) else {
                         return fail(session, diskReads.archiveFailure ?? DiskReads.failureText)
                     }
                     advance(session, chunks)
                 }
-            case .gap, .end: return fail(session, Self.gapText)
+            case .gap, .end:
+                guard cursor.skipUnreadable() else { return fail(session, Self.gapText) }
             }
         }
         guard cursor.isReading else { return sendBlock(session, cursor) }
@@ -275,7 +325,7 @@ package final class Backups {
         var cursor = progress
         guard let token = sessions[session]?.pendingToken else { return }
         let hasMessages = cursor.messages.count > 0
-        if !hasMessages, cursor.totals.messages != cursor.contents.liveMessages {
+        if !hasMessages, cursor.hasMore || !cursor.isComplete {
             return fail(session, Self.gapText)
         }
         let next = hasMessages ? cursor.messageBlock() : cursor.consumerBlock()
@@ -289,13 +339,13 @@ package final class Backups {
     // MARK: - Metrics
 
     var queueLimits: [QueueLimit] {
-        [QueueLimit("backups", sessions.count, limit: Self.sessionsMax)]
+        [QueueLimit("backups", wholeCount, limit: Self.sessionsMax)]
     }
 
     var metrics: [Metric] {
         [
             .counter("wiber_backups_total", "Backups started on this node.", startedCount),
-            .gauge("wiber_backups_open", "Backups in progress.", sessions.count),
+            .gauge("wiber_backups_open", "Backups in progress.", wholeCount),
         ]
     }
 }

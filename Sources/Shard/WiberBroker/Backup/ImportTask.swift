@@ -20,6 +20,8 @@ struct ImportTask {
     var removals: ArraySlice<Range<Sequence>> = []
     /// The chunks that were read from disk for those ranges.
     var sources: ArraySlice<Chunk> = []
+    /// The objects to take over that are not in the log yet, and whether they are held.
+    var objects: (block: ObjectBlock, isHeld: Bool)?
     /// The token of the read in progress, if there is one.
     var read: UInt64?
 }

@@ -22,6 +22,7 @@ final class Restorer: TopicComponent {
     private let log: LogScheduler
     private let disk: DiskHealth
     private let diskReads: DiskReads
+    private let archive: ArchiveJobs
     private let groups: GroupTable
     private let consensus: RaftDriver
     private let commands: CommandRouter
@@ -49,12 +50,12 @@ final class Restorer: TopicComponent {
         _ consumerLog: ConsumerLog,
         _ purger: Purger,
         _ archiver: Archiver
-
     ) {
         shard = lower.shard
         log = lower.storage.log
         disk = lower.storage.disk
         diskReads = lower.storage.diskReads
+        archive = lower.storage.archive
         groups = lower.replicas.groups
         consensus = lower.replicas.consensus
         commands = lower.cluster.commands
@@ -83,8 +84,11 @@ final class Restorer: TopicComponent {
             return commands.answer(origin, .refused, text: "\(error)")
         }
         // The consumers are compared with the applied log, which must include the earlier blocks.
-        guard task.nextSequence == nil || consumerLog.mayAppend(slot) else {
+        guard task.nextSequence == nil && task.objects == nil || consumerLog.mayAppend(slot) else {
             return commands.answer(origin, .notNow)
+        }
+        guard task.objects == nil || shard.configuration.archive != nil else {
+            return commands.answer(origin, .refused, text: "\(ArchiveError.notConfigured)")
         }
         if let text = refusal(of: task, slot) ?? refusal(ofConsumersIn: task, slot)
             ?? refusal(ofSizeOf: task, slot)
@@ -105,6 +109,9 @@ final class Restorer: TopicComponent {
                 guard mayImport(slot) else { break }
                 if let chunk = try nextChunk(slot, &task) {
                     consensus.propose(slot, chunk)
+                } else if task.objects != nil {
+                    if task.read == nil { task.read = hold(task, slot) }
+                    break
                 } else if !task.removals.isEmpty {
                     guard advanceRemovals(slot, &task) else { break }
                 } else if task.records.isEmpty {
@@ -163,6 +170,11 @@ final class Restorer: TopicComponent {
             return ImportTask(origin: origin, after: .zero, removals: ranges[...])
         }
         let next = groups[slot].topic.importNext
+        if block.kind == .objects {
+            let objects = try ObjectBlock(block)
+            let isNew = objects.entry.sequences.upperBound > next
+            return ImportTask(origin: origin, after: .zero, objects: isNew ? (objects, false) : nil)
+        }
         let messages = try MessageBlock(block)
         let remaining = messages.messages.drop { $0.sequence < next }
         return ImportTask(origin: origin, after: messages.after, messages: remaining)
@@ -222,16 +234,41 @@ final class Restorer: TopicComponent {
 
     /// Returns an error message if the account has no space for a block's messages.
     private func refusal(ofSizeOf task: ImportTask, _ slot: GroupSlot) -> String? {
-        guard !task.messages.isEmpty, let allowance = quotas.allowance(slot) else { return nil }
-        let (messages, bytes) = groups.withTopic(slot) { $0.importTotals }
-        let size = groups[slot].configuration.stream.size(
-            messages: messages &+ UInt64(task.messages.count),
-            bodies: task.messages.reduce(bytes) { $0 &+ UInt64($1.body.count) }
-        )
-        guard !allowance.admits(size: size) else { return nil }
-        shard.tenancy.noteRefusal(by: .storage, in: groups[slot].account)
+        guard !hasSpace(for: task.objects?.block.totals ?? BackupTotals(task.messages), slot) else {
+            return nil
+        }
         return
             "The backup exceeds the account's limit on storage. Free space, or raise max_disk or max_memory. Then restore it again."
+    }
+
+    /// Returns whether the account's limit on storage admits more imported messages.
+    func hasSpace(for added: BackupTotals, _ slot: GroupSlot) -> Bool {
+        guard added.messages > 0, let allowance = quotas.allowance(slot) else { return true }
+        let (messages, bytes) = groups.withTopic(slot) { $0.importTotals }
+        let size = groups[slot].configuration.stream.size(
+            messages: messages &+ added.messages,
+            bodies: bytes &+ added.bytes
+        )
+        guard !allowance.admits(size: size) else { return true }
+        shard.tenancy.noteRefusal(by: .storage, in: groups[slot].account)
+        return false
+    }
+
+    /// Holds the objects of the current block in the archive, and returns the token of that job.
+    private func hold(_ task: ImportTask, _ slot: GroupSlot) -> UInt64 {
+        let (token, borrowed) = (shard.token(), groups[slot].configuration.borrowed)
+        let ranges = task.objects?.block.entry.ranges ?? []
+        archive.run(.hold(folder: groups.archiveFolder(slot), ranges, borrowed)) {
+            [unowned self] result in
+            guard states[slot].importTask?.read == token else { return }
+            guard case .failure(let error) = result else {
+                states[slot].importTask?.objects?.isHeld = true
+                return groups.markDirty(slot)
+            }
+            states[slot].importTask = nil
+            commands.answer(task.origin, .refused, text: "\(error)")
+        }
+        return token
     }
 
     /// Returns whether the log accepts another chunk now.
@@ -251,6 +288,17 @@ final class Restorer: TopicComponent {
         guard let raft = groups[slot].raft else { return nil }
         let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)
         let id = groups[slot].id
+        if let (block, isHeld) = task.objects, isHeld {
+            task.objects = nil
+            let totals = (block.totals.messages, block.totals.bytes)
+            return try ImportChunks.objects(
+                block.entry,
+                totals: totals,
+                for: groups[slot].topic,
+                group: id,
+                entry: entry
+            )
+        }
         guard task.messages.isEmpty else {
             let next = try groups[slot].topic.importChunk(task.messages, group: id, entry: entry)
             task.messages = task.messages.dropFirst(next.count)
@@ -282,7 +330,7 @@ final class Restorer: TopicComponent {
         let entry = EntryID(index: last.index.next, term: groups[slot].raft?.currentTerm ?? .zero)
         let ranges = task.removals
         let chunk = groups.withTopic(slot) {
-            $0.importRemovals(ranges, in: source, group: id, entry: entry)
+            ImportChunks.removals(ranges, in: source, for: $0, group: id, entry: entry)
         }
         if let chunk { consensus.propose(slot, chunk) }
         return true

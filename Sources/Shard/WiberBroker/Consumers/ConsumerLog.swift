@@ -120,6 +120,11 @@ package final class ConsumerLog: TopicComponent {
     /// Returns the number of state entries that this leader has appended and not applied.
     func unappliedCount(_ slot: GroupSlot) -> UInt64 { states[slot].unapplied }
 
+    /// Returns whether all of this leader's changes to consumers are applied.
+    package func isSettled(_ slot: GroupSlot) -> Bool {
+        states[slot].lastConsumerEntry <= groups[slot].applied
+    }
+
     // MARK: - Following the log
 
     /// Applies a committed entry, unless a replay will reach it.
@@ -278,20 +283,28 @@ package final class ConsumerLog: TopicComponent {
         _ = propose(StatePiece(records: records), slot)
     }
 
-    /// Writes a checkpoint if one is due in a topic that has positions and no logged consumers.
+    /// Writes a checkpoint if one is due in a topic that runs no logged consumers.
     ///
     /// In other topics, the checkpoints of the consumers include the positions.
     func checkpointPositions(_ slot: GroupSlot) {
-        let state = states[slot]
-        guard state.replayed.consumers.positions.count > 0, state.replayed.consumers.count == 0,
-            state.replayed.growth >= log.groups.segmentSize,
-            state.replayed.growth >= Self.growthPerPosition
-                * state.replayed.consumers.positions.count,
-            state.lastConsumerEntry <= groups[slot].applied, mayAppend(slot)
+        guard states[slot].replayed.growth >= log.groups.segmentSize else { return }
+        let replayed = states[slot].replayed
+        let (count, positions) = (replayed.consumers.count, replayed.consumers.positions.count)
+        guard replayed.lastEntry.stateFrom > .zero,
+            positions > 0 && count == 0 || groups[slot].configuration.standby != nil,
+            replayed.growth >= Self.growthPerPosition * (positions + count), isSettled(slot),
+            mayAppend(slot)
         else { return }
-        var piece = StatePiece(records: [])
-        piece.leavesNone = true
-        append(piece, slot)
+        var consumers = replayed.consumers
+        consumers.positions = CopyPositions()  // Each checkpoint starts with the newest ones.
+        let pieces = count == 0 ? [[]] : consumers.checkpoint
+        for (index, records) in pieces.enumerated() {
+            var piece = StatePiece(records: records)
+            piece.leavesNone = count == 0
+            piece.startsCheckpoint = count > 0 && index == 0
+            piece.endsCheckpoint = count > 0 && index == pieces.count - 1
+            append(piece, slot)
+        }
     }
 
     private func propose(_ piece: StatePiece, _ slot: GroupSlot) -> LogIndex {

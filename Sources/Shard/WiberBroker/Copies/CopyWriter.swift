@@ -1,3 +1,4 @@
+import WiberBackup
 package import WiberBase
 package import WiberConsumer
 package import WiberPeerProtocol
@@ -6,7 +7,7 @@ import WiberReplica
 import WiberShardContext
 import WiberStorage
 import WiberSubject
-import WiberTopic
+package import WiberTopic
 
 /// Adds the messages of mirrors and sources to a topic, as its leader (decision 40).
 ///
@@ -34,13 +35,15 @@ package final class CopyWriter {
     private let consumerLog: ConsumerLog
     private let idle: IdleExpiry
     private let admission: PublishAdmission
+    private let restorer: Restorer
 
     init(
         _ lower: BrokerDependencies,
         _ commits: CommitQueue,
         _ consumerLog: ConsumerLog,
         _ idle: IdleExpiry,
-        _ admission: PublishAdmission
+        _ admission: PublishAdmission,
+        _ restorer: Restorer
     ) {
         shard = lower.shard
         disk = lower.storage.disk
@@ -51,6 +54,7 @@ package final class CopyWriter {
         self.consumerLog = consumerLog
         self.idle = idle
         self.admission = admission
+        self.restorer = restorer
     }
 
     /// Returns why the topic takes no copies now, or `nil` if it takes messages and a position.
@@ -76,11 +80,8 @@ package final class CopyWriter {
     /// Adds a delayed message that is due, which has passed the limits when it was published.
     package func release(_ due: MessageBody, _ slot: GroupSlot) -> Outcome {
         var body = due
-        switch NATSHeaders.bytes(of: "Nats-TTL", in: body.headers).flatMap(NATSTimeToLive.init) {
-        case .nanoseconds(let length): body.timeToLive = length
-        case .never: body.timeToLive = MessageBody.timeToLiveMax
-        case nil: break
-        }
+        let header = NATSHeaders.bytes(of: "Nats-TTL", in: body.headers)
+        body.timeToLive = header.flatMap(NATSTimeToLive.init)?.stored ?? body.timeToLive
         return admit(body, size: 0, at: clocks.messageTime(slot), isExempt: true, slot)
     }
 
@@ -92,6 +93,29 @@ package final class CopyWriter {
         let outcome = skip(to: message.sequence, slot)
         guard case .done = outcome else { return outcome }
         return admit(message.body, size: size, at: message.time, slot)
+    }
+
+    /// Appends the next chunk of a primary's messages to its standby, exactly as they are.
+    package func restore(
+        _ messages: inout ArraySlice<ImportedMessage>,
+        _ slot: GroupSlot
+    ) -> Outcome {
+        if let outcome = obstacle(slot) { return outcome }
+        guard groups.withTopic(slot, { $0.hasSpaceForIDs }) else { return .later }
+        let (id, last) = (groups[slot].id, groups[slot].lastEntry)
+        let entry = EntryID(index: last.index.next, term: last.term)
+        let next = groups.withTopic(slot) { [messages] in
+            try? $0.importChunk(messages, group: id, entry: entry)
+        }
+        guard let (chunk, count) = next else { return .refused(.recreated) }
+        // A stored timestamp advances the clock of the whole cluster.
+        guard chunk.lastTime <= shard.clock.clientLimit.hlc else { return .refused(.future) }
+        guard restorer.hasSpace(for: BackupTotals(messages.prefix(count)), slot) else {
+            return .refused(.full)
+        }
+        consensus.propose(slot, chunk)
+        messages = messages.dropFirst(count)
+        return .done
     }
 
     /// Logs a gap in a mirror, so that its next sequence is at least `sequence`.

@@ -27,6 +27,7 @@ package final class MessageReader {
     private let diskReads: DiskReads
     private let groups: GroupTable
     private let readIndex: ReadIndex
+    private let recent: RecentChunks
 
     /// The maximum number of lookups in progress for admin commands.
     static let lookupsMax = 64
@@ -59,6 +60,7 @@ package final class MessageReader {
         diskReads = lower.storage.diskReads
         groups = lower.replicas.groups
         readIndex = lower.replicas.readIndex
+        recent = RecentChunks(lower)
     }
 
     // MARK: - Starting and ending lookups
@@ -124,6 +126,7 @@ package final class MessageReader {
 
     /// Continues the lookups that are waiting, and ends those whose deadline has passed.
     package func sweep() {
+        recent.sweep()
         for id in lookups.keys.sorted() {
             advance(id)
             guard let lookup = lookups[id], lookup.deadline <= shard.now else { continue }
@@ -166,8 +169,15 @@ package final class MessageReader {
             switch groups.locate(of: sequence, slot, byteBudget: 1) {
             case .chunk(let chunk): deliver(id, sequence, [chunk], slot)
             case .plan(let plan):
+                if let chunk = recent.chunk(with: sequence, of: lookup.group) {
+                    return deliver(id, sequence, [chunk], slot)
+                }
                 lookups[id]?.reading = sequence
-                diskReads.read(plan) { [unowned self] in finishDiskRead(id, $0 ?? []) }
+                recent.read(plan, for: sequence) { [unowned self] chunks in
+                    guard chunks == nil else { return finishDiskRead(id, chunks ?? []) }
+                    lookups[id]?.reading = nil
+                    advance(id)
+                }
             case .gap, .end: finish(id, .late(Self.unreadableText))
             }
         }

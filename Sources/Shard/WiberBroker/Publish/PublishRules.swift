@@ -83,10 +83,7 @@ struct PublishRules {
         guard let value = options.value(of: .timeToLive, in: headers).flatMap(NATSTimeToLive.init)
         else { throw PublishRefusal(.timeToLiveInvalid) }
         guard allowsTimeToLive else { throw PublishRefusal(.timeToLiveRefused) }
-        switch value {
-        case .never: return nil
-        case .nanoseconds(let length): return length
-        }
+        return value.stored
     }
 
     /// Parses an expected sequence.

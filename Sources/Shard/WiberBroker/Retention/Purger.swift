@@ -96,6 +96,13 @@ package final class Purger: TopicComponent {
                 + " restore` to finish, or delete the topic."
         }
         if let text = Self.protectionText(command, groups[slot].configuration) { return text }
+        if groups[slot].configuration.isSupervised {
+            // The primary's erasures arrive as plain deletions.
+            guard case .erase(let sequence) = command, !groups[slot].topic.isLive(sequence) else {
+                return "Topic \(groups[slot].configuration.name) is a standby. Delete its messages"
+                    + " on the primary."
+            }
+        }
         let isHeld = groups[slot].topic.reachesFloor(command)
         switch command {
         case .purge, .keep: return isHeld ? retentionHoldText(slot) : nil

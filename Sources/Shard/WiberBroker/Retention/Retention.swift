@@ -130,6 +130,15 @@ package final class Retention: TopicComponent {
         }
     }
 
+    /// Appends the next step of a purge, without waiting for a sweep.
+    ///
+    /// - Precondition: ``ConsumerLog/mayAppend(_:)``, and no chunk is open.
+    func logPurge(_ slot: GroupSlot) {
+        guard groups.withTopic(slot, { $0.mayTrim }) else { return }
+        loadHead(slot)
+        proposeTrim(slot)
+    }
+
     private func proposeTrim(_ slot: GroupSlot) {
         guard let raft = groups[slot].raft else { return }
         let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)

@@ -241,11 +241,8 @@ package final class TimerWriter: TopicComponent {
         return template.withBody { template in
             var body = MessageBody(payload: template.payload)
             body.timeToLive =
-                switch schedule.timeToLive.flatMap(NATSTimeToLive.init) {
-                case .never: nil
-                case .nanoseconds(let length): length
-                case nil: groups[slot].configuration.timeToLiveDefault
-                }
+                schedule.timeToLive.flatMap(NATSTimeToLive.init)?.stored
+                ?? groups[slot].configuration.timeToLiveDefault
             let subject = rewriter.subject(of: own, slot)
             let headers = schedule.headers(from: template, subject: subject, next: next)
             return Rewrite(subject: schedule.target, headers: headers).apply(to: body) {

@@ -415,7 +415,8 @@ package final class CommandRouter {
             // With too few nodes, keep the zeros. Validation then refuses with an explanation.
             return target.count == nodes.count ? .resize(group, to: target) : command
         case .deleteTopic, .updateTopic, .move, .settled, .drain, .addNode, .removeNode,
-            .restored, .abandonRestore, .tagNode, .claimTopic, .expireTopic, .storeAccount:
+            .restored, .abandonRestore, .promote, .tagNode, .claimTopic, .expireTopic,
+            .storeAccount:
             return command
         }
     }

@@ -4,7 +4,8 @@ extension MetaCommand {
     /// Whether the command changes a topic or an account, and leaves the nodes alone.
     var changesOnlyTopic: Bool {
         switch self {
-        case .createTopic, .updateTopic, .deleteTopic, .restored, .abandonRestore, .storeAccount:
+        case .createTopic, .updateTopic, .deleteTopic, .restored, .abandonRestore, .promote,
+            .storeAccount:
             true
         case .form, .bindStore, .forgetNode, .moveNode, .announce, .raise, .markTestLevel,
             .recovered, .lostTopic, .resize, .move, .settled, .drain, .addNode, .removeNode,

@@ -172,9 +172,10 @@ package final class TopicSync {
             expected.ownSubject = actual.ownSubject
             expected.restoredFrom = actual.restoredFrom
             expected.stream.hasDelayQueue = actual.stream.hasDelayQueue
+            expected.borrowed = actual.borrowed
             expected.isRestoring = actual.isRestoring
             expected.restoringNode = actual.restoringNode
-            guard expected != actual else { continue }
+            guard expected != actual, actual.standby == nil else { continue }
             shard.trace(
                 .warning,
                 """

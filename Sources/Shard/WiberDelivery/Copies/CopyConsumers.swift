@@ -100,7 +100,9 @@ final class CopyConsumers {
             stream.retentionPolicy != .workQueue
                 || (try? WorkQueueRules.check(settings, besides: others, work: &work)) != nil
         else { return .consumerRefused }
-        let start = request.committed > .zero ? request.committed : request.from
+        var start = request.committed > .zero ? request.committed : request.from
+        // A restored queue may have due messages that its topic has already.
+        if stream.isDelayQueue { start = Sequence(1) }
         topic.create(settings, start: start, latestBefore: .zero).start()
         checkedAt[topic.slot] = nil
         return nil

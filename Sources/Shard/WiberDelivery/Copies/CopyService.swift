@@ -1,6 +1,7 @@
 package import WiberBase
 import WiberBroker
 import WiberCluster
+package import WiberJetStream
 import WiberMeta
 package import WiberPeerProtocol
 import WiberReplica
@@ -55,7 +56,7 @@ package final class CopyService: TopicComponent {
 
     /// Starts and stops copiers, so that they match the topic's settings.
     package func didUpdate(_ slot: GroupSlot) {
-        guard consumers[slot] != nil else { return }
+        guard consumers[slot] != nil else { return stopLeading(slot) }
         let running = (copiers[slot] ?? []).map { ($0.target.status.key, $0) }
         var old = Dictionary(running) { first, _ in first }
         var keys: Set<UInt64> = []
@@ -81,10 +82,18 @@ package final class CopyService: TopicComponent {
         _ slot: GroupSlot,
         after old: (any OriginCopier)?
     ) -> any OriginCopier {
+        let topic = groups[slot].configuration
         let isLocal = context.shard.localName(of: origin, in: groups[slot].account) != nil
         let copier: any OriginCopier =
-            isLocal
-            ? Copier(origin, slot, context, client) : ExternalCopier(origin, slot, context, links)
+            if topic.primary != nil {
+                Supervisor(origin, slot, context, links)
+            } else if topic.isSupervised {
+                StandbyCopier(origin, slot, context, links)
+            } else if isLocal {
+                Copier(origin, slot, context, client)
+            } else {
+                ExternalCopier(origin, slot, context, links)
+            }
         if old?.isMisplaced == true { copier.target.status.problem = old?.target.status.problem }
         return copier
     }
@@ -117,6 +126,11 @@ package final class CopyService: TopicComponent {
             if copiers[slot]?.contains(where: \.isMisplaced) == true { didUpdate(slot) }
             for copier in copiers[slot] ?? [] { copier.sweep() }
         }
+    }
+
+    /// The state of an account's standby, if this node leads the topic that supervises it.
+    package func standbyStatus(_ slot: GroupSlot) -> StandbyStatus? {
+        (copiers[slot]?.first as? Supervisor)?.status
     }
 
     // MARK: - Peers
@@ -155,5 +169,6 @@ package final class CopyService: TopicComponent {
                 statuses.count { $0.problem != nil }
             ),
         ] + links.metrics
+            + copiers.keys.sorted().compactMap { (copiers[$0]?.first as? Supervisor)?.metric }
     }
 }

@@ -14,6 +14,8 @@ package final class TopicConsumers {
     private let groups: GroupTable
     let slot: GroupSlot
     let account: AccountName
+    /// Whether the logged consumers are those of an origin, which wait for a promotion.
+    package let isStandby: Bool
 
     private var consumers: [[UInt8]: ConsumerRunner] = [:]
     /// The consumers in the order of their arrival, including some that have ended.
@@ -59,6 +61,7 @@ package final class TopicConsumers {
         self.slot = slot
         account = context.lower.replicas.groups[slot].account
         groups = context.lower.replicas.groups
+        isStandby = groups[slot].configuration.standby != nil
         firstSequence = groups.withTopic(slot) { $0.firstSequence }
         liveCount = groups.withTopic(slot) { $0.liveMessages }
         let last = context.lower.broker.consumerLog.lastEntry(slot)

@@ -19,6 +19,10 @@ extension TopicAccess {
             guard let new = try? StreamConfiguration(payload, for: topic) else { return }
             let isNew = request.endpoint == .streamCreate
             try checkSettings(of: topic, subjects: new.subjects, copying: new.copying, isNew: isNew)
+            if (try? StandbyOrigin.field.decode(payload)) != nil { try checkStandby() }
+        case .streamExport: try checkRead(of: topic, filters: [])
+        case .streamImport, .streamPromote: try checkStandby()
+        case .streamDelete: if topic == TopicConfiguration.supervisorName { try checkStandby() }
         case .consumerCreate, .consumerDurableCreate:
             guard let consumer = ConsumerCreateRequest.uncheckedSettings(payload) else { return }
             try checkRead(of: topic, filters: consumer.filters)
@@ -51,7 +55,7 @@ extension TopicAccess {
         case .streamRestore:
             guard let new = try? RestoreRequest.uncheckedSettings(payload) else { return }
             try checkSettings(of: topic, subjects: new.subjects, copying: new.copying, isNew: true)
-        case .accountInfo, .streamDelete, .streamNames, .streamList, .streamPeerRemove, .streamInfo,
+        case .accountInfo, .streamNames, .streamList, .streamPeerRemove, .streamInfo,
             .streamPurge, .streamStepDown, .messageDelete, .consumerDelete, .consumerInfo,
             .consumerNames, .consumerList, .consumerPause, .consumerReset, .consumerStepDown, .pull,
             .acknowledge, .flowControl, .consumerUnpin, .snapshotAck, .restoreChunk:
@@ -79,12 +83,15 @@ extension TopicAccess {
                 isNew: false
             )
         case .moveTopic(let name, _), .setReplicas(let name, _): try require(.streamUpdate, name)
-        case .deleteTopic(let name): try require(.streamDelete, name)
+        case .deleteTopic(let name):
+            if ByteString(name) == TopicConfiguration.supervisorName { try checkStandby() }
+            try require(.streamDelete, name)
         case .transfer(let name, _): try require(.streamStepDown, name)
         case .purge(let name, _), .keep(let name, _), .purgeSubject(let name, _, _, _):
             try require(.streamPurge, name)
         case .remove(let name, _), .erase(let name, _): try require(.messageDelete, name)
         case .importBlock(let name, let block):
+            if configuration(of: ByteString(name))?.standby != nil { try checkStandby() }
             try require(.streamRestore, name)
             for consumer in Self.consumers(in: block) {
                 try checkTargets(of: consumer, in: ByteString(name))

@@ -207,6 +207,7 @@ package struct TopicAccess {
         copying: TopicConfiguration.Copying,
         isNew: Bool
     ) throws(Forbidden) {
+        if topic == TopicConfiguration.supervisorName { try checkStandby() }
         let denied = denied
         try Self.check(subjects + [topic], against: denied, in: topic)
         if !isNew { try checkRead(of: topic, filters: []) }
@@ -240,6 +241,13 @@ package struct TopicAccess {
             !permissions.mayPublish(toAll: Array(target.utf8))
         {
             throw Forbidden(publishTo: target)
+        }
+    }
+
+    /// Refuses to set up or promote a standby, which brings any settings, messages and consumers.
+    func checkStandby() throws(Forbidden) {
+        guard permissions.mayPublish(toAll: Array(">".utf8)), permissions.unreadable.isEmpty else {
+            throw Forbidden("a standby or a migration needs a user without `permissions`.")
         }
     }
 

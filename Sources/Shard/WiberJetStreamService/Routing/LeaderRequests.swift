@@ -143,6 +143,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
 
     /// Performs the waiting requests of a topic that are ready, in order.
     package func endTurn(of slot: GroupSlot) {
+        streamAPI.exports.endTurn(of: slot)
         guard !queues.isEmpty, let queue = queues[slot] else { return }
         confirm(queue, slot)
         if !queue.hasYielded { shard.work.perform(.requests) { performReady(queue, slot) } }
@@ -183,6 +184,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
     ///
     /// None of them has taken effect.
     package func stopLeading(_ slot: GroupSlot) {
+        streamAPI.exports.stopLeading(slot)
         guard !queues.isEmpty, let queue = queues[slot] else { return }
         while let first = queue.requests.first {
             popFirst(queue, slot)

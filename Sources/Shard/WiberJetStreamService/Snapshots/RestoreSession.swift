@@ -45,8 +45,10 @@ final class RestoreSession {
     var group: GroupID?
     /// The decoder, until the restore fails.
     var decoder: SnapshotDecoder?
-    /// A decoded block that waits for the end of ``command``.
-    var nextBlock: [UInt8]?
+    /// A decoded block that waits for the end of ``command``, and whether it is the delay queue's.
+    var nextBlock: (bytes: [UInt8], isOfQueue: Bool)?
+    /// Whether the delay queue has been created, and is not complete yet.
+    var isQueueOpen = false
     var command: Command?
     /// The reply subjects of the chunks that are not decoded yet, oldest first.
     var replies: [[UInt8]] = []

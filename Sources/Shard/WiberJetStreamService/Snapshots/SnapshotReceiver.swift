@@ -38,6 +38,7 @@ final class SnapshotReceiver: TopicComponent {
     private let gateway: APIGateway
     private let planner: StreamPlanner
     private let commands: RestoreCommands
+    private let queues: QueueRestorer
     private let announcer: TransferAnnouncer
 
     private var sessions: [RestoreSession] = []
@@ -63,6 +64,7 @@ final class SnapshotReceiver: TopicComponent {
         self.gateway = gateway
         planner = StreamPlanner(lower)
         commands = RestoreCommands(lower)
+        queues = QueueRestorer(lower, commands)
         announcer = TransferAnnouncer(shard: lower.shard, responder: responder)
     }
 
@@ -135,6 +137,15 @@ final class SnapshotReceiver: TopicComponent {
     }
 
     private func plan(_ topic: TopicConfiguration) throws(APIError) -> MetaCommand {
+        // Release 0.1 made such snapshots, whose messages would never become due.
+        guard
+            !topic.name.starts(with: DelayQueue.namePrefix)
+                || !topic.description.starts(with: DelayQueue.descriptionPrefix)
+        else {
+            throw .restoreFailed(
+                "This snapshot of a delay queue has no timers. Move delayed messages with `wiber backup`."
+            )
+        }
         guard groups.slotOfName[topic.qualifiedName] == nil,
             let step = try planner.step(for: .create(topic), of: topic.qualifiedName)
         else { throw .streamExists }
@@ -209,7 +220,10 @@ final class SnapshotReceiver: TopicComponent {
         if let block = session.nextBlock {
             guard session.command == nil else { return }
             session.nextBlock = nil
-            return send(block, session)
+            guard block.isOfQueue else { return send(block.bytes, session) }
+            return queues.send(block.bytes, for: session) { [unowned self] failure in
+                if let failure { fail(session, .restoreFailed(failure)) } else { wake(session) }
+            }
         }
         let step: SnapshotDecoder.Step?
         do { step = try session.decoder?.advance() } catch {
@@ -219,12 +233,17 @@ final class SnapshotReceiver: TopicComponent {
         switch step {
         case .working: wake(session)
         case .block(let block):
-            session.nextBlock = block
+            session.nextBlock = (block, false)
+            wake(session)
+        case .queueBlock(let block):
+            session.nextBlock = (block, true)
             wake(session)
         case .needsInput:
             if !session.replies.isEmpty { session.lastContact = shard.now }
             for reply in session.replies { output[session.account].send(to: reply) }
             session.replies = []
+        case .done where session.command == nil && session.isQueueOpen:
+            fail(session, .restoreFailed("The snapshot's delayed messages are incomplete."))
         case .done, nil: if session.command == nil { recordSubjects(session) }
         }
     }

@@ -1,6 +1,7 @@
 import WiberBackup
 import WiberBase
 import WiberBroker
+import WiberCluster
 import WiberConsumer
 import WiberDelivery
 import WiberJSON
@@ -30,6 +31,10 @@ final class SnapshotSender {
         var unacknowledged: Set<UInt64> = []
         /// The last time at which the client was not the one to wait for.
         var lastProgress: Instant
+        /// The reader of the delayed messages, and whether its block is next.
+        var queue: (reader: QueueReader, isNext: Bool)?
+        /// The topic's last block, which waits for the end of the queue.
+        var endBlock: [UInt8]?
         var isReading = false
         var isEncoded = false
         var isQueued = false
@@ -55,6 +60,8 @@ final class SnapshotSender {
     private static let subscriberWait = Instant.Span.seconds(2)
     private static let ackWait = Instant.Span.seconds(5)
 
+    private let lower: JetStreamDependencies
+    private let gateway: APIGateway
     private let shard: ShardContext
     private let groups: GroupTable
     private let backups: Backups
@@ -68,7 +75,13 @@ final class SnapshotSender {
     /// The transfers that may have work, next first.
     private var queue = RingBuffer<Transfer>()
 
-    init(_ lower: JetStreamDependencies, _ responder: Responder, _ describer: StreamDescriber) {
+    init(
+        _ lower: JetStreamDependencies,
+        _ responder: Responder,
+        _ describer: StreamDescriber,
+        _ gateway: APIGateway
+    ) {
+        (self.lower, self.gateway) = (lower, gateway)
         shard = lower.shard
         groups = lower.replicas.groups
         backups = lower.broker.backups
@@ -87,17 +100,50 @@ final class SnapshotSender {
         do { wanted = try SnapshotRequest.decode(request.payload) } catch {
             return responder.fail(request, error)
         }
+        let (topic, group) = (groups[slot].configuration, groups[slot].id)
+        if let text = refusal(of: topic) { return responder.fail(request, .snapshotFailed(text)) }
+        guard topic.stream.hasDelayQueue else { return capture(request, wanted, slot, queue: nil) }
+        // Captured after its topic, the queue would lack the messages that became due in between.
+        let reader = QueueReader(of: request.topic, lower, gateway)
+        reader.read { [unowned self] result in
+            do throws(APIError) {
+                guard groups.slotOfGroup[group] == slot else { throw .streamNotFound }
+                capture(request, wanted, slot, queue: (reader, try result.get()))
+            } catch {
+                responder.fail(request, error)
+            }
+        }
+    }
+
+    private func refusal(of topic: TopicConfiguration) -> String? {
+        if let owner = topic.owner { return "The snapshot of \(owner) has its delayed messages." }
+        if topic.standby != nil { return "The topic is a standby. Use `wiber backup`." }
+        guard topic.stream.hasDelayQueue, lower.cluster.meta.level < .second else { return nil }
+        return "The topic has delayed messages. Finish the upgrade to 0.2, or use `wiber backup`."
+    }
+
+    private func capture(
+        _ request: APIRequest,
+        _ wanted: SnapshotRequest,
+        _ slot: GroupSlot,
+        queue: (reader: QueueReader, first: [UInt8])?
+    ) {
         let token = shard.commandToken { [unowned self] outcome in
             guard case .block(let backup, let block, _) = outcome else {
+                queue?.reader.close()
                 return responder.fail(request, .snapshotFailed(Self.text(of: outcome)))
             }
             guard transfers.count < Self.transfersMax,
                 let topic = try? TopicBlock(Block.decode(block[...]))
             else {
                 backups.end(backup)
+                queue?.reader.close()
                 return responder.fail(request, .tooManyRequests)
             }
-            start(request, wanted, backup, topic, slot)
+            let transfer = start(request, wanted, backup, topic, slot)
+            guard let queue else { return }
+            transfer.encoder.add(queueBlock: queue.first)
+            transfer.queue = (queue.reader, true)
         }
         backups.begin(token, of: groups[slot].id)
     }
@@ -109,7 +155,7 @@ final class SnapshotSender {
         _ backup: UInt64,
         _ topic: TopicBlock,
         _ slot: GroupSlot
-    ) {
+    ) -> Transfer {
         let consumers = wanted.omitsConsumers ? [] : consumerLog.consumers(slot)?.all ?? []
         shard.work.charge(steps: 4 * consumers.count)
         var info = describer.info(slot)
@@ -128,6 +174,7 @@ final class SnapshotSender {
         }
         announcer.announce(.snapshotCreate, request.topic) { $0.object("state", info.writeState) }
         wake(transfer)
+        return transfer
     }
 
     /// Takes `$JS.SNAPSHOT.ACK.<stream>.<id>.<size>.<number>`.
@@ -213,17 +260,49 @@ final class SnapshotSender {
         return true
     }
 
+    /// Reads the topic and its delay queue in turns, so that neither backup times out.
     private func read(_ transfer: Transfer) {
         transfer.isReading = true
+        transfer.queue?.isNext.toggle()
+        if let (reader, isNext) = transfer.queue, !reader.hasEnded,
+            isNext || transfer.endBlock != nil
+        {
+            return reader.read { [unowned self] result in
+                guard isRunning(transfer) else { return }
+                switch result {
+                case .failure(let error): end(transfer, status: 500, error.text)
+                case .success(let block):
+                    transfer.encoder.add(queueBlock: block)
+                    didRead(transfer)
+                }
+            }
+        }
+        if let block = transfer.endBlock.take() { return add(block, to: transfer) }
         let token = shard.commandToken { [unowned self] outcome in
             guard isRunning(transfer) else { return }
-            guard case .block(_, let block, _) = outcome, (try? transfer.encoder.add(block)) != nil
-            else { return end(transfer, status: 500, Self.text(of: outcome)) }
-            shard.work.charge(bytes: 8 * block.count)
-            (transfer.isReading, transfer.lastProgress) = (false, shard.now)
-            wake(transfer)
+            guard case .block(_, let block, let isLast) = outcome else {
+                return end(transfer, status: 500, Self.text(of: outcome))
+            }
+            guard isLast, transfer.queue?.reader.hasEnded == false else {
+                return add(block, to: transfer)
+            }
+            transfer.endBlock = block
+            didRead(transfer)
         }
         backups.read(token, transfer.backup)
+    }
+
+    private func add(_ block: [UInt8], to transfer: Transfer) {
+        guard (try? transfer.encoder.add(block)) != nil else {
+            return end(transfer, status: 500, Self.text(of: .done))
+        }
+        shard.work.charge(bytes: 8 * block.count)
+        didRead(transfer)
+    }
+
+    private func didRead(_ transfer: Transfer) {
+        (transfer.isReading, transfer.lastProgress) = (false, shard.now)
+        wake(transfer)
     }
 
     private func sendChunk(_ transfer: Transfer) -> Bool {
@@ -261,6 +340,7 @@ final class SnapshotSender {
     private func end(_ transfer: Transfer, status: Int = 204, _ error: String? = nil) {
         transfers.removeAll { $0 === transfer }
         backups.end(transfer.backup)
+        transfer.queue?.reader.close()
         let headers = Array("NATS/1.0 \(status)\(error.map { " " + $0 } ?? "")\r\n\r\n".utf8)
         output[transfer.stream.account].send(headers: headers, to: transfer.request.target.utf8)
         announcer.announce(.snapshotComplete, transfer.stream, since: transfer.started) { json in

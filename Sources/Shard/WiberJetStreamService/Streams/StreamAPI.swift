@@ -15,6 +15,8 @@ final class StreamAPI {
     private let deleter: MessageDeleter
     private let redriver: Redriver
     private let stepDowns: LeaderStepDown
+    private let importer: OutlineReceiver
+    let exports: StreamExporter
     let snapshots: SnapshotSender
     let restores: SnapshotReceiver
 
@@ -30,7 +32,9 @@ final class StreamAPI {
         deleter = MessageDeleter(lower, responder, scans, queue)
         redriver = Redriver(lower, responder, queue)
         stepDowns = LeaderStepDown(lower, responder, queue)
-        snapshots = SnapshotSender(lower, responder, describer)
+        importer = OutlineReceiver(lower, responder, queue)
+        exports = StreamExporter(lower, responder)
+        snapshots = SnapshotSender(lower, responder, describer, gateway)
         restores = SnapshotReceiver(lower, responder, describer, gateway)
     }
 
@@ -63,6 +67,9 @@ final class StreamAPI {
             case .streamPurge: try deleter.purge(request, StreamPurgeRequest.decode(payload), slot)
             case .messageGet: try getter.get(request, MessageGetRequest.decode(payload), slot)
             case .streamRedrive: try redriver.begin(request, RedriveRequest(payload: payload), slot)
+            case .streamExport:
+                try exports.begin(request, ExportRequest.table.decode(payload), slot)
+            case .streamImport: try importer.begin(request, payload, slot)
             case .messageDelete:
                 try deleter.delete(
                     request,
@@ -85,6 +92,7 @@ final class StreamAPI {
     func sweep() {
         scans.sweep()
         getter.sweep()
+        exports.sweep()
         snapshots.sweep()
         restores.sweep()
     }

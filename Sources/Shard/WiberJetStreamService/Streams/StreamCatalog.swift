@@ -15,6 +15,7 @@ final class StreamCatalog {
 
     private let shard: ShardContext
     private let groups: GroupTable
+    private let meta: MetaStore
     private let lookups: TopicLookups
     private let quotas: AccountQuotas
     private let responder: Responder
@@ -23,6 +24,7 @@ final class StreamCatalog {
     init(_ lower: JetStreamDependencies, _ responder: Responder, _ describer: StreamDescriber) {
         shard = lower.shard
         groups = lower.replicas.groups
+        meta = lower.cluster.meta
         lookups = lower.cluster.lookups
         quotas = lower.cluster.quotas
         self.responder = responder
@@ -46,7 +48,13 @@ final class StreamCatalog {
     func list(_ request: APIRequest, _ query: StreamListRequest) throws(APIError) {
         guard query.subject.utf8.count <= Self.filterLengthMax else { throw .badRequest }
         respond(to: request) { [unowned self] json in
-            let slots = sortedSlots(of: request.account, capturing: query.subject)
+            let slots = sortedSlots(of: request.account, capturing: query.subject).filter { slot in
+                (query.listsHidden || !groups[slot].configuration.isHidden)
+                    && query.after.utf8.lexicographicallyPrecedes(groups[slot].nameBytes)
+            }
+            if query.listsHidden {
+                json.field("wiber_identity", meta.identity(of: request.account))
+            }
             let offset = min(max(0, Int(query.offset)), slots.count)
             let isNames = request.endpoint == .streamNames
             let limit = isNames ? Self.namesPerPage : Self.streamsPerPage

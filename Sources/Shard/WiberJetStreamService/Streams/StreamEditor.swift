@@ -81,7 +81,19 @@ final class StreamEditor {
         // Validation compares each subject or transform with all others.
         let size = min(payload.count, 96 << 10)
         shard.work.charge(bytes: size * min(size / 8, 1_024) / 2)
+        if request.endpoint == .streamCreate || request.endpoint == .streamUpdate,
+            let origin = try? StandbyOrigin.field.decode(payload)
+        {
+            let topic = try origin.standby(
+                for: try StreamConfiguration(payload, for: request.stream),
+                in: request.account,
+                defaultReplicas: shard.configuration.jetStream.defaultReplicas
+            )
+            return request.endpoint == .streamCreate ? .create(topic) : .restate(topic)
+        }
         switch request.endpoint {
+        case .streamPromote:
+            return .promote(try PromoteRequest.table.decodeOptional(payload).others)
         case .streamCreate:
             let settings = try StreamConfiguration(payload, for: request.stream)
             let defaults = shard.configuration.jetStream
@@ -160,7 +172,7 @@ final class StreamEditor {
     private static func error(_ text: String, _ change: StreamPlanner.Change) -> APIError {
         switch change {
         case .create, .resize, .removePeer: .noPeers(text)
-        case .update: .streamUpdateFailed(text)
+        case .update, .restate, .promote: .streamUpdateFailed(text)
         case .delete: .streamDeleteFailed(text)
         }
     }
@@ -175,7 +187,7 @@ final class StreamEditor {
     private func succeed(_ job: Job) {
         let request = job.request
         switch job.change {
-        case .create, .update, .resize:
+        case .create, .update, .resize, .restate:
             // This node is far behind, or another request has already deleted the stream.
             guard let slot = groups.slotOfName[request.topic] else {
                 return fail(job, .unavailable)
@@ -191,7 +203,7 @@ final class StreamEditor {
         case .delete:
             responder.respond(to: request) { $0.field("success", true) }
             announce(.delete, request.topic)
-        case .removePeer: responder.respond(to: request) { $0.field("success", true) }
+        case .removePeer, .promote: responder.respond(to: request) { $0.field("success", true) }
         }
         budget.charge(-job.byteCount, to: job.request.account)
     }

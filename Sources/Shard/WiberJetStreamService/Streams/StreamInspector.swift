@@ -1,6 +1,7 @@
 import WiberBase
 import WiberBroker
 import WiberCluster
+import WiberDelivery
 import WiberJetStream
 import WiberReplica
 import WiberShardContext
@@ -25,6 +26,7 @@ final class StreamInspector {
     private let groups: GroupTable
     private let reports: TopicReports
     private let messages: MessageReader
+    private let copies: CopyService
     private let responder: Responder
     private let describer: StreamDescriber
     private let scans: SubjectScans
@@ -39,6 +41,7 @@ final class StreamInspector {
         groups = lower.replicas.groups
         reports = lower.cluster.reports
         messages = lower.broker.messages
+        copies = lower.copies
         self.responder = responder
         self.describer = describer
         self.scans = scans
@@ -101,6 +104,7 @@ final class StreamInspector {
     private func write(_ job: Job, _ slot: GroupSlot) {
         var info = describer.info(slot)
         info.subjectCount = subjectCount(slot)
+        info.standby = copies.standbyStatus(slot)
         info.subjects = job.subjects.dropFirst(job.offset)
         if job.listsDeleted { info.deleted = deletedSequences(slot) }
         responder.respond(to: job.request) { json in

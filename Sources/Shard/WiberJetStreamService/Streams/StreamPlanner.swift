@@ -15,6 +15,10 @@ struct StreamPlanner {
         case update(StreamConfiguration)
         /// The second half of an update, which sets the number of replicas.
         case resize(Int)
+        /// New settings after the promotion of a standby that `wiber migrate` looks after.
+        case restate(TopicConfiguration)
+        /// The promotion of a standby, and of these others with it.
+        case promote([ByteString])
         case delete
         case removePeer(String)
     }
@@ -51,6 +55,15 @@ struct StreamPlanner {
         case (_, nil): throw .streamNotFound
         case (.update(let settings), let record?): return try update(record, settings)
         case (.resize(let count), let record?): return resize(record, to: count)
+        case (.restate(var new), let record?):
+            let old = record.configuration
+            guard old.standby != nil, old.restoredFrom == new.restoredFrom else {
+                throw .invalidStream("the stream is not a standby for that origin")
+            }
+            (new.replicas, new.replicaGoal) = (old.replicas, old.replicaGoal)
+            return new == old ? nil : Step(command: .updateTopic(record.group, from: old, to: new))
+        case (.promote(let others), _?):
+            return try promote([stream.name] + others, in: stream.account)
         case (.delete, let record?): return Step(command: .deleteTopic(record.group))
         case (.removePeer(let name), let record?): return try remove(name, from: record)
         }
@@ -107,6 +120,27 @@ struct StreamPlanner {
         )
     }
 
+    /// Promotes the standbys among the topics, each with its delay queue.
+    private func promote(_ names: [ByteString], in account: AccountName) throws(APIError) -> Step? {
+        var promoted: [GroupID] = []
+        for name in names {
+            guard let slot = groups.slot(named: name.utf8, in: account) else {
+                throw .streamNotFound
+            }
+            let topic = groups[slot].configuration
+            guard topic.standby != nil || topic.primary != nil else { continue }
+            if let supervisor = topic.standby?.supervisor, meta.state.topic(supervisor) != nil {
+                throw .invalidStream("its account follows a primary. Run `wiber standby promote`")
+            }
+            let queue = groups.slot(named: DelayQueue.name(for: name).utf8, in: account)
+            let parts = [slot, queue].compactMap { $0 }.map { groups[$0] }
+            promoted += parts.filter {
+                $0.id == groups[slot].id || $0.configuration.standby?.settings.delayTarget == name
+            }.map(\.id)
+        }
+        return promoted.isEmpty ? nil : Step(command: .promote(promoted))
+    }
+
     private func resize(_ record: TopicRecord, to count: Int) -> Step? {
         guard count != record.configuration.replicas else { return nil }
         // The meta leader chooses the nodes.
@@ -135,6 +169,7 @@ struct StreamPlanner {
         of requested: TopicConfiguration,
         replacing old: TopicConfiguration?
     ) throws(APIError) -> TopicConfiguration {
+        guard requested.standby == nil else { return requested }
         var topic = requested
         if let old { topic.stream.copying.inheritModes(of: old.stream.copying) }
         for origin in topic.stream.copying.origins where !origin.deliverPrefix.isEmpty {

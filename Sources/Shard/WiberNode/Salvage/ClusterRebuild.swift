@@ -43,7 +43,7 @@ public struct ClusterRebuild {
             try appendMeta(.deleteTopic(group))
         }
         for var topic in salvage.lostTopics {
-            topic.restoredFrom = nil
+            if topic.standby == nil { topic.restoredFrom = nil }
             topic.endRestore()
             topic.replicaGoal = .current
             try appendMeta(.lostTopic(topic))

@@ -130,7 +130,7 @@ final class MetaApplier {
         replicas.groups.configure(slot, record.configuration, effective: effective)
         consumers.didUpdate(slot)
         copies.didUpdate(slot)
-        if before.isRestoring, !record.configuration.isRestoring {
+        if before.isProvisional, !record.configuration.isProvisional {
             // The restored messages may be old, so idle time counts from now.
             broker.idle.markUsed(slot)
             shard.trace(.info, "topic restored", [("topic", record.configuration.qualifiedName)])

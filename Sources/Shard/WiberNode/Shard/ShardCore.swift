@@ -89,7 +89,7 @@ public final class ShardCore {
         broker = Broker(shard, storage, transport, replicas, repair, cluster)
         consumers = ConsumerService(shard, storage, transport, replicas, cluster, broker)
         copies = CopyService(consumers)
-        jetStream = .init(shard, storage, transport, replicas, cluster, broker, consumers)
+        jetStream = .init(shard, storage, transport, replicas, cluster, broker, consumers, copies)
         let services = FrontendDependencies(
             shard,
             storage,

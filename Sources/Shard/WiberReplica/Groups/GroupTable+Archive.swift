@@ -18,12 +18,11 @@ extension GroupTable {
     /// Plans a read from the first message at `time`, if that may be only in the archive.
     package func archivePlan(since time: Timestamp, _ slot: GroupSlot) -> ReadPlan? {
         let table = withTopic(slot) { $0.archive }
-        guard let position = table.position(since: time),
-            case .belowStart = log.groups.index(
-                self[slot].id,
-                of: table[position].sequences.lowerBound
-            )
-        else { return nil }
+        guard let position = table.position(since: time) else { return nil }
+        let start = table[position].sequences.lowerBound
+        if start >= self[slot].configuration.borrowed.end {
+            guard case .belowStart = log.groups.index(self[slot].id, of: start) else { return nil }
+        }
         return plan(table, position, from: .time(time), byteBudget: 1, slot)
     }
 
@@ -69,10 +68,12 @@ extension GroupTable {
         byteBudget: Int,
         _ slot: GroupSlot
     ) -> ReadPlan {
+        let (name, borrowed) = (table[position].name, self[slot].configuration.borrowed)
+        let following = table[(position + 1)...].first { $0.messages > 0 }
         let place = ArchivePlace(
-            folder: archiveFolder(slot),
+            folder: borrowed.folder(of: name, besides: archiveFolder(slot)),
             range: table[position],
-            following: table[(position + 1)...].first { $0.messages > 0 }
+            following: following?.name.lender == name.lender ? following : nil
         )
         return ReadPlan(place, of: self[slot].id, from: start, byteBudget: byteBudget)
     }

@@ -151,6 +151,10 @@ package final class GroupTable {
         switch (contents?.relocations ?? withTopic(slot) { $0.relocations }).place(of: sequence) {
         case .entry(let index): return locate(sequence, relocatedTo: index, of: id, byteBudget)
         case .gap(let next): return .gap(next: next)
+        case nil where sequence < groups[slot].configuration.borrowed.end:
+            let kept = withTopic(slot) { $0.firstKept(from: sequence) }
+            return locateInArchive(sequence, slot, byteBudget: byteBudget, earlier: contents)
+                ?? (kept > sequence ? .gap(next: kept) : .end)
         case nil where sequence < groups[slot].missingBefore:
             let kept = withTopic(slot) { $0.firstKept(from: sequence) }
             return kept > sequence ? .gap(next: kept) : .end

@@ -16,9 +16,13 @@ public enum ArchiveJob: Sendable {
         kept: [ArchivedRange],
         candidates: [ArchiveName]?
     )
+    /// Keeps the lenders from deleting objects that the topic takes over.
+    case hold(folder: String, [ArchivedRange], TopicConfiguration.BorrowedArchive)
+    /// Lets lenders delete their objects, of which the topic's stored manifest names none.
+    case release(folder: String, lenders: [String])
     /// Lists a cluster's folder.
     case list(folder: String)
-    /// Deletes the objects of a deleted topic, unless its folder has the marker to keep them.
+    /// Deletes the objects of a deleted topic, unless a marker or a hold keeps them.
     case removeTopic(folder: String)
     /// Reads the index of an object.
     case readIndex(folder: String, ArchivedRange)
@@ -29,7 +33,7 @@ public enum ArchiveJob: Sendable {
     public var isRead: Bool {
         switch self {
         case .readIndex, .readPage: true
-        case .upload, .putManifest, .collect, .list, .removeTopic: false
+        case .upload, .putManifest, .collect, .hold, .release, .list, .removeTopic: false
         }
     }
 
@@ -49,11 +53,21 @@ public enum ArchiveJob: Sendable {
                 }
                 return name < manifest && !kept.contains(name)
             }
+        case .hold(let folder, let ranges, let borrowed):
+            try ArchiveHold.take(ranges, of: borrowed, by: folder, on: store)
+            return .stored
+        case .release(let folder, let lenders):
+            try ArchiveHold.release(lenders, by: folder, on: store)
+            return .removed(count: 0)
         case .list(let folder): return .names(try store.list(folder))
         case .removeTopic(let folder):
-            guard try !store.list(folder).contains(ArchiveManifest.keepMarker) else {
-                return .removed(count: 0)
-            }
+            guard try !store.list(folder).contains(ArchiveManifest.keepMarker),
+                try ArchiveHold.all(in: folder, on: store).isEmpty
+            else { return .removed(count: 0) }
+            // A manifest that cannot be read leaves its holds for the operator.
+            let manifest = (try? store.newestManifest(in: folder))?.manifest
+            let lenders = manifest?.configuration.borrowed.folders ?? []
+            try ArchiveHold.release(lenders, by: folder, on: store)
             return try Self.remove(nil, in: folder, from: store) { _ in true }
         case .readIndex(let folder, let range):
             return .index(try store.index(of: range, in: folder))
@@ -70,7 +84,12 @@ public enum ArchiveJob: Sendable {
     ) throws(ArchiveError) -> ArchiveAnswer {
         var names = candidates ?? []
         if candidates == nil { names = try store.list(folder).compactMap { ArchiveName(file: $0) } }
-        let garbage = Set(names.filter(isGarbage)).sorted()
+        var garbage = Set(names.filter { $0.lender == 0 && isGarbage($0) }).sorted()
+        let holds =
+            garbage.contains { $0.kind == .messages }
+            ? try ArchiveHold.all(in: folder, on: store) : []
+        let hold = holds.first { garbage.contains(where: $0.covers) }
+        garbage.removeAll { name in holds.contains { $0.covers(name) } }
         // Manifests go first, so that none is left without its objects.
         let ordered =
             garbage.filter { $0.kind == .manifest } + garbage.filter { $0.kind != .manifest }
@@ -78,7 +97,12 @@ public enum ArchiveJob: Sendable {
         if candidates == nil {
             try store.removeUnfinished(in: folder) { ArchiveName(file: $0).map(isGarbage) ?? false }
         }
-        return .removed(count: ordered.count)
+        guard let hold else { return .removed(count: ordered.count) }
+        throw .failed(
+            what: "delete old objects in \(folder)",
+            reason: "A restored topic still reads them. Delete that topic, or if it is gone, delete"
+                + " the object \(hold.path(in: folder))."
+        )
     }
 }
 

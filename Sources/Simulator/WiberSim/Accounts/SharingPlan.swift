@@ -20,7 +20,11 @@ final class SharingPlan {
     /// The configuration that a starting node reads.
     var policy: AccessPolicy {
         let proof = User.Proof.password(Secret(Team.password))
-        let users = Team.allCases.map { User(name: $0.user, proof: proof, account: $0.account) }
+        var users = Team.allCases.map { User(name: $0.user, proof: proof, account: $0.account) }
+        let vault = StandbyChecker.account
+        if region != nil {
+            users.append(User(name: vault.description, proof: proof, account: vault))
+        }
         var policy = AccessPolicy(
             users: users + [User(name: "guest", proof: .none)],
             anonymousUser: "guest"

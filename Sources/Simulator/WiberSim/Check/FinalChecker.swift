@@ -124,7 +124,8 @@ extension World {
 
     /// Checks that every message with an erased body has been deleted from the topic.
     private func checkErased(of chunk: Chunk, _ view: GroupView, _ machine: Machine) {
-        guard chunk.header.erasedCount > 0 else { return }
+        // A standby stores remnants of messages that it never had, and has a checker of its own.
+        guard chunk.header.erasedCount > 0, !StandbyChecker.owns(view.name) else { return }
         var missing = chunk.header.baseSequence.rawValue
         func require(goneBefore end: UInt64) {
             checker.require(

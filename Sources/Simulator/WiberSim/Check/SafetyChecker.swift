@@ -316,6 +316,8 @@ final class SafetyChecker {
             return  // This replica has not learned of the deletion yet.
         } else if view.name == DeadLetterChecker.topic {
             return consumers.deadLetters.committed(chunk, world)
+        } else if StandbyChecker.owns(view.name) {
+            return regions.standby.committed(chunk, in: view.name, world)
         } else if world.settings.region != nil, RegionChecker.names.contains(view.name) {
             return regions.committed(chunk, in: view.name, world)
         } else if FeatureChecker.names.contains(view.name) {

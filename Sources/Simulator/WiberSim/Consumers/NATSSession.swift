@@ -36,11 +36,19 @@ package final class NATSSession {
 
     /// The start of the reply subjects, which is the same for the clients of one name in all accounts.
     private let inbox: String
+    /// The user to log in as; `nil` for the guest.
+    private var user: String?
 
     init(name: String, of team: Team?, seed: UInt64) {
         client = SimClient(name: team.map { "\(name)\($0.rawValue)" } ?? name, seed: seed)
         inbox = "_INBOX.\(name)"
-        (client.session, client.team) = (self, team)
+        (client.session, client.team, user) = (self, team, team?.user)
+    }
+
+    /// Creates a client whose user has the teams' password, but is in no team.
+    convenience init(name: String, user: String, seed: UInt64) {
+        self.init(name: name, of: nil, seed: seed)
+        self.user = user
     }
 
     /// Creates a client of the global account, which is not connected yet.
@@ -56,7 +64,7 @@ package final class NATSSession {
     package func connect(_ world: World) {
         (input, subscriptions, requests) = ([], [:], [:])
         client.reconnect(world)
-        let login = client.team.map { #","user":"\#($0.user)","pass":"\#(Team.password)""# } ?? ""
+        let login = user.map { #","user":"\#($0)","pass":"\#(Team.password)""# } ?? ""
         client.send(
             "CONNECT {\"verbose\":false,\"headers\":true,\"no_responders\":true\(login)}\r\n",
             world

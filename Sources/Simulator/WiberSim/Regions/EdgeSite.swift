@@ -6,6 +6,7 @@ final class EdgeSite {
     private let checker: RegionChecker
     private var random: RandomSource
     private var edge: World
+    private let drill: StandbyDrill
     private var tenants: [NATSTenant] = []
     /// The clients of earlier installations, which still get the bytes that were on their way.
     private var formerClients: [AnyObject] = []
@@ -23,6 +24,7 @@ final class EdgeSite {
         publishers = (
             NATSSession(name: "h", seed: random.next()), NATSSession(name: "e", seed: random.next())
         )
+        drill = StandbyDrill(hub, edge, seed: random.next())
         connect()
         publishLater(hub)
         disturbLater(hub)
@@ -131,6 +133,7 @@ final class EdgeSite {
             edge.kill(machine.index)
         }
         checker.reinstall()
+        checker.standby.didReplacePrimary()
         formerClients += tenants as [AnyObject] + [publishers.edge]
         let lag = (random.pick([0, 20, 3_600] as [UInt64]) ?? 0) * Self.second
         edge = Self.install(beside: hub, behindBy: lag, &random)
@@ -168,6 +171,9 @@ final class EdgeSite {
             "copies between clusters",
             "a standby has a consumer"
         )
+        drill.finish { subject, payload, session in
+            ask(subject, payload, session, hub) { !$0.isRefusal || $0.number("err_code") == 10_059 }
+        }
         checkAcknowledgement(hub)
     }
 

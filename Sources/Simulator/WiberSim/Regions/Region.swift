@@ -5,7 +5,7 @@ import WiberShardContext
 /// One of the two clusters in the scenario `regions`, with its settings.
 ///
 /// The edge is a leaf node of the hub, in the global account and in those of the teams. The hub
-/// also knows the edge as the remote `store`.
+/// also knows the edge as the remote `store`, and is the standby of its account `vault`.
 enum Region: String {
     case hub, edge
 
@@ -19,8 +19,10 @@ enum Region: String {
         (configuration.cluster, configuration.jetStream.domain) = (rawValue, rawValue)
         var leaves = LeafSettings()
         if self == .hub {
+            var primary = RemoteRoute(name: StandbyDrill.remote)
+            primary.account = StandbyChecker.account
             (leaves.port, leaves.advertisesNodes) = (LeafSettings.defaultPort, false)
-            configuration.jetStream.remotes = [RemoteRoute(name: Self.remote)]
+            configuration.jetStream.remotes = [RemoteRoute(name: Self.remote), primary]
         } else {
             leaves.remotes = ([nil] + Self.linkedTeams).map(Self.hub(for:))
         }
@@ -40,7 +42,8 @@ enum Region: String {
 
     /// The accounts besides those of the teams.
     var accounts: [Account] {
-        guard self == .hub else { return [] }
+        let vault = Account(StandbyChecker.account, hasJetStream: true)
+        guard self == .hub else { return [vault] }
         var (global, depot) = (
             Account(.global, hasJetStream: true), Account(Self.depot, hasJetStream: true)
         )
@@ -54,7 +57,7 @@ enum Region: String {
             export.importers = [Self.depot]
             return export
         }
-        return [global, depot]
+        return [global, depot, vault]
     }
 
     /// The origins and the copies in this cluster.

@@ -53,9 +53,8 @@ final class WideLink {
         let session: NATSSession
         var isBroken = false
 
-        init(_ id: UInt64, _ owner: Process, _ edge: World, seed: UInt64) {
-            (self.id, self.owner, self.edge) = (id, owner, edge)
-            session = NATSSession(name: "remote", seed: seed)
+        init(_ id: UInt64, _ owner: Process, _ edge: World, _ session: NATSSession) {
+            (self.id, self.owner, self.edge, self.session) = (id, owner, edge, session)
         }
     }
 
@@ -196,9 +195,13 @@ final class WideLink {
     }
 
     private func perform(_ operation: RemoteOperation, _ id: UInt64, _ owner: Process) {
-        if case .open = operation {
+        if case .open(let route, _) = operation {
             guard condition == .up, let edge else { return fail(id, of: owner) }
-            channels.append(Channel(id, owner, edge, seed: random.next()))
+            let session =
+                route.account.isGlobal
+                ? NATSSession(name: "remote", seed: random.next())
+                : StandbyDrill.session("remote", random.next())
+            channels.append(Channel(id, owner, edge, session))
             channels.last?.session.connect(edge)
         }
         let found = channels.first { $0.id == id && $0.owner.runs(owner.index, in: hub) }

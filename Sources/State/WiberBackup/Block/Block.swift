@@ -15,6 +15,10 @@ public enum BlockKind: UInt16, Sendable {
     case consumers = 6
     /// Restored messages that must be deleted again (``RemovalBlock``). No backup contains it.
     case removals = 7
+    /// The state of a topic besides its messages (``OutlineBlock``). No backup contains it.
+    case outline = 8
+    /// Messages that stay in the archive (``ObjectBlock``). No backup contains it.
+    case objects = 9
 
     /// The maximum payload length, in bytes.
     var lengthMax: Int {

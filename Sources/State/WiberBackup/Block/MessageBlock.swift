@@ -25,8 +25,8 @@ public struct MessageBlock: Equatable, Sendable {
     /// The sequence of the last message.
     public var last: Sequence { messages.last?.sequence ?? after }
 
-    /// The total size of the messages' bodies, in bytes.
-    public var byteCount: UInt64 { messages.reduce(0) { $0 + UInt64($1.body.count) } }
+    /// The number and the size of the messages, without the remnants of deleted ones.
+    public var totals: BackupTotals { BackupTotals(messages) }
 
     /// Decodes a `messages` block.
     ///
@@ -90,6 +90,16 @@ public struct MessageBlock: Equatable, Sendable {
             lamport: lamport,
             body: payload[start..<start + Int(length)]
         )
+    }
+}
+
+extension BackupTotals {
+    /// Counts messages, without the remnants of deleted ones.
+    public init(_ messages: some Collection<ImportedMessage>) {
+        self.init()
+        for message in messages where !message.isRemnant {
+            add(BackupTotals(messages: 1, bytes: UInt64(message.body.count)))
+        }
     }
 }
 

@@ -25,7 +25,7 @@ public struct TopicBlock: Equatable, Sendable {
     /// The topic's settings.
     public var configuration: TopicConfiguration
 
-    /// Creates a topic block, clearing any restore state in `configuration`.
+    /// Creates a topic block, which keeps only the portable part of `configuration`.
     public init(
         backup: UniqueID,
         takenAt: Timestamp,
@@ -39,10 +39,7 @@ public struct TopicBlock: Equatable, Sendable {
         self.firstSequence = firstSequence
         self.nextSequence = nextSequence
         self.totals = totals
-        self.configuration = configuration
-        // These refer to another backup if the topic was itself restored.
-        self.configuration.restoredFrom = nil
-        self.configuration.endRestore()
+        self.configuration = configuration.portable
     }
 
     /// The configuration with which to restore the topic under the name `text`.
@@ -121,6 +118,12 @@ public struct BackupTotals: Equatable, Sendable {
     public init(messages: UInt64 = 0, bytes: UInt64 = 0) {
         self.messages = messages
         self.bytes = bytes
+    }
+
+    /// Adds other totals to these.
+    public mutating func add(_ other: BackupTotals) {
+        messages &+= other.messages
+        bytes &+= other.bytes
     }
 
     init(_ reader: inout ByteReader) throws(CodecError) {

@@ -51,7 +51,7 @@ public struct BackupCheck: Sendable {
         current.checksum = block.checksum
         current.number = block.number
         switch block.kind {
-        case .topic, .contents, .removals: throw .misplaced(block.kind)
+        case .topic, .contents, .removals, .outline, .objects: throw .misplaced(block.kind)
         case .messages:
             let messages = try MessageBlock(block)
             try Self.add(messages, to: &current)
@@ -94,13 +94,14 @@ public struct BackupCheck: Sendable {
         to open: inout Open
     ) throws(BackupError) {
         guard block.after == open.last, let first = block.messages.first,
-            first.time > open.lastTime, first.sequence >= open.topic.firstSequence,
+            first.time > open.lastTime,
+            block.messages.first(where: { !$0.isRemnant })?.sequence ?? Sequence(.max)
+                >= open.topic.firstSequence,
             block.last < open.topic.nextSequence, !open.hasConsumers
         else { throw .misplaced(.messages) }
         open.last = block.last
         open.lastTime = block.messages.last?.time ?? open.lastTime
-        open.totals.messages += UInt64(block.messages.count)
-        open.totals.bytes += block.byteCount
+        open.totals.add(block.totals)
     }
 
     private static func finish(

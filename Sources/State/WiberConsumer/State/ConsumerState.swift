@@ -34,6 +34,9 @@ public struct ConsumerState: Sendable {
         consumers.values.sorted { $0.definition.id < $1.definition.id }
     }
 
+    /// The names of the consumers, in no order.
+    var names: some Collection<ByteString> { idOfName.keys }
+
     /// The consumer with this name.
     public subscript(name: ByteString) -> StoredConsumer? {
         idOfName[name].flatMap { consumers[$0] }

@@ -45,12 +45,14 @@ extension StoredConsumer {
     /// Creates a consumer that continues where it was on another server.
     ///
     /// `progress` need not be consistent or sorted. Numbers are clamped, and messages after the
-    /// delivered position are ignored.
+    /// delivered position are ignored. Before `latestBefore`, the consumer gets only the last message
+    /// of each subject.
     public init(
         id: UInt64,
         configuration: ConsumerConfiguration,
         created: Timestamp,
         continuing progress: PortableProgress,
+        latestBefore: Sequence = .zero,
         now: Timestamp
     ) {
         let most = PortableProgress.numberMax
@@ -76,7 +78,7 @@ extension StoredConsumer {
             created: created,
             start: start
         )
-        definition.firstStart = min(start, chosen)
+        (definition.firstStart, definition.latestBefore) = (min(start, chosen), latestBefore)
         self.init(definition)
         self.progress.marks.cursor = delivered.stream.next
         (self.progress.marks.delivered, self.progress.marks.ackFloor) = (delivered, floor)

@@ -2,11 +2,11 @@ public import WiberBase
 
 /// The object in the archive from which a ``ReadPlan`` reads.
 public struct ArchivePlace: Sendable {
-    /// The topic's folder in the archive.
+    /// The folder of the object.
     public let folder: String
     /// The range with the first message to read.
     public let range: ArchivedRange
-    /// The next range with messages, which a sequential reader needs soon.
+    /// The next range with messages, if it is in the same folder; a reader needs it soon.
     public let following: ArchivedRange?
 
     /// Creates a place from its fields.

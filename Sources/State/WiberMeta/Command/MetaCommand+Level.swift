@@ -13,7 +13,8 @@ extension MetaCommand {
             .announce, .raise, .recovered, .abandonRestore, .storeAccount:
             .base
         case .createTopic(let topic, _), .updateTopic(_, _, let topic), .lostTopic(let topic):
-            topic.stream.copying.level
+            topic.level
+        case .promote: .second
         case .markTestLevel: .test
         }
     }
@@ -21,7 +22,7 @@ extension MetaCommand {
     /// The command as release 0.1 would have made it, as far as that keeps its explicit settings.
     public var atBaseLevel: MetaCommand {
         switch self {
-        case .createTopic(var topic, let replicas):
+        case .createTopic(var topic, let replicas) where topic.standby == nil:
             topic.stream.copying.fallBackToBaseLevel()
             return .createTopic(topic, replicas: replicas)
         case .updateTopic(let group, let old, var new):

@@ -24,7 +24,7 @@ extension MetaCommand {
         [
             (64, \.messageSizeMax), (65, \.firstSequence), (66, \.overhead), (67, \.consumersMax),
             (68, \.consumerInactiveThreshold), (69, \.consumerAckPendingMax),
-            (70, \.deleteMarkerTimeToLive),
+            (70, \.deleteMarkerTimeToLive), (73, \.raisedMaxBytes), (74, \.statedMaxBytes),
         ]
     }
 
@@ -46,6 +46,10 @@ extension MetaCommand {
     private static let accountTag: UInt8 = 132
     /// The tag of the modes of external origins, which follows the origins.
     private static let originModesTag: UInt8 = 133
+    /// The tag of a standby: its remote, its supervisor, the verified sequence and its settings.
+    private static let standbyTag: UInt8 = 134
+    /// The tag of the borrowed archive: its end, and then the folders as strings.
+    private static let borrowedTag: UInt8 = 135
     private static let overheadMax: UInt64 = 1 << 10
 
     static func encodeSettings(of topic: TopicConfiguration, into bytes: inout [UInt8]) {
@@ -80,6 +84,13 @@ extension MetaCommand {
         }
         settings += stream.inheritedSubjects.map { (inheritedTag, Array($0.utf8)) }
         if !topic.account.isGlobal { settings.append((accountTag, Array(topic.account.utf8))) }
+        if let standby = topic.standby { settings.append((standbyTag, encode(standby))) }
+        if !topic.borrowed.folders.isEmpty {
+            var value: [UInt8] = []
+            value.appendInteger(topic.borrowed.end.rawValue)
+            for folder in topic.borrowed.folders { value.appendString(folder) }
+            settings.append((borrowedTag, value))
+        }
         bytes.appendInteger(UInt32(settings.count))
         for (tag, value) in settings {
             bytes.append(tag)
@@ -91,6 +102,7 @@ extension MetaCommand {
     /// Decodes the settings, and refuses an unknown one, which this release could not enforce.
     static func decodeSettings(
         of topic: inout TopicConfiguration,
+        isNested: Bool,
         _ reader: inout ByteReader
     ) throws(CodecError) {
         var stream = Stream()
@@ -115,6 +127,13 @@ extension MetaCommand {
                     throw .invalid(field: "account", value: 0)
                 }
                 topic.account = name
+            } else if tag == standbyTag, !isNested {
+                topic.standby = try standby(&value)
+            } else if tag == borrowedTag {
+                topic.borrowed.end = try value.identifier()
+                while value.remaining > 0 {
+                    topic.borrowed.folders.append(try value.string(limit: 1_024))
+                }
             } else if tag == inheritedTag {
                 let subject = try value.slice(value.remaining)
                 stream.inheritedSubjects.append(ByteString(bytes: subject))
@@ -138,5 +157,28 @@ extension MetaCommand {
             throw .invalid(field: "overhead", value: stream.overhead)
         }
         topic.stream = stream
+    }
+
+    private static func encode(_ standby: TopicConfiguration.Standby) -> [UInt8] {
+        var bytes: [UInt8] = []
+        bytes.appendString(standby.remote)
+        bytes.appendInteger(standby.supervisor.rawValue)
+        bytes.appendInteger(standby.verifiedBefore.rawValue)
+        return bytes + encode(standby.settings)
+    }
+
+    private static func standby(
+        _ reader: inout ByteReader
+    ) throws(CodecError) -> TopicConfiguration.Standby {
+        let remote = try reader.byteString(limit: 255)
+        let (supervisor, verified): (GroupID, Sequence) = (
+            try reader.identifier(), try reader.identifier()
+        )
+        var standby = TopicConfiguration.Standby(
+            try decodeTopic(&reader, isNested: true),
+            on: remote
+        )
+        (standby.supervisor, standby.verifiedBefore) = (supervisor, verified)
+        return standby
     }
 }

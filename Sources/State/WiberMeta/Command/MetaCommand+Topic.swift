@@ -15,7 +15,7 @@ public import WiberBase
 ///     timeToLiveDefault, keepFrom     64 bits each
 ///     placement, quota                see `encode(_:_:into:)`
 ///     replicaGoal                     8 bits, only with its flag; 0 is the cluster's default
-///     account, stream, local limits   see `decodeSettings(of:_:)`
+///     account, stream, local limits   see `decodeSettings(of:isNested:_:)`
 ///
 /// An optional 64-bit field is all ones when it is `nil`.
 extension MetaCommand {
@@ -107,7 +107,11 @@ extension MetaCommand {
         return try decodeTopic(&reader)
     }
 
-    static func decodeTopic(_ reader: inout ByteReader) throws(CodecError) -> TopicConfiguration {
+    /// Decodes a configuration, which cannot be that of a standby if it `isNested` in one.
+    static func decodeTopic(
+        _ reader: inout ByteReader,
+        isNested: Bool = false
+    ) throws(CodecError) -> TopicConfiguration {
         var topic = TopicConfiguration(name: try reader.byteString(limit: 255), replicas: 1)
         guard TopicConfiguration.isValidName(Array(topic.name.utf8)) else {
             throw .invalid(field: "name", value: UInt64(topic.name.utf8.count))
@@ -143,7 +147,7 @@ extension MetaCommand {
             let count = Int(try reader.integer(UInt8.self))
             topic.replicaGoal = count == 0 ? .clusterDefault : .count(count)
         }
-        try decodeSettings(of: &topic, &reader)
+        try decodeSettings(of: &topic, isNested: isNested, &reader)
         return topic
     }
 

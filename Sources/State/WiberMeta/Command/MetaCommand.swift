@@ -36,8 +36,12 @@ public enum MetaCommand: Equatable, Sendable {
     case moveNode(NodeRecord)
     /// Marks the restore of a topic as complete.
     case restored(GroupID)
-    /// Deletes a topic, unless its restore is complete.
+    /// Deletes a topic that is being restored or stands by, and no other.
     case abandonRestore(GroupID)
+    /// Gives standby topics the settings of their origins, all at once.
+    ///
+    /// A supervisor stands for all of its topics, and is deleted.
+    case promote([GroupID])
     /// Replaces a node's tags.
     case tagNode(NodeID, tags: [String])
     /// Cancels pending idle deletions of a topic before its leader stores messages (decision 20).
@@ -82,6 +86,7 @@ public enum MetaCommand: Equatable, Sendable {
         case claimTopic = 21
         case expireTopic = 22
         case abandonRestore = 23
+        case promote = 24
         case recovered = 40
         case lostTopic = 41
         case storeAccount = 50
@@ -131,6 +136,7 @@ public enum MetaCommand: Equatable, Sendable {
             Self.encode(node, into: &bytes)
         case .restored(let group): Self.encode(.restored, id: group.rawValue, into: &bytes)
         case .abandonRestore(let id): Self.encode(.abandonRestore, id: id.rawValue, into: &bytes)
+        case .promote(let groups): Self.encode(promoting: groups, into: &bytes)
         case .tagNode(let node, let tags):
             bytes.append(Tag.tagNode.rawValue)
             bytes.appendInteger(node.rawValue)
@@ -155,6 +161,12 @@ public enum MetaCommand: Equatable, Sendable {
             record.encode(after: Tag.storeAccount.rawValue, into: &bytes)
         case .markTestLevel: bytes.append(Tag.markTestLevel.rawValue)
         }
+    }
+
+    private static func encode(promoting groups: [GroupID], into bytes: inout [UInt8]) {
+        bytes.append(Tag.promote.rawValue)
+        bytes.appendInteger(UInt32(groups.count))
+        for group in groups { bytes.appendInteger(group.rawValue) }
     }
 
     /// Decodes a command.
@@ -215,6 +227,12 @@ public enum MetaCommand: Equatable, Sendable {
         case .markTestLevel: return .markTestLevel
         case .restored: return .restored(try reader.identifier())
         case .abandonRestore: return .abandonRestore(try reader.identifier())
+        case .promote:
+            var groups: [GroupID] = []
+            for _ in 0..<(try reader.integer(UInt32.self)) {
+                groups.append(try reader.identifier())
+            }
+            return .promote(groups)
         case .tagNode: return .tagNode(try reader.identifier(), tags: try tags(&reader))
         case .claimTopic: return .claimTopic(try reader.identifier(), try claim(&reader))
         case .expireTopic: return .expireTopic(try reader.identifier(), try claim(&reader))

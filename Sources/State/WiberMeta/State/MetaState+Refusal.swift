@@ -18,7 +18,9 @@ extension MetaState {
         case .drain(let node, let isDrained): refusal(ofDrain: node, isDrained)
         case .addNode(let record, let replaced): refusal(ofAdd: record, replacing: replaced)
         case .removeNode(let node): refusal(ofRemove: node)
+        case .abandonRestore(let group) where topic(group)?.configuration.standby != nil: nil
         case .restored(let group), .abandonRestore(let group): refusal(ofRestored: group)
+        case .promote(let groups): refusal(ofPromoting: groups)
         case .tagNode(let node, let tags): refusal(ofTagging: node, tags)
         }
     }
@@ -47,7 +49,7 @@ extension MetaState {
         }
         return topic.retentionRefusal ?? refusal(ofPlacing: topic.replicas, topic.placement)
             ?? refusal(ofSubjects: topic.subjects, in: topic.account, existing)
-            ?? refusal(ofCopying: topic)
+            ?? refusal(ofCopying: topic) ?? refusal(ofInternal: topic)
     }
 
     private func refusal(ofLost group: GroupID) -> String? {
@@ -84,7 +86,7 @@ extension MetaState {
                 ? nil : "The topic is not being restored.")
     }
 
-    private func refusal(
+    func refusal(
         ofSubjects subjects: [ByteString],
         in account: AccountName,
         _ group: GroupID?
@@ -118,6 +120,7 @@ extension MetaState {
         guard before.replicas == topic.replicas else {
             return "To change the number of replicas, use `wiber topic replicas`."
         }
+        if let refusal = Self.refusal(ofStandby: before, changedTo: topic) { return refusal }
         if let refusal = Self.refusal(ofProtected: before, changedTo: topic) { return refusal }
         if let refusal = Self.refusal(ofDelays: before, changedTo: topic) { return refusal }
         if let refusal = Self.refusal(ofPolicy: before, changedTo: topic) { return refusal }

@@ -147,7 +147,8 @@ public struct MetaState: Equatable, Sendable {
         case .moveNode(let record): move(record)
         case .restored(let group): restored(group)
         case .abandonRestore(let group):
-            topics[group]?.configuration.isRestoring == true ? delete(group) : []
+            topics[group]?.configuration.isProvisional == true ? delete(group) : []
+        case .promote(let groups): promote(groups)
         case .tagNode(let node, let tags): tag(node, tags)
         case .claimTopic(let group, let new): claim(group, new)
         case .expireTopic(let group, let claim): expire(group, claim)
@@ -203,7 +204,7 @@ public struct MetaState: Equatable, Sendable {
         _ replicas: [NodeID],
         at index: LogIndex
     ) -> [MetaChange] {
-        guard isValidReplicaSet(replicas) else { return [] }
+        guard isValidReplicaSet(replicas), !hasLostSupervisor(configuration) else { return [] }
         // A restore may bring a delay queue before its target.
         if let target = configuration.delayTarget,
             groupOfName[TopicName(target, in: configuration.account)] == nil,
@@ -320,6 +321,26 @@ public struct MetaState: Equatable, Sendable {
         topics[group]?.configuration = configuration
         reindex(group)
         return [.topicUpdated(group, before: before)] + updateDelayQueue(of: configuration)
+    }
+
+    private mutating func promote(_ groups: [GroupID]) -> [MetaChange] {
+        var before: [(group: GroupID, settings: TopicConfiguration)] = []
+        for group in standbys(among: groups) {
+            guard let old = topics[group]?.configuration, let new = old.promoted else { continue }
+            before.append((group, old))
+            topics[group]?.configuration = new
+            index(subjectsOf: new, group)
+            reindex(group)
+        }
+        // A topic and its delay queue find each other only once both are promoted.
+        for (group, _) in before {
+            guard let topic = topics[group]?.configuration else { continue }
+            let hasQueue = delayQueue(of: topic) != nil
+            topics[group]?.configuration.stream.hasDelayQueue = hasQueue
+        }
+        let supervisors = groups.filter { topics[$0]?.configuration.primary != nil }
+        return supervisors.flatMap { delete($0) }
+            + before.map { .topicUpdated($0.group, before: $0.settings) }
     }
 
     private mutating func claim(_ group: GroupID, _ new: TopicClaim) -> [MetaChange] {

@@ -92,7 +92,9 @@ extension MetaState {
 
     /// Refuses origins that form a cycle, and the settings that a mirror cannot have.
     func refusal(ofCopying topic: TopicConfiguration) -> String? {
-        if topic.isMirror, !topic.subjects.isEmpty || topic.dedupKey == .content {
+        if topic.isMirror, topic.standby == nil,
+            !topic.subjects.isEmpty || topic.dedupKey == .content
+        {
             return "Topic \(topic.name) is a mirror, so it cannot have subjects or deduplicate by"
                 + " content. Use sources instead."
         }

@@ -1,3 +1,5 @@
+public import WiberBase
+
 /// The first 128 bits of the SHA-256 hash of a message ID or a payload.
 @frozen
 public struct Digest128: Hashable, Sendable {
@@ -10,6 +12,17 @@ public struct Digest128: Hashable, Sendable {
     public init(high: UInt64, low: UInt64) {
         self.high = high
         self.low = low
+    }
+
+    /// Lends the body that stands for a deleted message with this digest.
+    public func withRemnant<Value>(_ body: (MessageBody) -> Value) -> Value {
+        var bytes: [UInt8] = []
+        for half in [high, low] { bytes.appendInteger(half) }
+        return bytes.withUnsafeBytes { digest in
+            var remnant = MessageBody(payload: UnsafeRawBufferPointer(start: nil, count: 0))
+            (remnant.internalID, remnant.hops) = (digest, .max)
+            return body(remnant)
+        }
     }
 
     /// A hash that a client cannot steer without knowing `seed`.

@@ -16,6 +16,7 @@ struct SpilledIDs {
     }
 
     var firstIndex: LogIndex? { isIncomplete ? LogIndex(1) : spans.first?.firstIndex }
+    var firstSequence: Sequence? { isIncomplete ? Sequence(1) : spans.first?.sequences.lowerBound }
     var lastTime: Timestamp? { spans.last?.lastTime }
 
     /// Whether a message in `start..<end` may have one of the IDs.

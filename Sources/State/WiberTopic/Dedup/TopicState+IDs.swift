@@ -11,6 +11,9 @@ extension TopicState {
     /// The log index of the oldest ID in the window, whose segment a new replica still needs.
     public var oldestIDIndex: LogIndex? { spilledIDs.firstIndex ?? dedup.first?.index }
 
+    /// The first sequence whose message may have an ID in the window.
+    public var oldestIDSequence: Sequence? { spilledIDs.firstSequence ?? dedup.first?.sequence }
+
     /// The time from which on all IDs are in memory.
     public var recentIDsSince: Timestamp { dedup.since }
 
@@ -85,6 +88,12 @@ extension TopicConfiguration.DedupKey {
     /// A message's deduplication key, or `nil` if it is not deduplicated.
     public func digest(of body: MessageBody, _ digester: Digester) -> Digest128? {
         guard self != .none else { return nil }
+        if body.isRemnant, let digest = body.internalID {
+            return Digest128(
+                high: UInt64(littleEndian: digest.loadUnaligned(as: UInt64.self)),
+                low: UInt64(littleEndian: digest.loadUnaligned(fromByteOffset: 8, as: UInt64.self))
+            )
+        }
         guard let own = body.internalID.map(digester) else {
             return self == .id ? body.id.map(digester) : digester(body.payload)
         }

@@ -36,6 +36,8 @@ struct Deadlines {
     var timers = Timers()
     /// Whether ``timers`` lacks some that the log still has, because the leader has taken them.
     var hasPoppedTimers = false
+    /// The messages that never expire, not even through `max_age`.
+    private(set) var permanent: Set<Sequence> = []
     private var waiting = Heap<Entry>()
     /// Entries that are due by the topic's latest time, but not by their own aging time, because
     /// they were stored before a clock step.
@@ -50,7 +52,9 @@ struct Deadlines {
     init(from start: Sequence) { next = start }
 
     /// The number of tracked messages.
-    var count: Int { waiting.count + postponed.count + held.count + decided.count }
+    var count: Int {
+        waiting.count + postponed.count + held.count + decided.count + permanent.count
+    }
     /// The approximate memory in use, in bytes.
     var byteCount: Int { count * Self.entrySize + timers.count * Timers.entrySize }
 
@@ -68,6 +72,10 @@ struct Deadlines {
         guard let timeToLive else { return }
         if let due = MessageBody.timer(in: timeToLive) {
             return timers.insert(MessageTimer(sequence, at: due))
+        }
+        guard timeToLive < MessageBody.timeToLiveMax else {
+            permanent.insert(sequence)
+            return
         }
         let (end, didOverflow) = time.rawValue.addingReportingOverflow(timeToLive)
         waiting.insert(
@@ -98,7 +106,7 @@ struct Deadlines {
         abandonDeletions()
         timers.truncate(from: end)
         held.removeAll { $0.sequence >= end }
-        keep { $0.sequence < end }
+        keep { $0 < end }
     }
 
     // MARK: Expiry
@@ -145,12 +153,13 @@ struct Deadlines {
         while let entry = waiting.first, isGone(entry.sequence) { waiting.popFirst() }
         guard count - decided.count > max(Self.scanMin, 2 * countAtScan) else { return }
         held.removeAll { isGone($0.sequence) }
-        keep { !isGone($0.sequence) }
+        keep { !isGone($0) }
         countAtScan = count - decided.count
     }
 
-    private mutating func keep(_ isKept: (Entry) -> Bool) {
-        waiting.removeAll { !isKept($0) }
-        postponed.removeAll { !isKept($0) }
+    private mutating func keep(_ isKept: (Sequence) -> Bool) {
+        waiting.removeAll { !isKept($0.sequence) }
+        postponed.removeAll { !isKept($0.sequence) }
+        permanent = permanent.filter(isKept)
     }
 }

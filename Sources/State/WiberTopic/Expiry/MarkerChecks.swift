@@ -31,9 +31,9 @@ struct MarkerChecks {
         }
         let oldest = topic.configuration.retention.expiredBefore(at: expiry)
         while let row = topic.head.first(from: topic.markers.agedBefore), row.time < oldest,
-            row.sequence < topic.floor
+            row.sequence < topic.floor, let isPermanent = topic.isPermanent(row.sequence)
         {
-            if topic.isLive(row.sequence) { return row.sequence }
+            if topic.isLive(row.sequence), !isPermanent { return row.sequence }
             topic.markers.agedBefore = row.sequence.next
         }
         return nil
@@ -52,8 +52,12 @@ struct MarkerChecks {
     func isLast(_ message: Message, in topic: TopicState) -> Bool {
         guard let number = topic.number(of: message.body) else { return false }
         guard topic.newestSequence(of: message.body) == message.sequence else { return false }
-        let older = topic.index?.rows(number, from: agedBefore, before: message.sequence) ?? []
-        return !older.reversed().contains { topic.isLive($0.sequence) }
+        let start = topic.deadlines?.permanent.isEmpty == false ? .zero : agedBefore
+        let older = topic.index?.rows(number, from: start, before: message.sequence) ?? []
+        return !older.reversed().contains { row in
+            topic.isLive(row.sequence)
+                && (row.sequence >= agedBefore || topic.isPermanent(row.sequence) == true)
+        }
     }
 }
 

@@ -96,6 +96,26 @@ extension TopicState {
         subjects.index?.goneFromWithin()
     }
 
+    /// The first message in `range` that exists, taking pending deletions into account.
+    public func firstLive(in range: Range<Sequence>) -> Sequence? {
+        var next = firstImported(in: range)
+        while let found = next, !isLive(found) {
+            next = firstImported(in: found.next..<range.upperBound)
+        }
+        return next
+    }
+
+    /// Queues the removal of the messages of a chunk that lie in the sorted `ranges`.
+    public mutating func remove(_ ranges: ArraySlice<Range<Sequence>>, in chunk: Chunk) {
+        var rest = ranges.drop { $0.upperBound <= chunk.header.baseSequence }
+        chunk.forEachRow { row in
+            rest = rest.drop { $0.upperBound <= row.sequence }
+            if rest.first?.contains(row.sequence) == true {
+                remove(row.sequence, length: row.length)
+            }
+        }
+    }
+
     /// Queues the erasure of a body of `length` bytes, and deletes its message if necessary.
     public mutating func erase(_ sequence: Sequence, length: UInt32) {
         guard sequence > .zero, sequence < tail.nextSequence else { return }

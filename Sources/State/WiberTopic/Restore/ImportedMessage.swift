@@ -18,6 +18,12 @@ public struct ImportedMessage: Equatable, Sendable {
         self.lamport = lamport
         self.body = body
     }
+
+    /// Whether the message is deleted, and the body has only its ID.
+    public var isRemnant: Bool {
+        body.last == .max
+            && body.withUnsafeBytes { (try? MessageBody.decode($0))?.isRemnant == true }
+    }
 }
 
 /// The reason why a restore cannot import a message.

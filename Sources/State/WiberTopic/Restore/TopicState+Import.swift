@@ -19,7 +19,9 @@ extension TopicState {
         (tail.liveMessages, tail.liveBytes)
     }
 
-    /// Builds the next chunk of a restore from as many of the first `messages` as fit.
+    /// Builds the next chunk of a restore or a standby from as many of the first `messages` as fit.
+    ///
+    /// Remnants get chunks of their own, which also delete them.
     ///
     /// - Returns: The chunk and the number of its messages. That number is zero if the gap before
     ///   the first message needs a chunk of its own.
@@ -30,24 +32,31 @@ extension TopicState {
         group: GroupID,
         entry: EntryID
     ) throws(ImportError) -> (chunk: Chunk, count: Int) {
-        guard configuration.isRestoring, openChunk.isEmpty, let first = messages.first else {
+        guard configuration.importsMessages, openChunk.isEmpty, let first = messages.first else {
             throw .notRestoring
         }
         guard first.sequence >= tail.nextSequence, first.time > tail.lastTime,
             first.sequence.rawValue < UInt64.max / 4
         else { throw .outOfOrder(first.sequence) }
         var header = header(group: group, entry: entry)
-        let gone = try tail.gapRemovals(to: first.sequence, besides: removals, &header)
+        var gone = try tail.gapRemovals(to: first.sequence, besides: removals, &header)
         let (chunk, bytes) = try messages.firstChunk()
-        guard gone.count <= min(Self.removalsBesideMessages, chunk.removalsMax) else {
+        let space = chunk.removalsMax - (first.isRemnant ? 1 : 0)
+        guard gone.count <= min(Self.removalsBesideMessages, space) else {
             return (tail.gapChunk(header, gone), 0)
         }
         var open = chunk
         header.baseSequence = first.sequence
         header.baseLamport = first.lamport
-        header.liveMessages &+= UInt64(open.count)
-        header.liveBytes &+= bytes
         let count = open.count
+        if !first.isRemnant {
+            header.liveMessages &+= UInt64(count)
+            header.liveBytes &+= bytes
+        } else if tail.liveMessages > 0 {
+            gone.append(Removal(first: first.sequence, count: UInt32(count)))
+        } else {
+            header.firstSequence = Sequence(first.sequence.rawValue + UInt64(count))
+        }
         return (open.finish(header, removals: gone), count)
     }
 
@@ -76,39 +85,6 @@ extension TopicState {
     public func firstImported(in range: Range<Sequence>) -> Sequence? {
         let first = removals.firstKept(from: max(range.lowerBound, tail.firstSequence))
         return first < min(range.upperBound, tail.nextSequence) ? first : nil
-    }
-
-    /// Builds the chunk that deletes the messages of `source` that lie in the sorted `ranges`.
-    ///
-    /// - Returns: `nil` if there are none, or if the topic is not being restored.
-    /// - Precondition: `entry` directly follows the log.
-    public func importRemovals(
-        _ ranges: ArraySlice<Range<Sequence>>,
-        in source: Chunk,
-        group: GroupID,
-        entry: EntryID
-    ) -> Chunk? {
-        guard configuration.isRestoring, openChunk.isEmpty else { return nil }
-        var (header, ranges) = (header(group: group, entry: entry), ranges)
-        var gone: [Removal] = []
-        source.forEachRow { row in
-            while let range = ranges.first, range.upperBound <= row.sequence {
-                ranges.removeFirst()
-            }
-            guard ranges.first?.contains(row.sequence) == true, isLive(row.sequence) else { return }
-            header.liveMessages -= min(header.liveMessages, 1)
-            header.liveBytes -= min(header.liveBytes, UInt64(row.length))
-            if row.sequence == header.firstSequence {
-                let kept = removals.firstKept(from: row.sequence.next)
-                header.firstSequence = min(kept, tail.nextSequence)
-            } else if gone.last?.end == row.sequence {
-                gone[gone.count - 1].count += 1
-            } else {
-                gone.append(Removal(first: row.sequence, count: 1))
-            }
-        }
-        guard header.liveMessages < tail.liveMessages else { return nil }
-        return tail.trimChunk(header, gone[...])
     }
 }
 
@@ -148,7 +124,7 @@ extension Tail {
     }
 
     /// Builds a chunk that has only removals.
-    fileprivate func trimChunk(_ before: ChunkHeader, _ rows: ArraySlice<Removal>) -> Chunk {
+    func trimChunk(_ before: ChunkHeader, _ rows: ArraySlice<Removal>) -> Chunk {
         var header = before
         header.kind = .trim
         header.baseTime = lastTime
@@ -171,10 +147,12 @@ extension ArraySlice<ImportedMessage> {
                     throw .outOfOrder(message.sequence)
                 }
                 guard message.sequence == last.sequence.next, message.lamport == last.lamport &+ 1,
-                    chunk.fits(length: message.body.count, time: message.time)
+                    chunk.fits(length: message.body.count, time: message.time),
+                    message.isRemnant == last.isRemnant
                 else { break }
             }
-            guard message.body.count <= TopicState.bodyLengthMax, message.time < TopicState.timeMax,
+            guard message.body.count <= (message.isRemnant ? 20 : TopicState.bodyLengthMax),
+                message.time < TopicState.timeMax,
                 let (hasID, hasTimeToLive) = Self.fields(of: message.body)
             else { throw .badBody(message.sequence) }
             message.body.withUnsafeBytes {

@@ -6,6 +6,8 @@ import WiberBase
 /// admitted message joins `rows` directly if they reach that far. In a long topic, or on a new
 /// leader, the message waits in `ahead` instead. It is dropped from there once it is committed,
 /// because it can then be loaded from the log.
+///
+/// Messages that outlive `max_age` move from `rows` to `parked`, so that later ones can expire.
 struct HeadCursor {
     struct Row {
         var sequence: Sequence
@@ -16,20 +18,26 @@ struct HeadCursor {
     /// The number of rows to keep in memory, which one chunk may exceed.
     static let rowsMax = 16_384
 
+    private var parked = RingBuffer<Row>()
     private var rows = RingBuffer<Row>()
     private var ahead = RingBuffer<Row>()
     /// The sequence after the last row.
     private(set) var next = Sequence.zero
 
-    var first: Row? { rows.first }
-    var count: Int { rows.count }
-    subscript(position: Int) -> Row { rows[position] }
+    var first: Row? { parked.first ?? rows.first }
+    var count: Int { parked.count + rows.count }
+    var parkedCount: Int { parked.count }
+    var unparkedCount: Int { rows.count }
+    var firstUnparked: Row? { rows.first }
+    subscript(position: Int) -> Row {
+        position < parked.count ? parked[position] : rows[position - parked.count]
+    }
     var aheadCount: Int { ahead.count }
 
     /// The next sequence to load, which is at least the topic's first sequence, `start`.
-    func end(from start: Sequence) -> Sequence { rows.isEmpty ? start : max(start, next) }
+    func end(from start: Sequence) -> Sequence { count == 0 ? start : max(start, next) }
 
-    /// The first row from `sequence` on, if it is loaded.
+    /// The first row from `sequence` on that is loaded and not parked.
     func first(from sequence: Sequence) -> Row? {
         var (low, high) = (0, rows.count)
         while low < high {
@@ -52,7 +60,7 @@ struct HeadCursor {
 
     /// Adds a message that the leader has just admitted.
     mutating func admit(_ row: Row, from start: Sequence) {
-        if rows.isEmpty, ahead.isEmpty { next = start }
+        if count == 0, ahead.isEmpty { next = start }
         guard next == row.sequence, rows.count < Self.rowsMax else { return ahead.append(row) }
         rows.append(row)
         next = row.sequence.next
@@ -69,11 +77,23 @@ struct HeadCursor {
     }
 
     @discardableResult
-    mutating func popFirst() -> Row? { rows.popFirst() }
+    mutating func popFirst() -> Row? { parked.popFirst() ?? rows.popFirst() }
+
+    /// Moves past the first row that is not parked, and parks it if its message `isKept`.
+    mutating func pass(isKept: Bool) {
+        if let row = rows.popFirst(), isKept { parked.append(row) }
+    }
+
+    /// Drops the parked rows of deleted messages.
+    mutating func pruneParked(_ isLive: (Sequence) -> Bool) {
+        for _ in 0..<parked.count {
+            if let row = parked.popFirst(), isLive(row.sequence) { parked.append(row) }
+        }
+    }
 
     /// Drops the rows before the topic's first message.
     mutating func drop(before first: Sequence) {
-        while let row = rows.first, row.sequence < first { rows.popFirst() }
+        while let row = self.first, row.sequence < first { popFirst() }
         if rows.isEmpty {
             next = max(next, first)
             join()

@@ -9,7 +9,7 @@ extension TopicState {
     ///
     /// The message may be uncommitted. Its chunk must then be fed no later than its commit.
     public var headNeeds: Sequence? {
-        guard mayTrim, !isFullyPurged, head.count < HeadCursor.rowsMax / 2 else {
+        guard mayTrim, !isFullyPurged, head.unparkedCount < HeadCursor.rowsMax / 2 else {
             return nil
         }
         let next = headEnd
@@ -33,7 +33,7 @@ extension TopicState {
 
     /// Loads the sizes and timestamps from a chunk of this log.
     public mutating func feedHead(_ chunk: Chunk) {
-        guard mayTrim, head.count < HeadCursor.rowsMax else {
+        guard mayTrim, head.unparkedCount < HeadCursor.rowsMax else {
             return
         }
         head.drop(before: tail.firstSequence)
@@ -52,6 +52,7 @@ extension TopicState {
         invariant(openChunk.isEmpty, "a trim beside \(openChunk.count) open messages")
         var header = header(group: group, entry: entry)
         let before = header.firstSequence
+        expireBehindPermanent(expiry)
         let removals = takeRemovals(&header, most: ChunkHeader.removalsMax)
         trim(&header, next: tail.nextSequence, expiry: expiry)
         let time = configuration.isMirror ? tail.lastTime : max(wall, tail.lastTime.next)
@@ -124,7 +125,34 @@ extension TopicState {
             bodies: header.liveBytes
         )
         if let most = retention.maxBytes, bytes > most { return true }
-        return row.time < retention.expiredBefore(at: expiry)
+        return isAged(row, expiry) && isPermanent(row.sequence) == false
+    }
+
+    private func isAged(_ row: HeadCursor.Row, _ expiry: Timestamp) -> Bool {
+        row.time < configuration.retention.expiredBefore(at: expiry)
             && (!configuration.writesDeleteMarkers || row.sequence < markers.agedBefore)
+    }
+
+    /// Whether a message is exempt from `max_age`; `nil` until its TTL is loaded.
+    func isPermanent(_ sequence: Sequence) -> Bool? {
+        guard configuration.allowsTimeToLive else { return false }
+        return sequence < deadlines?.next ?? .zero ? deadlines?.permanent.contains(sequence) : nil
+    }
+
+    /// Queues the removal of the messages beyond `max_age` that follow a permanent one.
+    mutating func expireBehindPermanent(_ expiry: Timestamp) {
+        let permanentCount = deadlines?.permanent.count ?? 0
+        guard permanentCount + head.parkedCount > 0, !limitsWait else { return }
+        head.drop(before: tail.firstSequence)
+        while let row = head.firstUnparked, row.sequence < min(floor, tail.nextSequence),
+            isAged(row, expiry), removals.queueCount < Self.removalQueueMax,
+            let isPermanent = isPermanent(row.sequence), isPermanent || head.parkedCount > 0
+        {
+            head.pass(isKept: isPermanent)
+            if !isPermanent { remove(row.sequence, length: row.length) }
+        }
+        guard head.parkedCount > 2 * permanentCount + 1_024 else { return }
+        let (gone, first) = (removals.committed, committed.firstSequence)
+        head.pruneParked { $0 >= first && !gone.contains($0) }
     }
 }

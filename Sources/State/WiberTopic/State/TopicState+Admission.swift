@@ -154,6 +154,8 @@ extension TopicState {
         dedup.truncate(from: Self.open)
         head.discard(from: tail.nextSequence)
         let hadRemovals = removals.discard()
+        // The rows of messages that were to expire behind a permanent one are gone.
+        if hadRemovals, configuration.allowsTimeToLive { head.reset() }
         if hadRemovals || index.map({ $0.next > tail.nextSequence }) == true {
             subjects.index?.truncate(from: tail.nextSequence)
             sweepSubjectsAgain()
@@ -177,6 +179,7 @@ extension TopicState {
         var header = header(group: group, entry: entry)
         header.baseLamport = max(header.baseLamport, lamport)
         openChunk.account(in: &header)
+        expireBehindPermanent(expiry)
         let removals = takeRemovals(&header, most: openChunk.removalsMax)
         trim(&header, next: openChunk.next, expiry: expiry)
         dedup.finish(entry.index, open: Self.open)

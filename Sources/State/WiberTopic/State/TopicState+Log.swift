@@ -24,7 +24,7 @@ extension TopicState {
         followLastID(chunk)
         followEventTimes(chunk)
         removals.appended(chunk)
-        if chunk.header.removalCount > 0, chunk.header.kind == .trim {
+        if chunk.header.removalCount > 0, chunk.header.kind == .trim || configuration.isSupervised {
             subjects.index?.goneFromWithin()
         }
         feedIndex(chunk)

@@ -76,7 +76,7 @@ public struct TopicState {
         guard new.dedupKey == configuration.dedupKey else { return }
         configuration = new
         if !new.writesDeleteMarkers { markers.releaseAll(into: &removals) }
-        if !mayTrim { head.reset() }
+        if !mayTrim || head.parkedCount > 0 { head.reset() }
         subjects.configure(new)
         subjects.index?.goneFromWithin()
         if !wantsDeadlines { dropDeadlines() }

@@ -67,6 +67,22 @@ struct ArchiveConversionTests {
         #expect(end.nextSequence == Sequence(101) && end.consumers == 1)
     }
 
+    @Test func `a restore in place borrows all objects but the newest, with their gaps`()
+        async throws
+    {
+        var sample = SampleArchive()
+        sample.manifest.firstSequence = Sequence(10)
+        try sample.upload([1, 30, 60, 90], without: [40, 41])
+        var (conversion, blocks) = (try await conversion(sample), [ObjectBlock]())
+        let end = try await conversion.borrowableEnd(keepsIDs: true, now: Timestamp(2_000))
+        try await conversion.borrow(before: end) { blocks.append($0) }
+        #expect(end == Sequence(60) && blocks.map(\.totals.messages) == [48])
+        #expect(
+            blocks.first?.entry.gaps == [Sequence(1)..<Sequence(10), Sequence(40)..<Sequence(42)]
+        )
+        #expect(blocks.first?.entry.ranges.map(\.name.lender) == [1, 1])
+    }
+
     @Test func `a topic without archived messages keeps its next sequence`() async throws {
         var sample = SampleArchive()
         try sample.upload([])

@@ -53,6 +53,25 @@ struct ExpiryTests {
         #expect(harness.counter("messages_expired", leader) == 2)
     }
 
+    @Test func `a message that never expires outlasts the age limit, and no other one`() {
+        let harness = harness {
+            ($0.retention.maxAge, $0.retention.maxMessages) = (10_000_000_000, 4)
+        }
+        let client = harness.natsClient(0)
+        for header in ["Other: x", "Nats-TTL: never", "Other: x", "Nats-TTL: 1h"] {
+            #expect(harness.publish(client, "news.a", header).contains("\"seq\""))
+        }
+        harness.run(for: .seconds(15))
+        expectSequences(harness, [2])
+        for nodeIndex in 0..<3 { harness.cutPower(nodeIndex) }
+        for nodeIndex in 0..<3 { harness.start(nodeIndex) }
+        harness.run(for: .seconds(15))
+        expectSequences(harness, [2])
+        let next = harness.natsClient(0)
+        for _ in 0..<4 { #expect(harness.publish(next, "news.a").contains("\"seq\"")) }
+        expectSequences(harness, [5, 6, 7, 8])
+    }
+
     @Test func `a lifted limit deletes nothing when a node restarts alone`() throws {
         var options = NodeHarness.Options()
         options.topics = [TopicConfiguration(name: "news", replicas: 1)]

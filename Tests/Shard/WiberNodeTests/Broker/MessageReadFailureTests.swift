@@ -38,6 +38,15 @@ struct MessageReadFailureTests {
         #expect(harness.sequence(first, at: 1) == 1)
     }
 
+    @Test func `gets of neighbouring messages share one disk read`() {
+        let harness = coldHarness()
+        harness.slowReads = .milliseconds(200)
+        let start = harness.now
+        let found = (3...8).map { harness.sequence(.at(Sequence($0)), at: 1) }
+        let elapsed = harness.now.since(start)
+        #expect(found == [3, 4, 5, 6, 7, 8] && elapsed < .milliseconds(600))
+    }
+
     @Test func `without a leader, a read times out and gives the reason`() {
         let harness = coldHarness()
         harness.isolate(2)

@@ -45,6 +45,19 @@ struct RestoreTests {
         }
     }
 
+    @Test func `the ID of a deleted message stays in effect`() throws {
+        let harness = try source()
+        try harness.restore(harness.backUp("news", at: 0), as: "copy", at: 0)
+        for node in 0..<3 { harness.cutPower(node) }
+        for node in 0..<3 { harness.start(node) }
+        try expectSame(harness, "copy")
+        let (original, copied) = (
+            harness.ask(node: 0, "PUBID news id29 again"),
+            harness.ask(node: 0, "PUBID copy id29 again")
+        )
+        #expect(copied == original && original.joined().contains("359"))
+    }
+
     /// Splits the messages into small blocks, so that a restore can be interrupted between them.
     private func small(_ blocks: [[UInt8]], messages most: Int = 25) throws -> [[UInt8]] {
         var writer = BlockWriter()

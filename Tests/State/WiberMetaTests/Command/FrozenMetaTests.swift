@@ -23,7 +23,18 @@ struct FrozenMetaTests {
             sample[keyPath: flag] = true
             return sample
         }
-        return single + [numbered, mirror, withModes]
+        return single + [numbered, mirror, withModes, standby]
+    }
+
+    /// The other settings of feature level 2.
+    private static var standby: TopicConfiguration {
+        var sample = topic("t", [])
+        sample.standby = .init(topic("t", ["s"]), on: "east")
+        sample.standby?.supervisor = GroupID(3)
+        sample.standby?.verifiedBefore = Sequence(4)
+        (sample.borrowed.folders, sample.borrowed.end) = (["a/1-t", "b/2-t"], Sequence(5))
+        (sample.stream.raisedMaxBytes, sample.stream.statedMaxBytes) = (7, 6)
+        return sample
     }
 
     private static var numbered: TopicConfiguration {
@@ -120,7 +131,7 @@ struct FrozenMetaTests {
         let known = Recording.tags(refusedAs: "setting") {
             [1, 0, 0, 0, $0, 0, 0, 0, 0]
         } decode: {
-            try MetaCommand.decodeSettings(of: &target, &$0)
+            try MetaCommand.decodeSettings(of: &target, isNested: false, &$0)
         }
         #expect(used == known)
     }

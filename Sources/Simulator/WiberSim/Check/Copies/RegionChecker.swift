@@ -61,6 +61,8 @@ final class RegionChecker {
     static let names = Set(origins.map(\.name) + plan.map(\.copy))
     private static let check = "copies between clusters"
 
+    /// The checker of the hub's standby.
+    let standby = StandbyChecker()
     private var feeds = RegionChecker.plan
     /// The committed messages of each origin in order, by installation and name.
     private var originals: [[String: [Original]]] = [[:]]

@@ -1,0 +1,139 @@
+import WiberAdminClient
+import WiberBackup
+import WiberBase
+import WiberClient
+import WiberConsumer
+import WiberJetStream
+import WiberSnapshot
+import WiberSubject
+
+/// Gives the standby of a stream the origin's consumers, and the positions of its sources.
+///
+/// Only a snapshot reveals which messages above a consumer's ack floor are acknowledged. Without
+/// one, the consumer continues at its oldest open message.
+struct ConsumerMover {
+    let plan: StreamPlan
+    let origin: MigrationOrigin
+    let copy: StandbyTopic
+
+    /// The size up to which a stream is read to its end, where older servers put the consumers.
+    private static let snapshotBytesMax = 64 << 20
+
+    /// Returns the consumers that will get acknowledged messages again.
+    func run() async throws -> [ConsumerPlan] {
+        guard let topic = plan.topic else { return [] }
+        let hasGaps = plan.consumers.contains { $0.unacknowledged > 0 }
+        let exact = hasGaps ? try? await readSnapshot(topic) : nil
+        var (state, inexact) = (ConsumerState(), [ConsumerPlan]())
+        for (index, consumer) in plan.consumers.enumerated() {
+            guard let settings = try consumer.configuration(in: topic) else { continue }
+            var progress = exact?[settings.name]?
+                .portableProgress(from: Sequence(1), pendingMax: .max, exhaustedMax: .max)
+            // The server that made the snapshot may have an older state than the consumer's leader.
+            if progress?.delivered.consumer != consumer.delivered.consumer
+                || UInt64(progress?.pending.count ?? 0) != consumer.unacknowledged
+            {
+                progress = nil
+            }
+            if progress == nil {
+                progress = try await estimate(consumer, settings)
+                if consumer.unacknowledged > 0 { inexact.append(consumer) }
+            }
+            let isLatest = settings.deliverPolicy == .lastPerSubject
+            state.insert(
+                StoredConsumer(
+                    id: UInt64(index + 1),
+                    configuration: settings,
+                    created: consumer.created,
+                    continuing: progress ?? PortableProgress(),
+                    latestBefore: isLatest
+                        ? try await copy.firstSequence(at: consumer.created) : .zero,
+                    now: Timestamp(UnixTime.now.nanoseconds)
+                )
+            )
+        }
+        state.rewind(toEnd: plan.end, areRecordsLost: false)
+        for (source, settings) in zip(plan.sources, topic.stream.copying.sources) {
+            guard let last = try await origin.lastCopied(from: source, by: plan), last > 0 else {
+                continue
+            }
+            let next = max(min(last, PortableProgress.numberMax) + 1, settings.startSequence)
+            state.positions[settings.key] = CopyPosition(next: Sequence(next))
+        }
+        try await copy.replaceConsumers(with: state, before: plan.end)
+        return inexact
+    }
+
+    /// Returns the progress that the description proves, which misses no open message.
+    private func estimate(
+        _ consumer: ConsumerPlan,
+        _ settings: ConsumerConfiguration
+    ) async throws -> PortableProgress {
+        var done = consumer.unacknowledged > 0 ? consumer.ackFloor : consumer.delivered
+        // A position of 0 says nothing: it stays until the first acknowledgement, wherever the
+        // consumer has started.
+        if done.stream == .zero || done.consumer == 0 && consumer.unacknowledged > 0 {
+            done.stream = max(done.stream, try await start(of: consumer, settings).previous)
+        }
+        var progress = PortableProgress()
+        (progress.delivered, progress.ackFloor) = (done, done)
+        return progress
+    }
+
+    private func start(
+        of consumer: ConsumerPlan,
+        _ settings: ConsumerConfiguration
+    ) async throws -> Sequence {
+        switch settings.deliverPolicy {
+        case .all, .lastPerSubject: return Sequence(1)
+        case .byStartSequence: return Sequence(max(1, settings.startSequence))
+        case .byStartTime: return try await copy.firstSequence(at: settings.startTime ?? .zero)
+        case .new, .last:
+            // Each message since the start is delivered or pending; redeliveries count too much.
+            let filters = PatternSet(settings.filters.map(\.utf8), seed: 0)
+            return try await copy.start(
+                ofNewest: consumer.delivered.consumer + consumer.pending,
+                before: plan.end
+            ) { subject in
+                var steps = 0
+                return settings.filters.isEmpty
+                    || subject.withUnsafeBytes { filters.matches($0, steps: &steps) }
+            }
+        }
+    }
+
+    /// Reads a snapshot as far as its consumers, if the origin permits that and they come early.
+    private func readSnapshot(_ topic: TopicConfiguration) async throws -> ConsumerState? {
+        let client = origin.jetStream.client
+        let chunks = try await client.subscribe(client.makeInbox())
+        defer { chunks.unsubscribe() }
+        var request = RawSettings()
+        request.set("deliver_subject", chunks.subject)
+        let response = try await origin.jetStream.request(
+            "STREAM.SNAPSHOT.\(plan.name)",
+            Payload(request.bytes)
+        )
+        var decoder = SnapshotDecoder(
+            topic: topic,
+            state: try SnapshotState.table.decode(EncodedObject(response.bytes)?["state"] ?? []),
+            limits: .init(payload: MessageSize.highest, consumers: .max),
+            now: Timestamp(UnixTime.now.nanoseconds)
+        )
+        var size = 0
+        while size <= Self.snapshotBytesMax, let chunk = try await chunks.next(within: .seconds(5))
+        {
+            guard !chunk.payload.bytes.isEmpty else { return nil }
+            chunk.payload.bytes.withUnsafeBytes { decoder.append($0) }
+            size += chunk.payload.bytes.count
+            while decoder.consumers == nil, try decoder.advance() != .needsInput {
+                // The messages come first, and are too many to wait for.
+                if decoder.hasMessages, plan.bytes > Self.snapshotBytesMax {
+                    return decoder.consumers
+                }
+            }
+            if let consumers = decoder.consumers { return consumers }
+            if let reply = chunk.replyTo { try await client.publish(reply) }
+        }
+        return nil
+    }
+}

@@ -1,0 +1,183 @@
+import WiberBackup
+import WiberBase
+import WiberCluster
+import WiberConsumer
+import WiberJetStream
+import WiberLog
+import WiberPeerProtocol
+import WiberRaft
+import WiberReplica
+import WiberShardContext
+import WiberStorage
+import WiberTopic
+
+/// Gives a standby topic the deletions and the consumers of its origin, as its leader (decision 94).
+///
+/// It takes one page at a time, and replies once that is committed.
+final class OutlineImporter: TopicComponent {
+    private struct PageImport {
+        let origin: CommandOrigin
+        let id: UInt64
+        var page: OutlineBlock
+        /// The page's consumers, until they are in the log.
+        var consumers: ConsumerState?
+        var removed: ArraySlice<Range<Sequence>>
+        var isReading = false
+    }
+
+    private let shard: ShardContext
+    private let diskReads: DiskReads
+    private let groups: GroupTable
+    private let topics: TopicWriter
+    private let commands: CommandRouter
+    private let commits: CommitQueue
+    private let consumerLog: ConsumerLog
+    private let retention: Retention
+
+    /// The maximum number of chunks in memory whose messages one turn deletes.
+    private static let chunksPerTurn = 256
+
+    private var tasks: [GroupSlot: PageImport] = [:]
+
+    init(
+        _ lower: BrokerDependencies,
+        _ commits: CommitQueue,
+        _ consumerLog: ConsumerLog,
+        _ retention: Retention
+    ) {
+        (shard, diskReads, groups) = (lower.shard, lower.storage.diskReads, lower.replicas.groups)
+        (topics, commands) = (lower.topics, lower.cluster.commands)
+        (self.commits, self.consumerLog, self.retention) = (commits, consumerLog, retention)
+    }
+
+    /// Accepts an encoded page as the topic's leader, or refuses it.
+    func begin(_ bytes: [UInt8], _ slot: GroupSlot, _ origin: CommandOrigin) {
+        guard tasks[slot] == nil, consumerLog.mayAppend(slot), consumerLog.isSettled(slot),
+            !groups.withTopic(slot, { $0.limitsWait })
+        else { return commands.answer(origin, .notNow) }
+        func refuse(_ text: String) { commands.answer(origin, .refused, text: text) }
+        shard.work.charge(bytes: 16 * bytes.count)
+        guard let page = try? OutlineBlock(Block.decode(bytes[...])) else {
+            return refuse("The block is not a valid outline.")
+        }
+        guard page.identity == groups[slot].configuration.restoredFrom,
+            page.sequences.upperBound <= groups.withTopic(slot, { $0.appliedNextSequence })
+        else {
+            return refuse("The standby does not have the messages that this outline describes.")
+        }
+        var task = PageImport(
+            origin: origin,
+            id: shard.token(),
+            page: page,
+            removed: page.removed[...]
+        )
+        if let records = page.consumers?.records {
+            if let text = refusal(of: records, before: page.sequences.upperBound, slot) {
+                return refuse(text)
+            }
+            task.consumers = ConsumerState()
+            try? records.withUnsafeBytes { try task.consumers?.apply($0) }
+        }
+        tasks[slot] = task
+        groups.markDirty(slot)
+    }
+
+    private func refusal(of records: [UInt8], before next: Sequence, _ slot: GroupSlot) -> String? {
+        let checked = records.withUnsafeBytes { try? CheckpointPiece($0, nextSequence: next) }
+        guard let piece = checked else { return "The origin's consumers are corrupt." }
+        if let error = piece.configurations.lazy.compactMap(\.refusalAsStored).first {
+            return "A consumer of the origin is invalid: \(error.text)."
+        }
+        let present = consumerLog.consumers(slot) ?? ConsumerState()
+        let new = piece.configurations.count { present[$0.name] == nil }
+        // The sum would keep a standby at its limit from ever learning of acknowledgements.
+        let size = max(piece.memoryBytes, new > 0 ? present.memoryBytes + 512 * present.count : 0)
+        return size <= shard.configuration.memory.consumers
+            ? nil : "The origin's consumers need more than consumer_memory. Raise it."
+    }
+
+    func isImporting(_ slot: GroupSlot) -> Bool { !tasks.isEmpty && tasks[slot] != nil }
+
+    /// Logs as much of the current page as the log accepts now.
+    func advance(_ slot: GroupSlot) {
+        guard isImporting(slot), groups[slot].isLeader, var task = tasks.removeValue(forKey: slot)
+        else { return }
+        guard groups[slot].configuration.standby != nil else {
+            return commands.answer(task.origin, .refused, text: "The topic has been promoted.")
+        }
+        if consumerLog.mayAppend(slot) {
+            commits.finishChunk(slot)
+            logConsumers(&task, slot)
+            let first = topics[slot].purge(.purge(before: task.page.sequences.lowerBound))
+            removeMessages(&task, slot)
+            retention.logPurge(slot)
+            retention.logRemovals(slot)
+            if task.removed.isEmpty, groups.withTopic(slot, { $0.tail.firstSequence }) >= first {
+                commits.wait(for: groups[slot].lastEntry.index, slot, answering: task.origin)
+                return commits.answerWaiters(slot)
+            }
+        }
+        tasks[slot] = task
+        groups.retryLater(slot)
+    }
+
+    private func logConsumers(_ task: inout PageImport, _ slot: GroupSlot) {
+        guard let new = task.consumers.take(), let page = task.page.consumers,
+            let present = consumerLog.consumers(slot)
+        else { return }
+        shard.work.charge(steps: present.count)
+        let records = present.changes(to: new, from: page.start, to: page.end)
+        if !records.isEmpty { consumerLog.append(StatePiece(records: records), slot) }
+        let own = groups[slot].configuration.stream.copying.mirror?.key
+        for key in new.positions.keys where key != own {
+            guard let position = new.positions[key],
+                position != consumerLog.appendedPositions(slot)[key]
+            else { continue }
+            consumerLog.append(position, for: key, slot)
+        }
+    }
+
+    /// Queues the removal of messages, until it has to read a chunk for their sizes.
+    private func removeMessages(_ task: inout PageImport, _ slot: GroupSlot) {
+        for _ in 0..<Self.chunksPerTurn where !task.isReading {
+            var next: Sequence?
+            while next == nil, let range = task.removed.first {
+                next = groups.withTopic(slot) { $0.firstLive(in: range) }
+                if next == nil { task.removed.removeFirst() }
+                shard.work.charge(steps: 1)
+            }
+            guard let next else { return }
+            switch groups.locate(of: next, slot) {
+            case .chunk(let chunk): topics[slot].remove(task.removed, in: chunk)
+            case .plan(let plan): read(plan, &task, slot)
+            case .gap, .end: return  // The replica is being repaired.
+            }
+        }
+        if !task.isReading { groups.markDirty(slot) }
+    }
+
+    private func read(_ plan: ReadPlan, _ task: inout PageImport, _ slot: GroupSlot) {
+        var plan = plan
+        (plan.bodiesFrom, task.isReading) = (LogIndex(.max), true)
+        diskReads.read(plan, .trimmable) { [unowned self, id = task.id] chunks in
+            guard let task = tasks[slot], task.id == id else { return }
+            guard let chunks else {
+                tasks[slot] = nil
+                let text = diskReads.archiveFailure ?? DiskReads.failureText
+                return commands.answer(task.origin, .refused, text: text)
+            }
+            tasks[slot]?.isReading = false
+            guard groups[slot].isLeader else { return }
+            for chunk in chunks { topics[slot].remove(task.removed, in: chunk) }
+            groups.markDirty(slot)
+        }
+    }
+
+    /// Reports an unknown outcome for the current page, because this node is no longer the leader.
+    func fail(_ slot: GroupSlot) {
+        guard isImporting(slot), let task = tasks.removeValue(forKey: slot) else { return }
+        commands.answer(task.origin, .unknown)
+    }
+
+    func reset(_ slot: GroupSlot) { fail(slot) }
+}

@@ -1,0 +1,105 @@
+import WiberBase
+import WiberJetStream
+import WiberPeerProtocol
+import WiberShardContext
+
+/// The reason why a request to a primary has failed.
+struct PrimaryFailure: Error {
+    let problem: OriginStatus.Problem
+    let text: String
+
+    private static let advice: [OriginStatus.Problem: String] = [
+        .unreachable: "The primary does not answer. If it is lost, run `wiber standby promote`.",
+        .denied: "The primary refuses the remote's credentials, permissions or TLS settings. The"
+            + " log of the leader of $STANDBY has the reason.",
+    ]
+
+    init(_ problem: OriginStatus.Problem, _ text: String? = nil) {
+        (self.problem, self.text) = (problem, text ?? Self.advice[problem] ?? problem.text)
+    }
+
+    init(_ error: APIError) {
+        switch error.status {
+        case _ where error.code == APIError.streamNotFound.code: self.init(.missing)
+        case 403: self.init(.denied, error.text)
+        default: self.init(error.code == 10_039 ? .denied : .unavailable, error.text)
+        }
+    }
+}
+
+/// Sends a standby's requests to its primary, and calls their completions when its job runs.
+final class PrimaryClient {
+    typealias Response = Result<[UInt8], PrimaryFailure>
+
+    /// The time after which a request has failed; the primary holds one for up to 5 seconds.
+    private static let patience = Instant.Span.seconds(10)
+
+    private let shard: ShardContext
+    private let links: OriginLinks
+    private let origin: TopicConfiguration.Origin
+    private let account: AccountName
+    private let wake: () -> Void
+
+    private var channel: OriginChannel?
+    private var awaited: [UInt64: (deadline: Instant, completion: (Response) -> Void)] = [:]
+    private var arrived: [(number: UInt64, payload: [UInt8])] = []
+    private var lastResponse = Instant.zero
+
+    init(
+        _ target: CopyTarget,
+        _ shard: ShardContext,
+        _ links: OriginLinks,
+        wake: @escaping () -> Void
+    ) {
+        (self.shard, self.links, self.wake) = (shard, links, wake)
+        (origin, account) = (target.origin, target.account)
+    }
+
+    /// Returns whether a large response may be asked for now, and wakes the job later otherwise.
+    func takeTurn() -> Bool { links.takeTurn(openChannel()) }
+
+    func endTurn() { if let channel { links.endTurn(of: channel) } }
+
+    func ask(_ endpoint: String, _ payload: [UInt8], completion: @escaping (Response) -> Void) {
+        let channel = openChannel()
+        if awaited.isEmpty { lastResponse = shard.now }
+        awaited[channel.nextRequest] = (shard.now + Self.patience, completion)
+        _ = channel.request(endpoint, payload)
+    }
+
+    /// Ends the requests that have a response, and those that will get none.
+    func run() {
+        let responses = arrived
+        arrived = []
+        for (number, payload) in responses {
+            guard let request = awaited.removeValue(forKey: number) else { continue }
+            lastResponse = shard.now
+            let error = payload.first == UInt8(ascii: "{") ? APIError(response: payload) : nil
+            request.completion(error.map { .failure(PrimaryFailure($0)) } ?? .success(payload))
+        }
+        let isSilent = !awaited.isEmpty && lastResponse + Self.patience <= shard.now
+        let problem = channel?.failure ?? (isSilent ? .unreachable : nil)
+        let failed = awaited.filter { problem != nil || $0.value.deadline <= shard.now }
+        for number in failed.keys { awaited[number] = nil }
+        if problem != nil { close(hasFailed: true) }
+        for (_, request) in failed.sorted(by: { $0.key < $1.key }) {
+            request.completion(.failure(PrimaryFailure(problem ?? .unavailable)))
+        }
+    }
+
+    func close(hasFailed: Bool = false) {
+        if let channel = channel.take() { links.close(channel, hasFailed: hasFailed) }
+        (awaited, arrived) = ([:], [])
+    }
+
+    private func openChannel() -> OriginChannel {
+        if let channel { return channel }
+        let new = links.open(OriginRoute(to: origin, in: account, shard), wake: wake)
+        new.onResponse = { [unowned self] number, message in
+            guard awaited[number] != nil, arrived.count < awaited.count else { return }
+            arrived.append((number, Array(message.payload)))
+        }
+        channel = new
+        return new
+    }
+}

@@ -1,0 +1,154 @@
+import WiberBackup
+import WiberBase
+import WiberBroker
+import WiberCluster
+import WiberJetStream
+import WiberPeerProtocol
+import WiberReplica
+import WiberShardContext
+import WiberTopic
+
+/// Copies the messages of a primary's topic into its standby, as parts of a backup (decision 94).
+///
+/// Unlike a delivery, a part has each message as it is stored, and the IDs of deleted ones.
+final class StandbyCopier: Job, OriginCopier {
+    private struct Part {
+        var messages: ArraySlice<ImportedMessage> = []
+        /// The sequence at which the next part starts.
+        var end = Sequence.zero
+        /// An upper bound on the number of the origin's messages after this part.
+        var remaining: UInt64 = 0
+    }
+
+    private enum Phase {
+        case pausing(until: Instant)
+        /// The node is confirming its metadata, or the primary has yet to answer.
+        case waiting
+        case storing(Part)
+    }
+
+    private let context: DeliveryContext
+    private let shard: ShardContext
+    private let groups: GroupTable
+    private let links: OriginLinks
+    let target: CopyTarget
+    let isMisplaced = false
+
+    private lazy var client = PrimaryClient(target, shard, links) { [unowned self] in
+        context.scheduler.wake(self)
+    }
+    private var phase = Phase.pausing(until: .zero)
+    /// Whether the topic is known not to be promoted.
+    private var isConfirmed = false
+    /// Whether the last part has reached the end, so that the next one is probably small.
+    private var isCaughtUp = false
+
+    init(
+        _ origin: TopicConfiguration.Origin,
+        _ slot: GroupSlot,
+        _ context: DeliveryContext,
+        _ links: OriginLinks
+    ) {
+        (self.context, self.links) = (context, links)
+        (shard, groups) = (context.shard, context.lower.replicas.groups)
+        target = CopyTarget(origin, isExternal: true, slot, context)
+        super.init()
+        owner = target.account
+    }
+
+    override func run() {
+        client.run()
+        if case .storing(let part) = phase { store(part) }
+        if case .pausing(let until) = phase, until <= shard.now { request() }
+        context.scheduler.wake(self, by: shard.now + .seconds(1))
+    }
+
+    func sweep() {
+        switch phase {
+        case .pausing(let until): if until <= shard.now { context.scheduler.wake(self) }
+        case .storing: context.scheduler.wake(self)
+        case .waiting: break
+        }
+    }
+
+    func didCommit() { sweep() }
+
+    func close(isRemoved: Bool) {
+        client.close()
+        phase = .waiting
+        context.scheduler.cancel(self)
+    }
+
+    private var next: Sequence { groups.withTopic(target.slot) { $0.importNext } }
+
+    private func request() {
+        guard isConfirmed else {
+            phase = .waiting
+            return context.lower.cluster.lookups.lookUp { [self] result in
+                guard !isCancelled else { return }
+                if case .current = result { isConfirmed = true }
+                phase = .pausing(until: isConfirmed ? .zero : shard.now + .milliseconds(100))
+                sweep()
+            }
+        }
+        guard isCaughtUp || client.takeTurn() else { return }
+        var query = ExportRequest()
+        (query.from, query.waits, phase) = (next.rawValue, isCaughtUp, .waiting)
+        client.ask("STREAM.EXPORT.\(target.origin.name)", ExportRequest.table.encode(query)) {
+            [unowned self] response in
+            do throws(PrimaryFailure) {
+                phase = .storing(try part(in: response.get()))
+                target.status.lastContact = shard.clock.estimate
+            } catch {
+                pause(error.problem == .unavailable ? .unreachable : error.problem)
+            }
+        }
+    }
+
+    private func part(in response: [UInt8]) throws(PrimaryFailure) -> Part {
+        shard.work.charge(bytes: 4 * response.count)
+        guard let read = try? BackupPart(response) else { throw PrimaryFailure(.outdated) }
+        guard read.topic.backup == groups[target.slot].configuration.restoredFrom else {
+            throw PrimaryFailure(.recreated)
+        }
+        guard read.topic.nextSequence >= next, read.end >= next else {
+            throw PrimaryFailure(.behind)
+        }
+        let unread =
+            read.topic.nextSequence.rawValue - min(read.end, read.topic.nextSequence).rawValue
+        isCaughtUp = unread == 0
+        let remaining = min(unread, max(1, read.topic.totals.messages))
+        return Part(messages: read.messages[...], end: read.end, remaining: remaining)
+    }
+
+    private func store(_ given: Part) {
+        var (part, outcome) = (given, CopyWriter.Outcome.done)
+        let (writer, slot) = (context.lower.broker.copies, target.slot)
+        while !part.messages.isEmpty, case .done = outcome, context.scheduler.hasBudget {
+            let before = part.messages
+            outcome = writer.restore(&part.messages, slot)
+            let stored = before.dropLast(part.messages.count)
+            context.scheduler.charge(bytes: stored.reduce(1_024) { $0 + 64 + $1.body.count })
+            context.counters.copies += UInt64(stored.count)
+        }
+        if part.messages.isEmpty { outcome = writer.skip(to: part.end, slot) }
+        target.status.lag = part.remaining + UInt64(part.messages.count)
+        target.status.sequence = next.previous
+        phase = .storing(part)
+        switch outcome {
+        case .refused(let problem): pause(problem)
+        case .later, .chunkFull: break
+        case .done where !part.messages.isEmpty: context.scheduler.requeue(self)
+        case .done:
+            client.endTurn()
+            target.report(nil)
+            phase = .pausing(until: .zero)
+        }
+    }
+
+    private func pause(_ problem: OriginStatus.Problem) {
+        client.endTurn()
+        target.report(problem)
+        (phase, isCaughtUp) = (.pausing(until: shard.now + .milliseconds(500)), false)
+    }
+}

@@ -1,0 +1,143 @@
+import WiberBase
+
+/// Tracks how far each topic of a standby is current, and when its outline may be applied.
+///
+/// An outline says that jobs are done and that messages are gone. Their effects may be in any other
+/// topic, such as a delayed message that has become due, or a worker's result. An outline therefore
+/// waits until every topic has the messages of a later round (decision 94).
+struct StandbyLedger {
+    /// One pass over the primary's topics.
+    struct Round {
+        var number: UInt64 = 0
+        /// The time before the first request.
+        var start = Timestamp.zero
+    }
+
+    /// The state of a topic on the primary in one round.
+    struct Outline {
+        var round: Round
+        /// The sequence that the standby must reach first.
+        var end = Sequence.zero
+        /// The encoded pages; none if nothing has changed since the outline before.
+        var pages: [[UInt8]] = []
+        var isDeletion = false
+        /// The first round that started after the standby had reached ``end``.
+        fileprivate var reached = Round()
+
+        init(_ round: Round) { self.round = round }
+    }
+
+    struct Topic {
+        /// The local group that the outlines are for.
+        var group: GroupID?
+        /// The version of the last outline, and a checksum of what clients can change in it.
+        var version: UInt64 = 0
+        var activity: UInt32?
+        /// The reason why the topic's outline or messages do not arrive, if there is one.
+        var problem: String?
+        /// The reason why this cluster has refused the last command for the topic, if it has.
+        var refusal: String?
+        /// The reason why the topic cannot be promoted, if there is one.
+        var conflict: String?
+        /// The outline whose messages have yet to arrive.
+        var pending: Outline?
+        /// At most two outlines that wait for the other topics, oldest first.
+        fileprivate var ready: [Outline] = []
+        /// The last round whose messages the standby has.
+        fileprivate var reachedRound: UInt64
+        /// The time before which the standby has everything of this topic.
+        fileprivate var completeUntil: Timestamp
+
+        /// Whether the primary has deleted the topic.
+        var isDeleted: Bool { (ready + [pending]).contains { $0?.isDeletion == true } }
+    }
+
+    /// The time after which an outline no longer waits for unrelated topics, in nanoseconds.
+    private static let patience: UInt64 = 60_000_000_000
+
+    private var topics: [ByteString: Topic] = [:]
+    /// The last round whose list was complete, so that no unknown topic is older than it.
+    private var listed: Round
+
+    init(completeUntil time: Timestamp) { listed = Round(number: 0, start: time) }
+
+    var count: Int { topics.count }
+    var names: [ByteString] { topics.keys.sorted() }
+
+    /// The time before which the standby has everything that the primary has acknowledged.
+    var completeUntil: Timestamp {
+        topics.values.reduce(listed.start) { min($0, $1.completeUntil) }
+    }
+
+    /// The topics with a problem, and those that hold back ``completeUntil`` beyond `time`.
+    func laggards(before time: Timestamp) -> [(name: ByteString, problem: String?)] {
+        var found: [(name: ByteString, problem: String?)] = []
+        for (name, topic) in topics {
+            let problem = topic.conflict ?? topic.refusal ?? topic.problem
+            if problem != nil || topic.completeUntil < time { found.append((name, problem)) }
+        }
+        found.sort { $0.name < $1.name }
+        return found.filter { $0.problem != nil } + found.filter { $0.problem == nil }
+    }
+
+    subscript(name: ByteString) -> Topic? {
+        get { topics[name] }
+        set { topics[name] = newValue }
+    }
+
+    /// Adds the topics that the primary or the standby has, after the list of a round.
+    mutating func add(_ names: some Collection<ByteString>, listedIn round: Round) {
+        for name in names where topics[name] == nil {
+            topics[name] = Topic(reachedRound: listed.number, completeUntil: listed.start)
+        }
+        listed = round
+    }
+
+    /// Forgets a topic's outlines, because its standby is gone; if it `wasNeeded`, so is its data.
+    mutating func restart(_ name: ByteString, wasNeeded: Bool) {
+        guard let old = topics[name] else { return }
+        let time = wasNeeded ? .zero : old.completeUntil
+        topics[name] = Topic(reachedRound: old.reachedRound, completeUntil: time)
+    }
+
+    /// Notes that the standby has the messages of a topic's pending outline, before `round` starts.
+    mutating func didReach(_ name: ByteString, before round: Round) {
+        guard var topic = topics[name], var outline = topic.pending.take() else { return }
+        (outline.reached, topic.reachedRound) = (round, outline.round.number)
+        if topic.ready.count == 2, let replaced = topic.ready.popLast(), outline.pages.isEmpty {
+            outline.pages = replaced.pages
+        }
+        topic.ready.append(outline)
+        topics[name] = topic
+    }
+
+    /// Returns the outlines that may be applied now.
+    ///
+    /// A delay queue always waits for its topic, because its messages exist nowhere else.
+    func due(at now: Timestamp) -> [(name: ByteString, outline: Outline)] {
+        let horizon = topics.values.reduce(listed.number) { min($0, $1.reachedRound) }
+        return names.compactMap { name in
+            guard let outline = topics[name]?.ready.first else { return nil }
+            var reached = horizon
+            if now.rawValue > outline.reached.start.rawValue &+ Self.patience {
+                let isQueue = name.starts(with: DelayQueue.namePrefix)
+                let owner = ByteString(bytes: name.utf8.dropFirst(DelayQueue.namePrefix.utf8.count))
+                reached = (isQueue ? topics[owner]?.reachedRound : nil) ?? listed.number
+            }
+            if Mutant.standbyAppliesAtOnce.isOn { reached = .max }
+            return outline.reached.number <= reached ? (name, outline) : nil
+        }
+    }
+
+    /// Notes that a topic's oldest waiting outline is committed.
+    mutating func didApply(_ name: ByteString) {
+        guard var topic = topics[name], !topic.ready.isEmpty else { return }
+        let outline = topic.ready.removeFirst()
+        topic.completeUntil = outline.round.start
+        if outline.isDeletion { topic.group = nil }
+        let isOver =
+            outline.isDeletion
+            && (topic.ready + [topic.pending]).allSatisfy { $0?.isDeletion != false }
+        topics[name] = isOver ? nil : topic
+    }
+}

@@ -1,0 +1,357 @@
+import WiberBackup
+import WiberBase
+import WiberBroker
+import WiberCluster
+import WiberConsumer
+import WiberJetStream
+import WiberMeta
+import WiberPeerProtocol
+import WiberReplica
+import WiberShardContext
+import WiberTopic
+
+/// Keeps each standby topic of an account in step with the outlines of its origin (decision 94).
+final class StandbyTopics {
+    /// The maximum number of topics in a primary's list.
+    static let countMax = 1 << 20
+    /// The maximum size of the pages of one outline, in bytes.
+    private static let outlineBytesMax = 256 << 20
+    /// The time after which no command of an earlier supervisor is under way any more.
+    private static let settlingTime = Instant.Span.seconds(10)
+    /// The time by which a topic may trail the newest round before it counts as behind.
+    private static let slack: UInt64 = 5_000_000_000
+
+    private let context: DeliveryContext
+    private let shard: ShardContext
+    private let groups: GroupTable
+    private let meta: MetaStore
+    private let client: PrimaryClient
+    private let account: AccountName
+    private let remote: ByteString
+    private let supervisor: GroupID
+    private let startedAt: Instant
+
+    private var ledger: StandbyLedger
+    /// The number that stands for the primary's cluster and account, once it has answered.
+    private var identity: UInt64?
+    /// The starts of the last four rounds with a list, oldest first.
+    private var starts: [Timestamp] = []
+    /// Whether an earlier supervisor has logged a problem, and the primary has not answered since.
+    private var hadProblems: Bool
+    private var isClosed = false
+    /// The last time at which a topic's messages or consumers were seen to have changed.
+    private(set) var lastWrite: (time: Timestamp, topic: ByteString)?
+
+    init(_ target: CopyTarget, _ context: DeliveryContext, _ client: PrimaryClient) {
+        (self.context, self.client, shard) = (context, client, context.shard)
+        (groups, meta) = (context.lower.replicas.groups, context.lower.cluster.meta)
+        (account, remote, supervisor) = (
+            target.account, target.origin.remote, groups[target.slot].id
+        )
+        ledger = StandbyLedger(completeUntil: target.position.lastTime)
+        (startedAt, hadProblems) = (shard.now, target.position.next > Sequence(1))
+    }
+
+    var count: Int { ledger.count }
+    var completeUntil: Timestamp { ledger.completeUntil }
+
+    /// The topics that have a problem, or are behind the others.
+    var laggards: [(name: ByteString, problem: String?)] {
+        let usual = starts.first?.rawValue ?? 0
+        let found = ledger.laggards(before: Timestamp(max(1, usual - min(usual, Self.slack))))
+        guard hadProblems else { return found }
+        let text = "A topic was incomplete at the last contact. It is no longer known which."
+        return found + [(TopicConfiguration.supervisorName, text)]
+    }
+
+    /// The state that the next supervisor needs: ``completeUntil``, and whether topics have problems.
+    var position: CopyPosition {
+        let hasProblems = laggards.contains { $0.problem != nil }
+        return CopyPosition(next: Sequence(hasProblems ? 2 : 1), lastTime: completeUntil)
+    }
+
+    func close() { isClosed = true }
+
+    // MARK: The list
+
+    /// The standby topics that this supervisor has created, or takes over from an earlier one.
+    private var own: [Group] {
+        shard.work.charge(steps: groups.count)
+        return groups.indices.filter { $0 != .meta && !groups[$0].isVacant }.map { groups[$0] }
+            .filter { $0.account == account && $0.configuration.isSupervised }
+    }
+
+    /// Refuses a primary that is not the one whose data the standby has.
+    ///
+    /// Following an empty replacement of a lost primary would delete the only copy.
+    func check(identity new: UInt64) throws(PrimaryFailure) {
+        guard new != meta.identity(of: account) else {
+            throw PrimaryFailure(.denied, "The remote is this cluster. Correct its `urls`.")
+        }
+        guard own.allSatisfy({ $0.configuration.restoredFrom?.low == new }) else {
+            throw PrimaryFailure(.replaced)
+        }
+        identity = new
+    }
+
+    /// Takes the primary's list, and returns the topics whose next outline is needed.
+    func didList(_ all: [ByteString], in round: StandbyLedger.Round) -> [ByteString] {
+        let listed = Set(all).subtracting([TopicConfiguration.supervisorName])
+            .filter { TopicConfiguration.isValidName($0.utf8) }
+        ledger.add(listed.union(own.map(\.configuration.name)), listedIn: round)
+        hadProblems = false
+        starts = starts.suffix(3) + [round.start]
+        var needed: [ByteString] = []
+        for name in ledger.names {
+            let group = standby(name)?.id
+            if let known = ledger[name]?.group, known != group {
+                ledger.restart(name, wasNeeded: listed.contains(name))
+            }
+            ledger[name]?.group = group
+            guard listed.contains(name) else {
+                var deletion = StandbyLedger.Outline(round)
+                deletion.isDeletion = true
+                ledger[name]?.pending = deletion
+                ledger[name]?.version = 0
+                continue
+            }
+            if ledger[name]?.pending == nil { needed.append(name) }
+        }
+        return needed
+    }
+
+    private func standby(_ name: ByteString) -> Group? {
+        groups.slotOfName[TopicName(name, in: account)].map { groups[$0] }.flatMap {
+            $0.configuration.isSupervised ? $0 : nil
+        }
+    }
+
+    // MARK: Fetching
+
+    /// Fetches the next outline of a topic, and gives the standby its settings.
+    func fetch(
+        _ name: ByteString,
+        in round: StandbyLedger.Round,
+        completion: @escaping (PrimaryFailure?) -> Void
+    ) {
+        var query = ExportRequest()
+        query.isOutline = true
+        if shard.now.since(startedAt) > Self.settlingTime {
+            query.known = ledger[name]?.version ?? 0
+        }
+        fetch(query, name, after: []) { [unowned self] result in
+            switch result {
+            case .failure(let failure):
+                // The next list tells whether the topic is deleted, and why the primary is silent.
+                let isTold = failure.problem == .missing || failure.problem == .unreachable
+                if !isTold { ledger[name]?.problem = failure.text }
+                completion(failure)
+            case .success(let pages): take(pages, of: name, in: round) { completion(nil) }
+            }
+        }
+    }
+
+    private func fetch(
+        _ query: ExportRequest,
+        _ name: ByteString,
+        after earlier: [(page: OutlineBlock, bytes: [UInt8])],
+        completion:
+            @escaping (Result<[(page: OutlineBlock, bytes: [UInt8])], PrimaryFailure>) -> Void
+    ) {
+        client.ask("STREAM.EXPORT.\(name)", ExportRequest.table.encode(query)) {
+            [unowned self] response in
+            do throws(PrimaryFailure) {
+                let bytes = try response.get()
+                shard.work.charge(bytes: 4 * bytes.count)
+                guard let page = try? OutlineBlock(Block.decode(bytes[...])),
+                    page.identity.low == identity,
+                    page.identity == earlier.first?.page.identity ?? page.identity
+                else { throw PrimaryFailure(.missing) }
+                let pages = earlier + [(page, bytes)]
+                guard pages.reduce(0, { $0 + (4 << 10) + $1.bytes.count }) <= Self.outlineBytesMax
+                else {
+                    throw PrimaryFailure(.resources, "Its consumers and deletions are too many.")
+                }
+                var next = ExportRequest()
+                (next.isOutline, next.removedFrom) = (true, page.nextRemoved.rawValue)
+                next.consumersFrom = page.consumers?.end ?? ""
+                guard next.isContinuation else { return completion(.success(pages)) }
+                fetch(next, name, after: pages, completion: completion)
+            } catch {
+                completion(.failure(error))
+            }
+        }
+    }
+
+    private func take(
+        _ pages: [(page: OutlineBlock, bytes: [UInt8])],
+        of name: ByteString,
+        in round: StandbyLedger.Round,
+        completion: @escaping () -> Void
+    ) {
+        guard let head = pages.first?.page else { return completion() }
+        var outline = StandbyLedger.Outline(round)
+        outline.end = pages.reduce(.zero) { max($0, $1.page.sequences.upperBound) }
+        guard let settings = head.configuration else {
+            ledger[name]?.pending = outline
+            ledger[name]?.problem = nil
+            return completion()
+        }
+        outline.pages = pages.map(\.bytes)
+        noteActivity(pages.map(\.page), of: name, in: round)
+        guard let command = command(for: settings, head.identity, of: name) else {
+            if standby(name) != nil {
+                ledger[name]?.pending = outline
+                ledger[name]?.version = head.version
+                ledger[name]?.problem = nil
+            }
+            return completion()
+        }
+        // The next round fetches the outline again, and finds out whether the topic fits now.
+        if case .abandonRestore = command { ledger.restart(name, wasNeeded: false) }
+        ledger[name]?.version = 0
+        let commands = context.lower.cluster.commands
+        run(name, { commands.begin($0, command) }, completion: { _ in completion() })
+    }
+
+    private func noteActivity(
+        _ pages: [OutlineBlock],
+        of name: ByteString,
+        in round: StandbyLedger.Round
+    ) {
+        let activity = pages.reduce(
+            UInt32(truncatingIfNeeded: pages[0].sequences.upperBound.rawValue)
+        ) {
+            sum,
+            page in
+            (page.consumers?.records ?? []).withUnsafeBytes { CRC32C.checksum($0, from: sum) }
+        }
+        if ledger[name]?.activity != activity { lastWrite = (shard.clock.estimate, name) }
+        ledger[name]?.activity = activity
+    }
+
+    /// Returns the next command that the standby of a topic needs, if there is one.
+    private func command(
+        for settings: TopicConfiguration,
+        _ identity: UniqueID,
+        of name: ByteString
+    ) -> MetaCommand? {
+        var state = TopicConfiguration.Standby(settings, on: remote)
+        (state.supervisor, state.settings.name) = (supervisor, name)
+        var wanted = TopicConfiguration(state, identity: identity, in: account)
+        // The primary may itself have been a standby with too few nodes.
+        var goal = settings.replicas
+        if case .count(let count) = settings.replicaGoal { goal = max(goal, count) }
+        wanted.replicas = max(1, min(goal, meta.state.nodes.count { !$0.isLeaving }))
+        wanted.replicaGoal = wanted.replicas < goal ? .count(goal) : .current
+        guard let slot = groups.slotOfName[wanted.qualifiedName] else {
+            return .createTopic(wanted, replicas: [])
+        }
+        let (group, old) = (groups[slot].id, groups[slot].configuration)
+        guard old.isSupervised else {
+            ledger[name]?.problem = StandbyStatus.Topic.taken
+            return nil
+        }
+        guard old.restoredFrom == identity else { return .abandonRestore(group) }
+        // The operator of the standby may choose another number, until the primary's changes.
+        guard old.standby?.settings.replicas == settings.replicas || old.replicas == wanted.replicas
+        else { return .resize(group, to: Array(repeating: .zero, count: wanted.replicas)) }
+        (wanted.replicas, wanted.replicaGoal) = (old.replicas, old.replicaGoal)
+        return wanted == old ? nil : .updateTopic(group, from: old, to: wanted)
+    }
+
+    // MARK: Applying
+
+    /// Notes which messages have arrived before a round, and returns the outlines that are due.
+    func due(
+        before round: StandbyLedger.Round
+    ) -> [(name: ByteString, outline: StandbyLedger.Outline)] {
+        if round.number == 1 {
+            let known = StandbyLedger.Round(number: 0, start: completeUntil)
+            ledger.add(own.map(\.configuration.name), listedIn: known)
+        }
+        shard.work.charge(steps: 32 * ledger.count)
+        for name in ledger.names {
+            inspect(name)
+            guard let outline = ledger[name]?.pending else { continue }
+            if outline.isDeletion || hasReached(outline.end, name) {
+                ledger.didReach(name, before: round)
+            } else if standby(name) == nil {
+                ledger.restart(name, wasNeeded: true)
+            }
+        }
+        return ledger.due(at: round.start)
+    }
+
+    /// Notices what this cluster has done to a topic, also while the primary does not answer.
+    private func inspect(_ name: ByteString) {
+        let group = standby(name)?.id
+        if let topic = ledger[name], topic.group != nil, topic.group != group, !topic.isDeleted {
+            ledger.restart(name, wasNeeded: true)
+            ledger[name]?.problem = "It was deleted on this cluster, and must be copied again."
+        }
+        if ledger[name]?.group == nil { ledger[name]?.group = group }
+        ledger[name]?.conflict = group.flatMap(meta.state.rival(ofStandby:)).map {
+            "\(StandbyStatus.Topic.blocked) topic \($0). Delete that, or change its subjects."
+        }
+    }
+
+    private func hasReached(_ end: Sequence, _ name: ByteString) -> Bool {
+        guard let group = standby(name), group.id == ledger[name]?.group,
+            let slot = groups.slotOfGroup[group.id]
+        else { return false }
+        if Mutant.standbyLagTooLow.isOn { return true }
+        let report = context.lower.cluster.reports.current(slot)
+        let local = group.raft == nil ? Sequence(1) : group.topic.appliedNextSequence
+        let problem = report?.origins.first?.problem
+        if max(local, report?.next ?? .zero) >= end, problem != .behind { return true }
+        // The origin may have been deleted or replaced, which only a new outline shows.
+        if problem == .missing || problem == .recreated {
+            ledger[name]?.pending = nil
+            ledger[name]?.version = 0
+        }
+        if let problem, problem != .unreachable { ledger[name]?.problem = problem.text }
+        return false
+    }
+
+    func apply(
+        _ outline: StandbyLedger.Outline,
+        to name: ByteString,
+        _ completion: @escaping () -> Void
+    ) {
+        let commands = context.lower.cluster.commands
+        guard let group = ledger[name]?.group, outline.isDeletion || !outline.pages.isEmpty else {
+            ledger.didApply(name)
+            return completion()
+        }
+        var rest = outline
+        let page = outline.isDeletion ? nil : rest.pages.removeFirst()
+        run(name) { token in
+            guard let page else { return commands.begin(token, .abandonRestore(group)) }
+            commands.begin(token, TopicCommand.importBlock(page).encoded, group)
+        } completion: { [unowned self] isDone in
+            guard isDone else { return completion() }
+            guard !outline.isDeletion else {
+                ledger.didApply(name)
+                return completion()
+            }
+            apply(rest, to: name, completion)
+        }
+    }
+
+    /// Runs a command for a topic, and keeps the reason for a refusal.
+    private func run(
+        _ name: ByteString,
+        _ start: (_ token: UInt64) -> Void,
+        completion: @escaping (_ isDone: Bool) -> Void
+    ) {
+        start(
+            shard.commandToken { [weak self] outcome in
+                guard let self, !isClosed else { return }
+                if case .refused(let text) = outcome { ledger[name]?.refusal = text }
+                if case .done = outcome { ledger[name]?.refusal = nil }
+                completion(outcome == .done)
+            }
+        )
+    }
+}

@@ -1,0 +1,167 @@
+import WiberBackup
+import WiberBase
+import WiberBroker
+import WiberCluster
+import WiberConsumer
+import WiberJetStream
+import WiberMeta
+import WiberReplica
+import WiberShardContext
+import WiberTopic
+
+/// Answers `STREAM.EXPORT` on the leader, from the same source as a backup (decision 94).
+final class StreamExporter {
+    private struct Waiting {
+        let request: APIRequest
+        let part: Backups.Part
+        let deadline: Instant
+    }
+
+    private static let waitMax = Instant.Span.seconds(5)
+    /// The maximum number of requests that wait for one topic.
+    private static let waitingMax = 16
+    /// The number of whole backups that are remembered; ``Backups`` ends the abandoned ones.
+    private static let wholesMax = 32
+
+    private let shard: ShardContext
+    private let groups: GroupTable
+    private let meta: MetaStore
+    private let backups: Backups
+    private let consumerLog: ConsumerLog
+    private let responder: Responder
+
+    private var waiting: [GroupSlot: [Waiting]] = [:]
+    private var wholes: [(name: UInt64, group: GroupID, session: UInt64)] = []
+
+    init(_ lower: JetStreamDependencies, _ responder: Responder) {
+        (shard, groups, meta) = (lower.shard, lower.replicas.groups, lower.cluster.meta)
+        (backups, consumerLog) = (lower.broker.backups, lower.broker.consumerLog)
+        self.responder = responder
+    }
+
+    func begin(_ request: APIRequest, _ query: ExportRequest, _ slot: GroupSlot) throws(APIError) {
+        guard !groups[slot].configuration.isRestoring else {
+            throw APIError(503, 10_118, "The topic is being restored on the primary.")
+        }
+        guard max(query.from, query.removedFrom) < RemoteMessage.numberMax else {
+            throw .badRequest
+        }
+        if query.isOutline {
+            return responder.respond(to: request, blocks: try outline(query, slot))
+        }
+        if query.backup > 0 { return try sendBlock(request, query, slot) }
+        guard query.from > 0 else { throw .badRequest }
+        let part = Backups.Part(from: Sequence(query.from), hasDeleted: !query.omitsDeleted)
+        guard query.waits, part.start == end(slot), waiting[slot]?.count ?? 0 < Self.waitingMax
+        else {
+            return send(part, for: request, slot)
+        }
+        let entry = Waiting(request: request, part: part, deadline: shard.now + Self.waitMax)
+        waiting[slot, default: []].append(entry)
+    }
+
+    private func end(_ slot: GroupSlot) -> Sequence {
+        groups.withTopic(slot) { $0.appliedNextSequence }
+    }
+
+    // MARK: Outlines
+
+    private func outline(_ query: ExportRequest, _ slot: GroupSlot) throws(APIError) -> [UInt8] {
+        guard let consumers = consumerLog.consumers(slot) else { throw .unavailable }
+        let (group, contents) = (groups[slot], groups[slot].topic.contents)
+        var page = OutlineBlock(sequences: contents.firstSequence..<contents.nextSequence)
+        page.identity = meta.identity(of: group.id)
+        let settings = group.configuration.portable
+        var state = MetaCommand.encode(settings)
+        for number in [page.identity.high, group.applied.rawValue] { state.appendInteger(number) }
+        page.version = state.withUnsafeBytes(shard.digester).low >> 1 | 1
+        guard page.version != query.known else { return page.encoded }
+        if !query.isContinuation { page.configuration = settings }
+        if !query.isContinuation || query.removedFrom > 0 {
+            let most = OutlineBlock.removedMax
+            page.removed = contents.removedRuns(from: Sequence(query.removedFrom), most: most)
+            if page.removed.count == most { page.nextRemoved = page.removed[most - 1].upperBound }
+        }
+        if !query.isContinuation || !query.consumersFrom.isEmpty {
+            let (records, end) = consumers.page(from: query.consumersFrom)
+            page.consumers = .init(start: query.consumersFrom, end: end, records: records)
+            shard.work.charge(steps: 4 * consumers.count + records.count / 16)
+        }
+        shard.work.charge(steps: page.removed.count)
+        return page.encoded
+    }
+
+    // MARK: Parts
+
+    /// Answers the requests that have waited for a topic's next message.
+    func endTurn(of slot: GroupSlot) {
+        guard !waiting.isEmpty, let entries = waiting[slot] else { return }
+        let end = end(slot)
+        let isDue: (Waiting) -> Bool = { [now = shard.now] in
+            $0.part.start < end || $0.deadline <= now
+        }
+        let rest = entries.filter { !isDue($0) }
+        waiting[slot] = rest.isEmpty ? nil : rest
+        for entry in entries where isDue(entry) { send(entry.part, for: entry.request, slot) }
+    }
+
+    func sweep() {
+        let late = waiting.filter { $0.value.first?.deadline ?? .zero <= shard.now }
+        for slot in late.keys.sorted() { endTurn(of: slot) }
+    }
+
+    func stopLeading(_ slot: GroupSlot) {
+        guard !waiting.isEmpty else { return }
+        for entry in waiting.removeValue(forKey: slot) ?? [] {
+            responder.fail(entry.request, .unavailable)
+        }
+    }
+
+    private func send(_ part: Backups.Part, for request: APIRequest, _ slot: GroupSlot) {
+        backups.beginPart(collect(for: request, after: []), part, slot)
+    }
+
+    /// Returns the token of a command whose block is added to the response.
+    private func collect(for request: APIRequest, after earlier: [UInt8]) -> UInt64 {
+        shard.commandToken { [unowned self] outcome in
+            guard case .block(let session, let block, let isLast) = outcome else {
+                return fail(request, outcome)
+            }
+            shard.work.charge(bytes: 4 * block.count)
+            guard !isLast else { return responder.respond(to: request, blocks: earlier + block) }
+            backups.read(collect(for: request, after: earlier + block), session)
+        }
+    }
+
+    private func fail(_ request: APIRequest, _ outcome: AdminOutcome) {
+        guard case .refused(let text) = outcome else {
+            return responder.fail(request, .unavailable)
+        }
+        responder.fail(request, .snapshotFailed(text))
+    }
+
+    // MARK: Whole backups
+
+    private func sendBlock(
+        _ request: APIRequest,
+        _ query: ExportRequest,
+        _ slot: GroupSlot
+    ) throws(APIError) {
+        let group = groups[slot].id
+        let known = wholes.first { $0.name == query.backup && $0.group == group }?.session
+        guard (known == nil) == (query.block == 0) else {
+            throw .snapshotFailed("The leader of \(request.stream) has changed. Try again.")
+        }
+        if query.block < 0, let known { return backups.end(known) }
+        let token = shard.commandToken { [unowned self] outcome in
+            guard case .block(let session, let block, _) = outcome else {
+                return fail(request, outcome)
+            }
+            if known == nil {
+                wholes = wholes.suffix(Self.wholesMax - 1) + [(query.backup, group, session)]
+            }
+            responder.respond(to: request, blocks: block)
+        }
+        if let known { backups.read(token, known) } else { backups.begin(token, of: group) }
+    }
+}

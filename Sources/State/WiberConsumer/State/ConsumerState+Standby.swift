@@ -1,0 +1,67 @@
+public import WiberBase
+
+/// The transfer of consumers to a standby, in pages that each fit into one log entry (decision 94).
+///
+/// The pages go by name, so that a consumer and the one that replaces it are in the same page.
+extension ConsumerState {
+    /// The size at which a page is complete, in bytes.
+    private static let pageBytes = 256 << 10
+    /// The most bytes for the open messages of one consumer.
+    private static let runBytesMax = 256 << 10
+
+    /// Returns the records of the consumers from the name `start` on, and the first name after them.
+    ///
+    /// The first page also has the positions, and the last one ends with an empty name.
+    public func page(from start: ByteString) -> (records: [UInt8], end: ByteString) {
+        var (chosen, end): ([(id: UInt64, records: [UInt8])], ByteString) = ([], "")
+        var size = start.isEmpty ? positions.restated.count : 0
+        for name in names.filter({ !($0 < start) }).sorted() {
+            guard let consumer = self[name] else { continue }
+            guard size < Self.pageBytes else {
+                end = name
+                break
+            }
+            chosen.append((consumer.definition.id, Self.records(of: consumer)))
+            size += chosen[chosen.count - 1].records.count
+        }
+        let records = chosen.sorted { $0.id < $1.id }.flatMap(\.records)
+        return (records + (start.isEmpty ? positions.restated : []), end)
+    }
+
+    /// Returns the records that make the consumers from `start` to `end` those of a decoded page.
+    public func changes(
+        to page: ConsumerState,
+        from start: ByteString,
+        to end: ByteString
+    ) -> [UInt8] {
+        var records: [UInt8] = []
+        for name in names.filter({ !($0 < start) && (end.isEmpty || $0 < end) }).sorted() {
+            guard page[name] == nil, let id = self[name]?.definition.id else { continue }
+            ConsumerRecord.delete(id: id).encode(into: &records)
+        }
+        for consumer in page.all {
+            let new = Self.records(of: consumer)
+            guard self[consumer.definition.configuration.name].map(Self.records) != new else {
+                continue
+            }
+            ConsumerRecord.delete(id: consumer.definition.id).encode(into: &records)
+            records += new
+        }
+        return records
+    }
+
+    /// Encodes a consumer, which goes back to the first open message for which there is no space.
+    private static func records(of stored: StoredConsumer) -> [UInt8] {
+        var (definition, progress) = (stored.definition, stored.progress)
+        definition.servesLeaves = false
+        var size = 0
+        let excess = progress.allRuns.sorted { $0.first < $1.first }.first { run in
+            size += 32 + (run.cause?.textLength ?? 0)
+            return size > runBytesMax
+        }
+        if let excess { progress.rewind(to: excess.first) }
+        var writer = RecordWriter()
+        writer.restate(definition, progress)
+        return writer.pieces.flatMap { $0 }
+    }
+}

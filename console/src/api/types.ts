@@ -131,6 +131,9 @@ export interface Topic {
   rollup: boolean;
   message_ttl: boolean;
   moving_to?: string[];
+  internal?: boolean;
+  part_of?: string;
+  standby_of?: string;
   origins?: Origin[];
   tiering?: Tiering;
 }

@@ -69,9 +69,11 @@ export function TopicTable({ title, columns, pageSize, children }: Props) {
 export const nameColumn: Column<Topic> = {
   title: "Topic",
   sortKey: ({ name }) => name,
-  cell: ({ name, tiering }) => (
+  cell: ({ name, tiering, internal, part_of, standby_of }) => (
     <>
       <a className="clipped strong" href={href("topics", name)} title={name}>{name}</a>
+      {internal && <small>{part_of ? `Internal: the delayed messages of ${part_of}` : "Internal"}</small>}
+      {standby_of && <small>Standby of {standby_of}</small>}
       {tiering && <small>Tiered, {formatBytes(tiering.archived_bytes)} in the archive</small>}
     </>
   ),

@@ -1,0 +1,213 @@
+"""Tries each row of features.py with each way to move it, and checks docs/reference/feature-table.md.
+
+A cell that neither works nor is refused fails the test. To rewrite the page, set WIBER_REWRITE.
+"""
+
+import asyncio
+import json
+import os
+import pathlib
+import re
+import textwrap
+
+from features import FEATURES
+from mqtt_peers import Device
+from sites import ROOT, NATSServer, Site, api, ask, messages, until
+from snapshots import back_up, restore
+from tokens import expect
+
+PAGE = ROOT / "docs/reference/feature-table.md"
+ARCHIVE = f"archive: {{ directory: {pathlib.Path('bucket').resolve()}, interval: 1s }}\n"
+TIERED = {"wiber.local_max_bytes": "1GiB"}
+CELLS = {feature: {} for feature in FEATURES}
+WORKS = ("Works", None)
+
+
+async def observe(client, feature):
+    """Returns the messages and the consumers' progress. Wiber and nats-server keep MQTT in different ways."""
+    seen = {}
+    for stream in [name for name in feature.names if not name.startswith("$")]:
+        state = (await api(client, f"STREAM.INFO.{stream}"))["state"]
+        seen[stream] = (state["last_seq"], await messages(client, stream))
+    for stream, name in feature.consumers:
+        info = await api(client, f"CONSUMER.INFO.{stream}.{name}")
+        seen[stream, name] = (info["num_pending"], info["num_ack_pending"])
+    return seen
+
+
+async def fill(client, features):
+    for feature in features:
+        await feature.declare(client)
+        await feature.fill(client)
+    return {feature: await observe(client, feature) for feature in features}
+
+
+async def check(column, site, expected, account="shop", output="", **metadata):
+    """Checks the features that have no cell yet. If `use` returns words about a loss, `output` must have them."""
+    client = await site.connect(account)
+    for feature in [feature for feature in expected if column not in CELLS[feature]]:
+        print(f"Checking {feature.__doc__} in {column}", flush=True)
+
+        async def is_same():
+            expect(await observe(client, feature), expected[feature])
+            return True
+
+        await until(f"the same state of {feature.__doc__}", is_same)
+        await feature.declare(client, **metadata)
+        loss = await feature.use(client)
+        CELLS[feature][column] = ("Partly", sentence(output, feature, loss)) if loss else WORKS
+
+
+def sentence(output, feature, words):
+    """Returns the line with the words that is about a feature's stream, without the stream's name."""
+    for line in output.splitlines():
+        if words in line and any(re.search(rf"(?<![\w$]){re.escape(name)}\b", line) for name in feature.names):
+            return re.sub(r"^(wiber: )?(\S+: )?(Cannot move\. )?", "", line)
+    assert words in ("Cannot move.", "To go on anyway"), f"The output lacks '{words}':\n{output}"
+
+
+async def try_backup(primary, expected):
+    await primary.run("backup", "--all", "--to", "backup")
+    site = Site("restored", settings=ARCHIVE)
+    await site.run("restore", "backup", "--all-accounts")
+    await check("Backup", site, expected)
+    return site
+
+
+async def try_snapshots(primary, expected):
+    site = Site("snapshots")
+    source, target = await primary.connect("shop"), await site.connect("shop")
+    for stream in (await api(source, "STREAM.NAMES"))["streams"]:
+        response = await restore(target, *await back_up(source, stream))
+        assert "error" not in response, (stream, response)
+    await check("Snapshot", site, expected)
+    return site
+
+
+async def try_standby(primary, expected):
+    site = Site("standby", follows=(primary, "standby-"))
+    await site.run("standby", "start", "primary-shop")
+    assert "Nothing was lost." in await site.run("standby", "promote", "--planned")
+    await check("Standby", site, expected)
+    return site
+
+
+async def try_migration(column, origin, expected):
+    site = Site(f"from-{origin.name}", follows=(origin, ""))
+    command = [f"{origin.name}-shop", "--config", site.file]
+    plan = await site.run("migrate", "plan", *command, user="shop", status=1)
+    for feature in expected:
+        if "$MQTT_sessions" in feature.names:
+            [reason] = re.findall(r"MQTT: (.*--without mqtt-sessions.*)", plan)
+            command += ["--without", "mqtt-sessions"]
+        elif reason := sentence(plan, feature, "Cannot move."):
+            command += [word for name in feature.names for word in ("--exclude", name)]
+        if reason:
+            CELLS[feature][column] = ("Refused", reason)
+    await site.run("migrate", "finish", *command, user="shop")
+    await check(column, site, expected, output=plan)
+    return site
+
+
+async def tier(client, feature):
+    """Tiers the streams of a feature, and returns the reason if one is refused."""
+    for stream in feature.names:
+        config = (await api(client, f"STREAM.INFO.{stream}"))["config"]
+        config["metadata"] = config.get("metadata", {}) | TIERED
+        if error := (await ask(client, f"STREAM.UPDATE.{stream}", config)).get("error"):
+            return error["description"]
+
+
+async def try_archive():
+    source = Site("tiered", settings=ARCHIVE)
+    client = await source.connect("shop")
+    expected = await fill(client, FEATURES)
+    for feature in FEATURES:
+        if reason := await tier(client, feature):
+            CELLS[feature]["Tiering"] = CELLS[feature]["Archive"] = ("Refused", reason)
+            del expected[feature]
+
+    async def is_archived():
+        listing = await source.run("archive", "bucket", "--json", status=None)
+        topics = json.loads(listing).get("topics", [])
+        done = {topic["topic"] for topic in topics if not topic["not_archived"]}
+        return listing if all(f"shop/{name}" in done for feature in expected for name in feature.names) else None
+
+    await until("the uploads", is_archived)
+    source.kill()
+    site = Site("from-archive", settings=ARCHIVE)
+    output = await site.run("restore", "bucket", "--all-accounts", status=1)
+    for feature in expected:
+        if reason := sentence(output, feature, "To go on anyway"):
+            CELLS[feature]["Archive"] = ("Refused", reason)
+    await check("Archive", site, expected, **TIERED)
+    source.start()
+    await check("Tiering", source, expected, **TIERED)
+    source.kill()
+    return site
+
+
+async def try_mqtt(primary):
+    """Publishes from a device into each feature's topic."""
+    client, device = await primary.connect("shop"), Device(primary, "device", login=("shop", "pw"))
+    for feature in FEATURES:
+        CELLS[feature]["MQTT"] = WORKS
+        if feature.subject is None:
+            continue
+        before = (await api(client, f"STREAM.INFO.{feature.names[0]}"))["state"]["last_seq"]
+        device.client.publish(feature.subject.replace(".", "/"), "from a device", 1)
+        _, code, properties = device.answer()
+        after = (await api(client, f"STREAM.INFO.{feature.names[0]}"))["state"]["last_seq"]
+        expect((feature.__doc__, after - before), (feature.__doc__, 0 if code.is_failure else 1))
+        if code.is_failure:
+            CELLS[feature]["MQTT"] = ("Refused", f"{code}: {getattr(properties, 'ReasonString', '')}".rstrip(": "))
+
+
+def render():
+    """Returns the table, and the numbered reasons."""
+    columns = ["Backup", "Snapshot", "Archive", "Standby", "From NATS", "From Wiber", "Accounts", "Tiering", "MQTT"]
+    lines, reasons = ["| Feature | " + " | ".join(columns) + " |", "|---" * (len(columns) + 1) + "|"], []
+    for feature, cells in CELLS.items():
+        if not feature.is_in_nats:
+            cells["From NATS"] = ("Wiber only", None)
+        row = [feature.__doc__]
+        for verdict, reason in (cells[column] for column in columns):
+            reasons += [reason] if reason and reason not in reasons else []
+            row.append(f"**{verdict}** ({reasons.index(reason) + 1})" if reason else verdict)
+        lines.append("| " + " | ".join(row) + " |")
+    lines += ["", "The numbers refer to these messages of Wiber:", ""]
+    for number, reason in enumerate(reasons, 1):
+        indent = " " * len(f"{number}. ")
+        lines.append(textwrap.fill(f"{number}. {reason}", 120, subsequent_indent=indent, break_on_hyphens=False))
+    return "\n".join(lines) + "\n"
+
+
+async def finish(site):
+    """Checks that a move has given the other account nothing."""
+    assert not (await api(await site.connect("audit"), "STREAM.NAMES"))["streams"], site.name
+    site.kill()
+
+
+async def main():
+    pathlib.Path("bucket").mkdir()
+    await finish(await try_archive())
+    old = NATSServer("old")
+    expected = await fill(await old.connect("shop"), [feature for feature in FEATURES if feature.is_in_nats])
+    await finish(await try_migration("From NATS", old, expected))
+    primary = Site("primary")
+    expected = await fill(await primary.connect("shop"), FEATURES)
+    for move in try_backup, try_snapshots, try_standby:
+        await finish(await move(primary, expected))
+    await finish(await try_migration("From Wiber", primary, expected))
+    await check("Accounts", primary, expected)
+    await try_mqtt(primary)
+    await finish(primary)
+
+    page, table = PAGE.read_text(), render()
+    current = page[: page.index("| Feature |")] + table
+    if "WIBER_REWRITE" in os.environ:
+        PAGE.write_text(current)
+    assert current == PAGE.read_text(), f"{PAGE.name} is stale. Rerun with WIBER_REWRITE=1.\n{table}"
+
+
+asyncio.run(main())

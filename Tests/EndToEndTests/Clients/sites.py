@@ -1,0 +1,174 @@
+"""The clusters and requests that the tests of backups, migrations and standbys share."""
+
+import asyncio
+import contextlib
+import json
+import os
+import pathlib
+import subprocess
+import time
+import types
+import urllib.request
+
+import nats
+from mqtt_peers import BINARY, spawn
+from ports import free_ports
+from tokens import PATIENCE, eventually
+
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+HOUR = 3600 * 10**9
+ACCOUNTS = ["shop", "audit"]
+
+
+class Site:
+    """A Wiber cluster. Each account has a user of its name, and `ops` oversees the cluster."""
+
+    def __init__(self, name, nodes=1, follows=None, settings=""):
+        self.name, self.processes = name, []
+        self.nodes = [dict(zip(("port", "rpc_port", "http_port", "mqtt_port"), free_ports(4))) for _ in range(nodes)]
+        self.urls = [f"nats://127.0.0.1:{node['port']}" for node in self.nodes]
+        self.mqtt, self.file = self.nodes[0]["mqtt_port"], f"{name}.yaml"
+        users = [{"user": name, "password": "pw", "role": "operator", "account": name} for name in ACCOUNTS]
+        permissions = {"subscribe": "_INBOX.>", "publish": ["$JS.API.STREAM.NAMES", "$JS.API.STREAM.EXPORT.*"]}
+        users += [
+            {"user": f"standby-{name}", "password": "pw", "account": name, "permissions": permissions}
+            for name in ACCOUNTS
+        ]
+        users.append({"user": "limited", "password": "pw", "account": "shop", "permissions": {"publish": "$JS.API.>"}})
+        self.sections = {
+            "nodes": [{"id": f"n{index}", "host": "127.0.0.1", **node} for index, node in enumerate(self.nodes, 1)],
+            "data_dir": name,
+            "auth_timeout": "1m",
+            "accounts": [{"name": name} for name in ACCOUNTS],
+            "authorization": {"users": users + [{"user": "ops", "password": "pw", "role": "admin"}]},
+        }
+        self.settings = settings
+        self.configure(follows)
+        self.start()
+
+    def configure(self, follows):
+        """Writes the file. `follows` is a site or a nats-server, and the prefix of its users' names."""
+        if follows:
+            site, prefix = follows
+            self.sections["remotes"] = [
+                {"name": f"{site.name}-{name}", "account": name, "urls": site.urls, "user": prefix + name,
+                 "password": "pw"}
+                for name in ACCOUNTS
+            ]
+        lines = [f"{key}: {json.dumps(value)}\n" for key, value in self.sections.items()]
+        pathlib.Path(self.file).write_text("".join(lines) + self.settings)
+
+    def start(self):
+        with open(f"{self.name}.log", "a") as log:
+            self.processes = [
+                spawn(BINARY, "serve", "--config", self.file, "--node", f"n{index}", stdout=log, stderr=log)
+                for index in range(1, len(self.nodes) + 1)
+            ]
+        for node, process in zip(self.nodes, self.processes):
+            eventually(lambda: self.is_ready(node, process))
+
+    def is_ready(self, node, process):
+        assert process.poll() is None, pathlib.Path(f"{self.name}.log").read_text()
+        with contextlib.suppress(OSError):
+            return urllib.request.urlopen(f"http://127.0.0.1:{node['http_port']}/healthz").status == 200
+
+    def kill(self):
+        for process in self.processes:
+            process.kill()
+            process.wait()
+
+    async def run(self, *words, user="ops", status=0):
+        """Runs `wiber` against this cluster, and returns its output and its errors."""
+        login = {"WIBER_SERVER": ",".join(self.urls), "WIBER_USER": user, "WIBER_PASSWORD": "pw"}
+        process = await asyncio.create_subprocess_exec(
+            BINARY, *words, env=os.environ | login, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+        )
+        output = (await process.communicate())[0].decode()
+        print(f"{self.name}$ wiber {' '.join(words)}\n{output}", flush=True)
+        assert status in (None, process.returncode), output
+        return output
+
+    async def connect(self, account):
+        async def ignore(_):
+            pass
+
+        client = await nats.connect(
+            self.urls, user=account, password="pw", error_cb=ignore, max_reconnect_attempts=-1, reconnect_time_wait=0.1
+        )
+        client.site, client.login = self, (account, "pw")
+        return client
+
+
+class NATSServer(Site):
+    """A nats-server with the same accounts and users, and with MQTT."""
+
+    def __init__(self, name):
+        port, self.mqtt = free_ports(2)
+        self.name, self.urls = name, [f"nats://127.0.0.1:{port}"]
+        accounts = "".join(
+            f"{name} {{ jetstream: enabled, users: [{{ user: {name}, password: pw }}] }}\n" for name in ACCOUNTS
+        )
+        pathlib.Path(f"{name}.conf").write_text(
+            f"server_name: {name}\nlisten: 127.0.0.1:{port}\njetstream {{ store_dir: {name} }}\n"
+            f"mqtt {{ listen: 127.0.0.1:{self.mqtt} }}\naccounts {{ {accounts} }}\n"
+        )
+        self.processes = [spawn(ROOT / ".venv/bin/nats-server", "-c", f"{name}.conf", "-l", f"{name}.log")]
+        log = pathlib.Path(f"{name}.log")
+        eventually(lambda: log.exists() and "Server is ready" in log.read_text())
+
+
+async def until(what, probe):
+    """Polls until `probe` returns a true value, and returns that."""
+    deadline, last = time.monotonic() + PATIENCE, None
+    while time.monotonic() < deadline:
+        try:
+            if last := await probe():
+                return last
+        except (nats.errors.Error, asyncio.TimeoutError, AssertionError) as error:
+            last = error
+        await asyncio.sleep(0.05)
+    raise AssertionError(f"{what} did not happen: {last!r}")
+
+
+async def ask(client, endpoint, query=None):
+    body = b"" if query is None else json.dumps(query).encode()
+    return json.loads((await client.request(f"$JS.API.{endpoint}", body, timeout=20)).data)
+
+
+async def api(client, endpoint, query=None):
+    response = await ask(client, endpoint, query)
+    assert "error" not in response, (endpoint, response)
+    return response
+
+
+async def publish(client, subject, text="", **headers):
+    """Returns the acknowledgement. An underscore in the name of a header stands for a hyphen."""
+    headers = {name.replace("_", "-"): value for name, value in headers.items()}
+    reply = json.loads((await client.request(subject, text.encode(), timeout=20, headers=headers or None)).data)
+    assert "error" not in reply, (subject, reply)
+    return types.SimpleNamespace(**{"duplicate": False} | reply)
+
+
+async def messages(client, stream):
+    """Returns all stored fields of a stream's messages."""
+    found = []
+    while True:
+        query = {"seq": found[-1]["seq"] + 1 if found else 1, "next_by_subj": ">"}
+        response = await ask(client, f"STREAM.MSG.GET.{stream}", query)
+        if "message" not in response:
+            assert response["error"]["err_code"] == 10037, (stream, response)
+            return found
+        found.append(response["message"])
+
+
+async def add_consumer(client, stream, name, **settings):
+    config = {"durable_name": name, "ack_policy": "explicit", "ack_wait": HOUR, **settings}
+    await api(client, f"CONSUMER.CREATE.{stream}.{name}", {"stream_name": stream, "config": config, "action": "create"})
+
+
+async def pull(client, stream, consumer, count):
+    subscription = await client.subscribe(client.new_inbox())
+    await client.publish(f"$JS.API.CONSUMER.MSG.NEXT.{stream}.{consumer}", b"%d" % count, reply=subscription.subject)
+    found = [await subscription.next_msg(timeout=PATIENCE) for _ in range(count)]
+    await subscription.unsubscribe()
+    return found

@@ -1,0 +1,36 @@
+import Foundation
+import Testing
+
+extension EndToEnd {
+    @Suite("Backups, migrations and standbys with all features")
+    struct StandbyAndBackupTests {
+        private func run(_ script: String, _ arguments: String...) throws {
+            var environment = ["WIBER_BINARY": try Settings.binary()]
+            environment["WIBER_REWRITE"] = ProcessInfo.processInfo.environment["WIBER_REWRITE"]
+            let folder = FileManager.default.temporaryDirectory
+                .appending(path: "wiber-sites-\(UUID().uuidString)")
+            try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+            defer { try? FileManager.default.removeItem(at: folder) }
+            let command = try Command.run(
+                TLSFixture.python(script) + arguments,
+                folder: folder,
+                environment: environment,
+                within: .seconds(400)
+            )
+            #expect(command.isSuccess, "\(command.output.suffix(3_000))\(command.errors)")
+        }
+
+        @Test func `each cell of the feature table works or is refused`() throws {
+            try run("feature_table.py")
+        }
+
+        @Test func `a standby says what prevents a failover`() throws {
+            try run("disasters.py", "hazards")
+        }
+
+        @Test(arguments: ["standby", "backup"])
+        func `two accounts continue after their cluster is destroyed`(from source: String) throws {
+            try run("disasters.py", source)
+        }
+    }
+}

@@ -106,6 +106,8 @@ final class Supervisor: Job, OriginCopier {
             guard case .current = result else { return endRound(PrimaryFailure(.resources)) }
             round = StandbyLedger.Round(number: round.number + 1, start: shard.clock.estimate)
             let due = topics.due(before: round)
+            // A restart must not forget a deleted topic, however long the primary takes to answer.
+            if topics.completeUntil < target.position.lastTime { logProgress() }
             perform(
                 due.map { name, outline in { [topics] in topics.apply(outline, to: name, $0) } }
             ) {

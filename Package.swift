@@ -334,7 +334,8 @@ targets += folder(
             [
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker", "WiberClientProtocols",
                 "WiberCluster", "WiberConsumer", "WiberDedup", "WiberDelivery", "WiberFrontend",
-                "WiberJSON", "WiberJetStreamService", "WiberLeafService", "WiberLog",
+                "WiberJSON", "WiberJetStream", "WiberJetStreamService", "WiberLeafService",
+                "WiberLog",
                 "WiberMQTTService", "WiberMeta", "WiberMonitoring", "WiberPeerProtocol",
                 "WiberRaft", "WiberRepair", "WiberReplica", "WiberShardContext", "WiberStorage",
                 "WiberTextService", "WiberTime", "WiberTopic", "WiberTransport",
@@ -426,7 +427,7 @@ targets += folder(
             [
                 "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
                 "WiberClient", "WiberConfig", "WiberConsumer", "WiberCredentials",
-                "WiberMonitoring",
+                "WiberMeta", "WiberMonitoring",
                 "WiberJSON", "WiberJetStream", "WiberNIO", "WiberNode", "WiberShardContext",
                 "WiberClientProtocols", "WiberLog", "WiberPeerProtocol", "WiberRemote",
                 "WiberSeries",
@@ -504,7 +505,7 @@ targets += folder(
             "WiberHTTPTests",
             [
                 "WiberAdminClient", "WiberAuth", "WiberBase", "WiberMonitoring", "WiberHTTP",
-                "WiberClientProtocols", "WiberPeerProtocol", "WiberTime",
+                "WiberClientProtocols", "WiberMeta", "WiberPeerProtocol", "WiberTime",
                 "WiberJetStream", "WiberNode", "WiberShardContext", "Hummingbird", "NIOCore",
                 "NIOEmbedded",
             ]

@@ -42,7 +42,8 @@ struct Wiber: AsyncParsableCommand {
             CommandGroup(
                 name: "Cluster",
                 subcommands: [
-                    Serve.self, ClusterCommand.self, DoctorCommand.self, TimeCommand.self,
+                    Serve.self, ClusterCommand.self, DoctorCommand.self, SilenceCommand.self,
+                    TimeCommand.self,
                     Ping.self,
                     ConfigCommand.self, UpgradeCommand.self,
                 ]

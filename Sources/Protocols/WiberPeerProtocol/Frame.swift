@@ -121,6 +121,8 @@ public struct Heartbeat: Sendable, Equatable {
     public var certificate: CertificateExpiry?
     /// The budgets that the sender reports as exhausted.
     public var exhaustedBudgets = BudgetSet()
+    /// Whether the sender is about to stop; release 0.1 ignores this flag.
+    public var isLameDuck = false
     /// Creates a heartbeat.
     public init(
         incarnation: UInt64,

@@ -196,7 +196,7 @@ public struct FrameReader: Sendable {
         guard let space = Heartbeat.Space(rawValue: level) else {
             throw .invalid(field: "space", value: UInt64(level))
         }
-        heartbeat.space = space
+        (heartbeat.space, heartbeat.isLameDuck) = (space, flags & 8 != 0)
         if flags & 2 != 0 { heartbeat.certificate = try CertificateExpiry(from: &reader) }
         if flags & 4 != 0 { heartbeat.exhaustedBudgets = BudgetSet(rawValue: try reader.integer()) }
         return heartbeat

@@ -195,6 +195,7 @@ public enum FrameWriter {
         var flags: UInt8 = heartbeat.isDiskStalled ? 1 : 0
         if heartbeat.certificate != nil { flags |= 2 }
         if !budgets.isEmpty { flags |= 4 }
+        if heartbeat.isLameDuck { flags |= 8 }
         bytes.append(flags)
         bytes.append(heartbeat.formation.rawValue)
         bytes.appendInteger(heartbeat.level.rawValue)

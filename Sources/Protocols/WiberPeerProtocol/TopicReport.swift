@@ -55,6 +55,19 @@ public struct TopicReport: Sendable, Equatable {
     /// At most one element, so that the reports of other topics stay small in memory.
     private var archives: [ArchiveStatus] = []
 
+    /// The last entry that a majority of the replicas has, which stands in for the commit index.
+    public var committed: LogIndex {
+        replicas.isEmpty ? .zero : replicas.map(\.match).sorted()[(replicas.count - 1) / 2]
+    }
+
+    /// The faults that only the leader sees.
+    public var trouble: TopicTrouble {
+        get { troubles.first ?? TopicTrouble() }
+        set { troubles = newValue == TopicTrouble() ? [] : [newValue] }
+    }
+    /// At most one element, for the same reason.
+    private var troubles: [TopicTrouble] = []
+
     /// Creates a report.
     public init(
         group: GroupID,
@@ -95,8 +108,9 @@ public struct TopicReport: Sendable, Equatable {
         }
         bytes.appendInteger(UInt16(clamping: origins.count))
         for origin in origins { origin.encode(into: &bytes) }
-        bytes.append(archive == nil ? 0 : 1)
+        bytes.append((archive == nil ? 0 : 1) | (troubles.isEmpty ? 0 : 2))
         archive?.encode(into: &bytes)
+        troubles.first?.encode(into: &bytes)
     }
 
     static func decode(_ reader: inout ByteReader) throws(CodecError) -> TopicReport {
@@ -127,9 +141,9 @@ public struct TopicReport: Sendable, Equatable {
         for _ in 0..<(try reader.integer(UInt16.self)) {
             report.origins.append(try OriginStatus.decode(&reader))
         }
-        if try reader.integer(UInt8.self) != 0 {
-            report.archive = try ArchiveStatus.decode(&reader)
-        }
+        let flags = try reader.integer(UInt8.self)
+        if flags & 1 != 0 { report.archive = try ArchiveStatus.decode(&reader) }
+        if flags & 2 != 0 { report.trouble = try TopicTrouble.decode(&reader) }
         return report
     }
 }

@@ -89,7 +89,7 @@ package final class SeriesRecorder: Sendable {
                     tick: tick,
                     now: slice.now,
                     epoch: load.epoch,
-                    counters: [load.count],
+                    counters: load.counts,
                     gauges: [levels.0, levels.1]
                 )
                 state.led.record(sample, for: key)

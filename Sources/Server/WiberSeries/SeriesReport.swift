@@ -63,8 +63,9 @@ package struct SeriesReport {
         guard key == .node else {
             let names =
                 key.owner == nil
-                ? ["publish_rate", "messages", "bytes"] : ["ack_rate", "pending", "ack_pending"]
-            return Self.columns(names, of: merged(width: names.count, rateCount: 1))
+                ? ["publish_rate", "refusal_rate", "messages", "bytes"]
+                : ["ack_rate", "unprocessed_rate", "pending", "ack_pending"]
+            return Self.columns(names, of: merged(width: names.count, rateCount: 2))
         }
         let width = Self.trafficNames.count + Self.latencyNames.count * Self.bucketCount
         let rows = merged(width: width, rateCount: width)

@@ -117,6 +117,7 @@ package final class AdminService {
             guard let topic = topicID(name, in: account, token) else { return }
             commands.begin(token, .restored(topic))
         case .readMessage(let name, let query): messages.begin(token, name, in: account, query)
+        case .note(let note): commands.begin(token, .note(note))
         case .confirmState: shard.finishCommand(token, .done)
         case .jetStream, .mqtt, .restricted: invariant(false, "CommandGuard takes this command")
         case .drain(let node, let isDrained):

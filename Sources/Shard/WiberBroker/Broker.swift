@@ -86,6 +86,10 @@ package final class Broker {
         admin = AdminService(lower, backups, messages)
         copies = CopyWriter(lower, commits, consumerLog, idle, admission, restorer)
         cluster.reports.describeArchive = { [unowned archiver] in archiver.status($0) }
+        cluster.readiness.isLoading = {
+            [unowned consumerLog, groups = lower.replicas.groups] slot in
+            groups.withTopic(slot) { $0.lacksMessages } || consumerLog.isReplaying(slot)
+        }
         idle.hasQueuedPublishes = { [unowned publisher] in publisher.hasQueued($0) }
         backups.onEnd = { [unowned retention] slot in retention.trimFiles(slot) }
     }

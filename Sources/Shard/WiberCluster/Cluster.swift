@@ -59,7 +59,7 @@ package final class Cluster {
         leadership = Leadership(lower, meta)
         firstElection = FirstElection(lower, topicSync)
         placement = TopicPlacement(lower, meta)
-        reports = TopicReports(lower, leadership)
+        reports = TopicReports(lower, meta, leadership)
         quotas = AccountQuotas(lower, meta, reports)
         barrier = ApplyBarrier(lower, meta)
         commands = CommandRouter(

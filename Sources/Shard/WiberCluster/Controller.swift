@@ -120,7 +120,9 @@ package final class Controller {
 
     /// Creates the next configured topic that is missing, unless a user has deleted it.
     private func createConfiguredTopics() {
-        guard meta.mayDecide, meta.state.isFormed else { return }
+        guard meta.mayDecide, meta.state.isFormed,
+            !placement.awaitsZones(electedAt: groups.meta.electedAt)
+        else { return }
         for topic in shard.configuration.topics
         where meta.state.group(named: topic.qualifiedName) == nil
             && !topicSync.deletedByCommand.contains(topic.qualifiedName)

@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 import WiberLog
 import WiberMeta
 import WiberReplica
@@ -19,6 +19,16 @@ package final class Readiness {
     private let membership: Membership
     private let formation: Formation
     private let handshake: Handshake
+
+    /// Returns whether a local replica lacks its subject index or its consumers.
+    package var isLoading: (GroupSlot) -> Bool = { _ in false }
+
+    /// The time without progress after which the node stops waiting for its replicas to load.
+    private static let loadingStall = Instant.Span.seconds(10)
+
+    private var lastLoading: Instant?
+    /// Whether the replicas have loaded once, after which a new index leaves the node ready.
+    private var hasLoaded = false
 
     init(
         _ lower: ClusterDependencies,
@@ -44,7 +54,9 @@ package final class Readiness {
 
     /// The reason why this node is not ready, or `nil` if it is.
     package func problem() -> String? {
-        if let reason = reasonForLeaving ?? disk.fullDisk?.summary { return reason }
+        if let reason = reasonForLeaving { return reason }
+        // Replicas fill their disks together, and only their consumers can drain a work queue.
+        if let full = disk.fullDisk, full.isHung { return full.summary }
         if let refusal = handshake.versionRefusal { return refusal }
         guard !shard.configuration.isMesh else { return nil }
         guard membership.joining == nil else { return "this node is joining the cluster" }
@@ -76,9 +88,38 @@ package final class Readiness {
             return "this node has just started and is still syncing the topic list"
         }
         let waiting = groups.first { $0.raft != nil && $0.leader == nil }
-        return waiting.map {
-            "topic \($0.configuration.name) has no leader. \(RecoveryAdvice.lostMajority)"
+        if let waiting {
+            return
+                "topic \(waiting.configuration.name) has no leader. \(RecoveryAdvice.lostMajority)"
         }
+        return loadingProblem()
+    }
+
+    /// The reason why a change has failed, which includes a full disk; `nil` if none is known.
+    package func writeProblem() -> String? {
+        reasonForLeaving ?? disk.fullDisk?.summary ?? problem()
+    }
+
+    /// Notes that a replica has read more of the state that it needs in order to answer requests.
+    package func noteLoading() { lastLoading = shard.now }
+
+    /// Names a replica that is still loading after the node's start.
+    ///
+    /// A load that stalls, for example on an archive, must not keep all other topics out of service.
+    private func loadingProblem() -> String? {
+        guard !hasLoaded else { return nil }
+        let since = lastLoading ?? shard.now
+        lastLoading = since
+        if shard.now.since(since) < Self.loadingStall,
+            let slot = groups.indices.first(where: {
+                $0 != .meta && groups[$0].raft != nil && isLoading($0)
+            })
+        {
+            return
+                "topic \(groups[slot].configuration.name) is still loading its subjects or consumers"
+        }
+        hasLoaded = true
+        return nil
     }
 
     /// The reason why a local replica is still recovering, or `nil` if none is.

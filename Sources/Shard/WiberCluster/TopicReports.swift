@@ -13,6 +13,7 @@ package final class TopicReports: TopicComponent {
     private let links: PeerTransport
     private let groups: GroupTable
     private let leadership: Leadership
+    package let troubles: TopicTroubles
 
     /// Returns the progress of the mirror or the sources of the topic in a slot that this node leads.
     package var describeOrigins: (GroupSlot) -> [OriginStatus] = { _ in [] }
@@ -35,7 +36,8 @@ package final class TopicReports: TopicComponent {
         var isNewLeader = false
     }
 
-    init(_ lower: ClusterDependencies, _ leadership: Leadership) {
+    init(_ lower: ClusterDependencies, _ meta: MetaStore, _ leadership: Leadership) {
+        troubles = TopicTroubles(lower, meta)
         shard = lower.shard
         peers = lower.transport.peers
         links = lower.transport.links
@@ -169,13 +171,22 @@ package final class TopicReports: TopicComponent {
         return (status?.health ?? .ok) != .ok
     }
 
+    /// The faults of a topic as its leader sees them, without the cost of a whole report.
+    package func trouble(_ slot: GroupSlot) -> TopicTrouble {
+        groups[slot].isLeader
+            ? troubles.trouble(slot) : states[slot].received?.trouble ?? TopicTrouble()
+    }
+
     /// The last known number of consumers, without the cost of a whole report.
     package func consumerCount(_ slot: GroupSlot) -> Int { Int(states[slot].consumerCount) }
 
     // MARK: Helpers
 
     /// Clears the state of a slot that is being freed or reused.
-    package func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }
+    package func reset(_ slot: GroupSlot) {
+        states.store(State(), at: slot)
+        troubles.reset(slot)
+    }
 
     private func report(_ slot: GroupSlot) -> TopicReport {
         let group = groups[slot]
@@ -206,6 +217,7 @@ package final class TopicReports: TopicComponent {
         report.consumers = states[slot].consumerCount
         report.origins = describeOrigins(slot)
         report.archive = describeArchive(slot)
+        if troubles.isShared { report.trouble = troubles.trouble(slot) }
         return report
     }
 }

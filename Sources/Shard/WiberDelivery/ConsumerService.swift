@@ -71,6 +71,9 @@ package final class ConsumerService: InterestOracle, TopicComponent {
         scheduler = context.scheduler
         directGets = DirectGets(context)
         broker.connect(to: self)
+        cluster.reports.troubles.findUnmatched = { [unowned self] in
+            topics[$0].flatMap(UnmatchedJobs.find)
+        }
     }
 
     /// The way to NATS clients, which the frontend connects to.
@@ -317,35 +320,48 @@ package final class ConsumerService: InterestOracle, TopicComponent {
         ]
     }
 
-    /// The backlog of each logged consumer, up to a limit on the number of series.
+    /// The backlog and the outcomes of each logged consumer, up to a limit on the number of series.
     private var labelledMetrics: [Metric] {
-        var (pending, ackPending) = ([Metric](), [Metric]())
+        var (pending, ackPending, ended) = ([Metric](), [Metric](), [Metric]())
         for case let topic? in topics where topic.count > 0 {
             guard pending.count < Self.labelledConsumersMax else { break }
             let logged = topic.sorted.lazy.filter { !$0.isVolatile }
             for consumer in logged.prefix(Self.labelledConsumersMax - pending.count) {
-                pending.append(
-                    .gauge(
-                        "wiber_consumer_pending",
-                        "Matching messages that the consumer has not delivered yet.",
-                        consumer.pendingCount
-                    )
-                )
-                ackPending.append(
-                    .gauge(
-                        "wiber_consumer_ack_pending",
-                        "Messages that the consumer has delivered and that are not acknowledged.",
-                        consumer.progress.ackPendingCount
-                    )
-                )
                 let labels =
                     groups[topic.slot].qualifiedName.metricLabels + [
                         ("consumer", consumer.definition.configuration.name.text)
                     ]
-                pending[pending.count - 1].labels = labels
-                ackPending[ackPending.count - 1].labels = labels
+                let unread = Metric.gauge(
+                    "wiber_consumer_pending",
+                    "Matching messages that the consumer has not delivered yet.",
+                    consumer.pendingCount
+                )
+                let open = Metric.gauge(
+                    "wiber_consumer_ack_pending",
+                    "Messages that the consumer has delivered and that are not acknowledged.",
+                    consumer.progress.ackPendingCount
+                )
+                pending.append(unread.labelled(labels))
+                ackPending.append(open.labelled(labels))
+                ended += consumer.outcomes().metrics(labels)
             }
         }
-        return pending + ackPending
+        return pending + ackPending + ended
+    }
+}
+
+extension MessageOutcomes {
+    fileprivate func metrics(_ labels: [(String, String)]) -> [Metric] {
+        let counts = [
+            ("acknowledged", acknowledged), ("terminated", terminated), ("given_up", givenUp),
+            ("deleted", deleted),
+        ]
+        return counts.map { outcome, count in
+            Metric.counter(
+                "wiber_consumer_messages_total",
+                "Messages of the consumer that have ended, by their outcome.",
+                count
+            ).labelled(labels + [("outcome", outcome)])
+        }
     }
 }

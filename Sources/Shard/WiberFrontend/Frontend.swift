@@ -178,9 +178,8 @@ package final class Frontend {
     package func askToMove(_ connection: ConnectionID) -> Bool? {
         guard let client = router.hub.clients[connection], !client.isClosing else { return nil }
         guard client.options.protocolVersion >= 1, client.ping.hasSentPong else { return false }
-        var info = announcer.info(client.connection, client.address, on: client.session.port)
+        var info = announcer.info(for: client)
         info.isLameDuck = true
-        info.payloadMax = client.session.limits.payloadMax(within: shard.limits.clients)
         info.write(into: &client.output.tail)
         router.hub.touch(client)
         return true

@@ -17,4 +17,5 @@ struct JetStreamDependencies {
     let consumers: ConsumerService
     let copies: CopyService
     let output: ClientOutput
+    let lookups: StreamLookups
 }

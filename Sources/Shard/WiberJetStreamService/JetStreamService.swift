@@ -10,6 +10,7 @@ package import WiberTransport
 /// The JetStream API of a node: builds the components that route and answer its requests.
 package final class JetStreamService {
     private let responder: Responder
+    private let lookups: StreamLookups
     private let streams: StreamAPI
 
     package let gateway: APIGateway
@@ -40,8 +41,10 @@ package final class JetStreamService {
             broker: broker,
             consumers: consumers,
             copies: copies,
-            output: consumers.output
+            output: consumers.output,
+            lookups: StreamLookups(shard, cluster)
         )
+        lookups = lower.lookups
         gateway = APIGateway(lower)
         responder = Responder(shard, lower.output, gateway)
         streams = StreamAPI(lower, responder, gateway)
@@ -81,6 +84,7 @@ package final class JetStreamService {
 
     /// Continues the requests that wait, and ends those that have waited too long.
     package func sweep() {
+        lookups.sweep()
         streams.sweep()
         leader.sweep()
         pulls.sweep()

@@ -95,6 +95,7 @@ extension LeafService {
         (extra.host, extra.port) = (ownAddress?.host ?? "", ownAddress?.port ?? 0)
         extra.requiresAuthentication = frontend.sessions.policy(of: session).isEnabled
         extra.nonce = nonce
+        extra.isSystemAccount = session.account == shard.accounts.system
         if session.port == .leaf { extra.tls.leaf = shard.configuration.tls.leaf }
         var bytes: [UInt8] = []
         own.writeInfo(with: extra, into: &bytes)

@@ -82,6 +82,11 @@ package final class DiskReads {
         }
     }
 
+    /// The object of a group that cannot be read from the archive, and the reason.
+    package func archiveProblem(of group: GroupID) -> (range: ArchivedRange, text: String)? {
+        archive.problems.problem(of: group, now: shard.now)
+    }
+
     /// Ends the reads from the archive that have waited too long.
     package func sweep() { archive.sweep() }
 

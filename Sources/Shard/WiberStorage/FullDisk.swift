@@ -19,7 +19,7 @@ package struct FullDisk {
     /// Whether the quota is the only cause.
     var isQuota: Bool { waiting == [.quota] }
     /// Whether a disk call has not returned.
-    var isHung: Bool { waiting.contains(.hung) }
+    package var isHung: Bool { waiting.contains(.hung) }
     /// Whether disk space or the quota is used up.
     package var lacksSpace: Bool { waiting != [.hung] }
 

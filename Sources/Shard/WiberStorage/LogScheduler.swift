@@ -26,6 +26,7 @@ package final class LogScheduler {
     package private(set) var logJobSince = Instant.zero
     /// The time to write and sync one batch of the write-ahead log.
     package private(set) var syncLatency = LatencyHistogram()
+    package private(set) var recentSyncs = RecentSyncs()
     /// The closed segments whose subject summaries are due, each with one of its entries.
     private var summaries = RingBuffer<(group: GroupID, index: LogIndex)>()
     private var counters = Counters()
@@ -90,6 +91,7 @@ package final class LogScheduler {
         logJobSince = shard.now
         counters.flushNanoseconds &+= took.nanoseconds
         syncLatency.record(took)
+        recentSyncs.add(took, at: shard.now)
         if took > shard.limits.diskStall { shard.diskPace.noteFinished(after: took, at: shard.now) }
         if took > shard.limits.slowFlush {
             counters.slowFlushes += 1

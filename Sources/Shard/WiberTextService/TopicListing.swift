@@ -119,7 +119,9 @@ package final class TopicListing {
             status.bytes = report?.bytes ?? 0
             status.lastTime = (report?.next ?? Sequence(1)) > Sequence(1) ? report?.lastTime : nil
         } else {
-            status.commitIndex = group.applied.rawValue
+            // The replicas' positions are those of the leader's report, which may be older.
+            let reported = group.isLeader ? nil : report?.committed
+            status.commitIndex = min(group.applied, reported ?? group.applied).rawValue
             status.firstSequence = group.topic.firstSequence.rawValue
             status.lastSequence = group.topic.appliedNextSequence.previous.rawValue
             status.messages = group.topic.liveMessages
@@ -133,6 +135,7 @@ package final class TopicListing {
         status.subjectCount = group.topic.subjectCount.map { UInt64($0) }
         status.subscribers = UInt64(subscriptions.subscribers(slot).count)
         status.consumers = UInt64(report?.consumers ?? 0)
+        status.refused = reports.trouble(slot).refused
         status.origins = report?.origins ?? []
         status.archive = report?.archive
         status.publishRateThousandths = groups.publishRate(slot, at: shard.now)

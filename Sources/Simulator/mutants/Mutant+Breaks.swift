@@ -88,6 +88,7 @@ extension Mutant {
         case .cursorAheadOfRuns, .ackMovesCursor: "invariant: Consumer acknowledgements"
         case .ackConfirmedAtOnce, .infoFromMemory: "invariant: Confirmed progress"
         case .deletedStillPending, .pendingZeroEarly: "invariant: Pending counts"
+        case .givenUpCountedAsAcknowledged, .deletedUnreadNotCounted: "invariant: Message outcomes"
         case .deletedStillOpen, .pullsForgotten: "invariant: Consumer liveness"
         case .copyWithoutJump: "invariant: Ordered consumers"
         case .deadDoneWithoutCopy, .deadLoggedAsDone, .deadCopiedBeforeCommit:

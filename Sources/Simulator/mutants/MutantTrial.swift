@@ -138,7 +138,8 @@ extension Mutant {
             .nodes(.copies)
         case .checkpointEndsAtOnce, .stateTrimmed, .replayFromLastSegment, .cursorAheadOfRuns,
             .deliveredBeforeCommit, .ackMovesCursor, .ackConfirmedAtOnce, .infoFromMemory,
-            .deletedStillPending, .deletedStillOpen, .pendingZeroEarly, .pullsForgotten,
+            .givenUpCountedAsAcknowledged, .deletedUnreadNotCounted, .deletedStillPending,
+            .deletedStillOpen, .pendingZeroEarly, .pullsForgotten,
             .copyWithoutJump, .deadDoneWithoutCopy, .deadLoggedAsDone, .deadCopiedBeforeCommit,
             .everyRedeliveryLogged, .refusedUpdateApplied:
             .nodes(.consumers)

@@ -110,14 +110,12 @@ extension EndToEnd {
             #expect(rows.contains { $0.hasPrefix("orders ") && $0.hasSuffix(" UNDER-REPLICATED") })
             #expect(rows.contains { $0.hasPrefix("single ") && $0.hasSuffix(" NO LEADER") })
 
-            try eventually("the doctor names the node, and then the topic") {
+            try eventually("the doctor names the node, with the topic as a consequence") {
                 let doctor = try others[0].run("doctor")
                 let titles = lines(doctor).filter { $0.hasPrefix("CRITICAL ") }
                 return doctor.exit == .code(3)
-                    && titles == [
-                        "CRITICAL Node \(victim.id) is down.",
-                        "CRITICAL Topic single has no leader.",
-                    ]
+                    && titles == ["CRITICAL Node \(victim.id) is down. [node_down]"]
+                    && doctor.output.contains("(single)")
             }
             try eventually("the disks of the other nodes are known") {
                 let usage = try others[0].run("cluster usage")

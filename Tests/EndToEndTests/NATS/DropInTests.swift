@@ -244,7 +244,8 @@ extension EndToEnd {
             let dropIn = try DropIn()
             let http = try FreePorts.take(1)[0]
             try dropIn.write("authorization { token: first-secret, timeout: 60 }", to: "n.conf")
-            let (server, port) = try dropIn.start("-c", "n.conf", "-DV", "-m", "\(http)")
+            let closed = "--public_monitoring=false"
+            let (server, port) = try dropIn.start("-c", "n.conf", "-DV", "-m", "\(http)", closed)
             func connect(_ token: String) throws -> NATSSocket {
                 try NATSSocket(port: port, connect: "CONNECT {\"auth_token\":\"\(token)\"}\r\n")
             }
@@ -253,6 +254,7 @@ extension EndToEnd {
             let probe = try HTTP.get("/varz", port: http)
             #expect(probe.status == 200 && probe.text.hasPrefix("{}"))
             #expect(try HTTP.get("/api/topics", port: http).status == 401)
+            #expect(try HTTP.get("/jsz", port: http).status == 401)
             let headers = ["Host: 127.0.0.1", "Authorization: Bearer first-secret"]
             #expect(
                 try HTTP.send("GET /varz", headers: headers, port: http).text.contains("in_msgs")
@@ -299,6 +301,8 @@ extension EndToEnd {
                 let reply = try HTTP.send("GET " + path, headers: ["Host: nats:8222"], port: http)
                 #expect(reply.status == status, "\(path)")
             }
+            let doubled = try HTTP.send("GET //varz", headers: ["Host: nats.ns.svc"], port: http)
+            #expect(doubled.status == 200)
 
             try dropIn.write("authorization { token: secret, timeout: 60 }", to: "n.conf")
             server.signal(SIGHUP)

@@ -29,6 +29,21 @@ extension EndToEnd {
             try servers.expectRouting(from: 3, to: 0)
         }
 
+        @Test func `a forming cluster answers with the temporary error`() throws {
+            let servers = try RoutedServers(3)
+            for server in 0..<3 { try servers.configure(server, routes: [0, 1, 2]) }
+            try servers.start(0, 1, 2)
+            try eventually("the account's JetStream is available", within: .seconds(30)) {
+                let answer = try servers.request("$JS.API.INFO", to: 0)
+                let isRefused = answer.contains(#""error":"#)
+                #expect(!isRefused || answer.contains(#""err_code":10008"#), "\(answer)")
+                return !isRefused
+            }
+            let body = #"{"name":"orders","num_replicas":3}"#
+            let created = try servers.request("$JS.API.STREAM.CREATE.orders", body, to: 0)
+            #expect(created.contains(#""did_create":true"#), "\(created)")
+        }
+
         @Test func `empty servers never replace the one that has the data`() throws {
             let servers = try RoutedServers(3)
             for server in 0..<3 { try servers.configure(server, routes: server == 1 ? [] : [1]) }

@@ -34,7 +34,8 @@ struct HTTPRouteCase {
         case "routes", "console": "shared"
         case "topics", "consumers", "buckets", "kv", "objects", "mqtt", "standby": "account"
         case "subscribe", "publish", "request", "users", "account", "doctor", "remotes": "account"
-        case "series", "usage": "cluster"
+        case "backups": "account"
+        case "series", "usage", "silences": "cluster"
         case "cluster": parts.count == 2 ? "account" : "cluster"
         case "accounts", "connected", "nodes", "stats", "logs", "guides", "sandboxes": "cluster"
         default: nil
@@ -152,6 +153,7 @@ struct HTTPRouteCase {
         Self("POST /api/topics/{name}/delayed/{sequence}", body: #"{"delay":"1h"}"#, status: 400),
         Self("DELETE /api/topics/{name}/delayed/{sequence}", status: 400),
         Self("DELETE /api/mqtt/sessions/{id}", status: 400), Self("POST /api/standby", status: 400),
+        Self("POST /api/backups", isDenied: true),
         Self("POST /api/standby/promote", status: 404, isDenied: true),
         Self("DELETE /api/standby", status: 404, isDenied: true),
         Self("POST /api/topics/{name}/purge"),
@@ -181,6 +183,7 @@ struct HTTPRouteCase {
     ]
 
     private static let admin: [Self] = [
+        Self("POST /api/silences", body: #"{"kind":"topics_ahead","duration":"1s"}"#),
         Self("POST /api/cluster/balance"), Self("POST /api/nodes", status: 400),
         Self("POST /api/nodes/{name}/drain", name: "n9", body: #"{"drained":true}"#, status: 400),
         Self("POST /api/nodes/{name}/replace", name: "n9", status: 400),

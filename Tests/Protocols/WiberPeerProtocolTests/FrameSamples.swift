@@ -72,8 +72,16 @@ enum FrameSamples {
         .gatewayResponse(GatewayResponse(token: 24, json: [123, 125])),
         .tunnel(TunnelFrame(tunnel: 25, isFromOpener: false)), .tunnel(tunnel),
         .forwardPublish(requests), .forwardReply(detailed), .heartbeat(strained),
-        .interest([leafInterest]), .part(lastPart),
+        .interest([leafInterest]), .part(lastPart), .topicReport(troubledReport),
     ]
+
+    private static var troubledReport: TopicReport {
+        var report = report(replicas: 1)
+        (report.trouble.refused, report.trouble.unmatched) = (1, 2)
+        report.trouble.refusal = .init(.quotaOfBytes, at: Timestamp(3))
+        report.trouble.archiveProblem = "why"
+        return report
+    }
 
     private static var fullHello: Hello {
         var hello = hello

@@ -109,6 +109,12 @@ struct ConfigurationTests {
         #expect(!cluster.warnings.contains { $0.contains("clock") || $0.contains("http") })
     }
 
+    @Test func `monitoring is public only if the file says so`() throws {
+        let nodes = "nodes: [{ id: n1, host: 127.0.0.1, port: 9101 }]\n"
+        #expect(try !parse(nodes).http.hasPublicMonitoring)
+        #expect(try parse(nodes + "http: { public_monitoring: true }").http.hasPublicMonitoring)
+    }
+
     @Test func `the reserve of disk space can be turned off`() throws {
         let nodes = "nodes: [{ id: a, host: 10.0.0.1, port: 4222 }]\n"
         #expect(try parse(nodes).diskReserve == nil)

@@ -223,7 +223,7 @@ struct EdgeConfigurationTests {
         ("mqtt { port: 2, max_ack_pending: 65535 }", "is set to 16384"),
         (users + "mqtt { port: 2, authorization { token: t } }", "Add the user to that list"),
         (users + "mqtt { port: 2, no_auth_user: x }", "that may use MQTT"),
-        ("leaf { port: 3, tls { \(files), verify_and_map: true } }", "needs `users`"),
+        ("leaf { port: 3, tls { \(files), verify_and_map: true } }", "only requires a valid"),
         ("leaf { port: 3, authorization { user: a, users: [{ user: b }] } }", "only one of"),
         ("leaf { port: 3, compression: s2_auto }", "has no effect"),
         ("leaf { remotes: [{ url: h, account: A }] }", "A, which does not exist"),

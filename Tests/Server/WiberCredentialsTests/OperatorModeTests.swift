@@ -209,6 +209,18 @@ struct OperatorModeTests {
         ] { #expect(throws: TokenProblem.self) { try world.push(jwt) } }
     }
 
+    @Test func `a trusted key signs accounts without an operator's JWT`() throws {
+        let key = TestIssuer(.operatorKey)
+        var world = try TestOperator {
+            $0.operators = []
+            $0.trustedKeys = [key.key]
+        }
+        let untrusted = try world.root.account(world.team)
+        #expect(throws: TokenProblem.self) { try world.push(untrusted) }
+        try world.push(key.account(world.team))
+        #expect(try world.logIn()?.account == world.team.name)
+    }
+
     @Test func `the directory is read and written, and a deletion outlasts its file`() throws {
         let folder = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString).path
         defer { try? FileManager.default.removeItem(atPath: folder) }

@@ -13,7 +13,7 @@ import WiberTime
 
 @Suite("Finding what needs attention")
 struct DoctorTests {
-    private func snapshot(
+    func snapshot(
         _ topics: [HealthSnapshot.Topic] = [],
         down: [String] = []
     ) -> HealthSnapshot {
@@ -43,7 +43,7 @@ struct DoctorTests {
         return HealthSnapshot(time: .zero, cluster: cluster, quorum: .present, topics: topics)
     }
 
-    private func topic(
+    func topic(
         _ name: TopicName,
         _ availability: HealthSnapshot.Availability = .healthy
     ) -> HealthSnapshot.Topic {
@@ -52,7 +52,7 @@ struct DoctorTests {
         return topic
     }
 
-    private func consumer(
+    func consumer(
         pending: Int = 1_000,
         _ activity: String,
         _ more: String = #""config":{"durable_name":"c"}"#
@@ -64,7 +64,7 @@ struct DoctorTests {
         )
     }
 
-    private func scan(
+    func scan(
         _ consumers: [UInt8]...,
         of topic: TopicName = "orders"
     ) -> Diagnosis.Consumers {
@@ -73,11 +73,11 @@ struct DoctorTests {
         return Diagnosis.Consumers(scan: scan)
     }
 
-    private func kinds(_ diagnosis: Diagnosis) -> [String] {
+    func kinds(_ diagnosis: Diagnosis) -> [String] {
         diagnosis.findings.map { "\($0.severity) \($0.kind.rawValue)" }
     }
 
-    private func usage(_ budget: String, percent: Int, impaired: Int = 0) throws -> UsageReport {
+    func usage(_ budget: String, percent: Int, impaired: Int = 0) throws -> UsageReport {
         try UsageReport(
             json: """
                 {"node":"n1","disk":{"data_bytes":1},"hubs_disconnected":0,

@@ -31,7 +31,7 @@ private struct Recording {
                 tick: tick,
                 now: now,
                 epoch: epoch,
-                counters: [count],
+                counters: [count, 0],
                 gauges: [level, 0]
             )
             for key in keys { store.record(sample, for: key) }
@@ -74,9 +74,9 @@ struct SeriesTests {
         }
         node.run([consumer], level: 3)
         let day = try report(consumer, .day, node).columns
-        #expect(day.map(\.name) == ["ack_rate", "pending", "ack_pending"])
+        #expect(day.map(\.name) == ["ack_rate", "unprocessed_rate", "pending", "ack_pending"])
         #expect(day[0].values == Array(repeating: 20, count: 144))
-        #expect(day[1].values == (0..<144).map { $0 == 72 ? 5_000 : 4 })
+        #expect(day[2].values == (0..<144).map { $0 == 72 ? 5_000 : 4 })
         #expect(try report(consumer, .sixHours, node).columns[0].values.allSatisfy { $0 == 20 })
         #expect(try report(consumer, .hour, node).columns[0].values.suffix(3) == [10, 20, 30])
         let recent = try report(consumer, .fiveMinutes, node)
@@ -90,8 +90,8 @@ struct SeriesTests {
         node.run(topics(10_000), ticks: 3, level: 7)
         node.run([topic], ticks: 400, level: 7)
         #expect(node.store.count == 10_000 && node.store.freeBytes == SeriesStore().freeBytes)
-        #expect(try report(topic, .fiveMinutes, node).columns[1].values.allSatisfy { $0 == 7 })
-        #expect(try report(topic, .day, node).columns[1].values.suffix(3) == [nil, 7, 7])
+        #expect(try report(topic, .fiveMinutes, node).columns[2].values.allSatisfy { $0 == 7 })
+        #expect(try report(topic, .day, node).columns[2].values.suffix(3) == [nil, 7, 7])
     }
 
     @Test func `a full store keeps the newest points, says so, and recovers`() throws {
@@ -102,13 +102,13 @@ struct SeriesTests {
             #expect(node.store.freeBytes >= 0)
         }
         let kept = try report(keys[0], .fiveMinutes, node)
-        #expect(kept.isIncomplete && kept.columns[1].values.suffix(2) == [398, 399])
+        #expect(kept.isIncomplete && kept.columns[2].values.suffix(2) == [398, 399])
         let refused = try report(keys[8], .fiveMinutes, node)
-        #expect(refused.isIncomplete && refused.columns[1].values.allSatisfy { $0 == nil })
+        #expect(refused.isIncomplete && refused.columns[2].values.allSatisfy { $0 == nil })
 
         node.run([keys[8]], ticks: 100, level: 1)
         #expect(node.store.count == 1 && node.store.freeBytes == 32 << 10)
-        #expect(try report(keys[8], .fiveMinutes, node).columns[1].values.last == 1)
+        #expect(try report(keys[8], .fiveMinutes, node).columns[2].values.last == 1)
     }
 
     @Test func `a counter that restarts, and a frozen node, leave gaps`() throws {
@@ -133,8 +133,8 @@ struct SeriesTests {
         new.run([], ticks: 4)
         new.run([consumer], ticks: 4, rate: 20, level: 2)
         let recent = try report(consumer, .fiveMinutes, old, new).columns
-        #expect(recent[1].values.suffix(8) == [nil, 9, 9, 9, nil, 2, 2, 2])
-        #expect(try report(consumer, .day, new, old).columns.map(\.values.last) == [15, 9, 0])
+        #expect(recent[2].values.suffix(8) == [nil, 9, 9, 9, nil, 2, 2, 2])
+        #expect(try report(consumer, .day, new, old).columns.map(\.values.last) == [15, 0, 9, 0])
     }
 
     @Test(arguments: [3_600, -86_400] as [Int64])
@@ -145,7 +145,7 @@ struct SeriesTests {
         node.run([topic], ticks: 2, rate: 5, level: 2)
         let columns = try report(topic, .fiveMinutes, node).columns
         #expect(columns[0].values.suffix(5) == [nil, 5, 5, 5, 5])
-        #expect(columns[1].values.suffix(5) == [nil, 1, 1, 2, 2])
+        #expect(columns[2].values.suffix(5) == [nil, 1, 1, 2, 2])
     }
 
     @Test func `a deleted consumer is freed soon, and a moved topic after a day`() throws {
@@ -154,7 +154,7 @@ struct SeriesTests {
         node.run([topic], ticks: 61, level: 2)
         #expect(node.store.count == 1)
         node.run([], ticks: 40_000)
-        #expect(try report(topic, .day, node).columns[1].values.contains(2))
+        #expect(try report(topic, .day, node).columns[2].values.contains(2))
         node.run([], ticks: 3_300)
         #expect(node.store.count == 0 && node.store.freeBytes == SeriesStore().freeBytes)
     }

@@ -20,6 +20,8 @@ public struct OperatorSettings: Equatable, Sendable {
 
     /// The JWTs of the trusted operators, or the paths of files that have them.
     public var operators: [String] = []
+    /// The public keys that may sign accounts, for a configuration without an operator's JWT.
+    public var trustedKeys: [String] = []
     /// The system account; `nil` for the one that the operator's JWT names.
     public var systemAccount: AccountName?
     /// `nil` for the memory resolver, which has only the ``preloaded`` accounts.

@@ -103,8 +103,14 @@ public struct AccessPolicy: Equatable, Sendable {
     }
 
     /// The user whom this name in a certificate selects.
+    ///
+    /// An exact match comes first. A subject in another order selects a user only if just one fits.
     public func user(withCertificate name: CertificateName) -> User? {
-        lookup.certificates[name].map { users[$0] }
+        if let position = lookup.certificates[name] { return users[position] }
+        guard let parts = name.unorderedParts, let positions = lookup.unorderedSubjects[parts],
+            positions.count == 1
+        else { return nil }
+        return users[positions[0]]
     }
 
     /// The users who may have this token, with whose tokens the caller must still compare it.

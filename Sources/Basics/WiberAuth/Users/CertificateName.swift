@@ -47,6 +47,14 @@ public enum CertificateName: Hashable, Sendable {
         .dns(ByteString(bytes: text.utf8.map { 65...90 ~= $0 ? $0 + 32 : $0 }))
     }
 
+    /// The number of times that each part occurs in a subject; `nil` unless it has several parts.
+    var unorderedParts: [Set<Attribute>: Int]? {
+        guard case .subject(let parts) = self, parts.count > 1 else { return nil }
+        var counts: [Set<Attribute>: Int] = [:]
+        for part in parts { counts[part, default: 0] += 1 }
+        return counts
+    }
+
     private static func distinguishedName(_ text: String) -> [Set<Attribute>]? {
         var names: [Set<Attribute>] = [[]]
         var type: String?

@@ -28,6 +28,10 @@ public struct User: Equatable, Sendable {
     public var permissions: Permissions
     /// The JWT from which the user was made; `nil` for a user of the configuration file.
     public var token: UserToken?
+    /// Whether a certificate's subject may have the parts of ``proof`` in another order.
+    ///
+    /// Only the users in a file of nats-server have this rule.
+    public var acceptsReorderedSubject = false
 
     /// Creates a user.
     ///

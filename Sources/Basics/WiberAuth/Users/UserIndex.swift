@@ -7,6 +7,8 @@ struct UserIndex: Equatable, Sendable {
     private(set) var names: [ByteString: Int] = [:]
     private(set) var nkeys: [ByteString: Int] = [:]
     private(set) var certificates: [CertificateName: Int] = [:]
+    /// The users who accept a subject in any order, by its parts.
+    private(set) var unorderedSubjects: [[Set<CertificateName.Attribute>: Int]: [Int]] = [:]
     /// The users with a plain token, by its hash value, which has a random seed in each process.
     ///
     /// With the tokens as keys, the time of a lookup would depend on their bytes.
@@ -35,6 +37,9 @@ struct UserIndex: Equatable, Sendable {
                 if nkeys[key] == nil { nkeys[key] = position }
             case .certificate(let subject):
                 if certificates[subject] == nil { certificates[subject] = position }
+                if users[position].acceptsReorderedSubject, let parts = subject.unorderedParts {
+                    unorderedSubjects[parts, default: []].append(position)
+                }
             case .none: break
             }
         }

@@ -277,6 +277,10 @@ package enum Mutant: String, CaseIterable, Sendable {
     case deletedStillPending
     /// A deleted message still fills `max_ack_pending`.
     case deletedStillOpen
+    /// A message that has used up its deliveries counts as acknowledged.
+    case givenUpCountedAsAcknowledged
+    /// A message that is deleted before its first delivery is not counted.
+    case deletedUnreadNotCounted
     /// A consumer delivers its last known match before its scan has ended.
     case pendingZeroEarly
     /// A client is not told that the leader with its pull request is gone.

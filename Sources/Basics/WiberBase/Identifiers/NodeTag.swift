@@ -61,4 +61,9 @@ public enum NodeTag {
                 }
             }
     }
+
+    /// Returns the failure zone of a node: the value of its tag `zone`, or else of its tag `az`.
+    public static func zone(in tags: [String]) -> String? {
+        value(of: "zone", in: tags) ?? value(of: "az", in: tags)
+    }
 }

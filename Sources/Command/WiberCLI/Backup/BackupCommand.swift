@@ -98,7 +98,11 @@ struct BackupCommand: AsyncParsableCommand {
         guard !allAccounts || line.servers.account == nil else {
             throw ClientError.bothAccountOptions
         }
-        let (names, skipped) = try await selection(line)
+        var coversAll = allAccounts
+        if all, !coversAll, line.servers.account == nil {
+            coversAll = try await ClusterReport(json: line.read("/api/cluster")).account == nil
+        }
+        let (names, skipped) = try await selection(line, ofAllAccounts: coversAll)
         guard !names.isEmpty else { throw ClientError.refused("There are no topics to back up.") }
         let target = try target(at: destination)
         var report = BackupReport(doing: "Backing up")
@@ -109,6 +113,7 @@ struct BackupCommand: AsyncParsableCommand {
         }
         var summary = report.summary("Backed up", saved, to: isStream ? nil : destination)
         summary.add(lacking: skipped)
+        if topics.isEmpty, skipped.isEmpty { await record(ofAllAccounts: coversAll, line) }
         if isStream {
             Terminal.printError(summary.text)
         } else {
@@ -116,9 +121,19 @@ struct BackupCommand: AsyncParsableCommand {
         }
     }
 
+    /// Tells the cluster about a complete backup, for `backup_max_age`.
+    private func record(ofAllAccounts: Bool, _ line: LineClient) async {
+        do {
+            try await line.post("/api/backups", ["all": ofAllAccounts])
+        } catch {
+            Terminal.printError("The doctor does not count this backup. \(error)")
+        }
+    }
+
     /// Returns the topics to back up, and a sentence for each that the user has agreed to leave out.
     private func selection(
-        _ line: LineClient
+        _ line: LineClient,
+        ofAllAccounts coversAll: Bool
     ) async throws -> (topics: [BackupOperation.Topic], skipped: [String]) {
         guard topics.isEmpty else {
             // The operation finds a queue by itself too, but only by starting the topic twice.
@@ -128,10 +143,6 @@ struct BackupCommand: AsyncParsableCommand {
             return (
                 named + named.map(\.queue).filter { queues.contains($0) && !named.contains($0) }, []
             )
-        }
-        var coversAll = allAccounts
-        if !coversAll, line.servers.account == nil {
-            coversAll = try await ClusterReport(json: line.read("/api/cluster")).account == nil
         }
         let listed = try await BackupOperation.list(line, ofAllAccounts: coversAll).filter {
             !$0.report.isSupervisor

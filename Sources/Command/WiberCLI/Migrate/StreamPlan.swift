@@ -131,6 +131,9 @@ struct StreamPlan {
         if hasPlacement, choices.omissions.contains(.placement) {
             notes.append("placement is dropped. Use `wiber topic edit --tag` afterwards.")
             settings["placement"] = nil
+        } else if config?.object("placement")?.text("cluster")?.isEmpty == false {
+            notes.append("placement is dropped, because it names a cluster of the origin.")
+            settings["placement"] = nil
         }
         // A stream cannot do without its origins, so a problem with them is an obstacle.
         for field in settings.names where field != "mirror" && field != "sources" {

@@ -9,8 +9,9 @@ struct DoctorCommand: AsyncParsableCommand {
         abstract: "List what needs attention, with its cause and what to do.",
         discussion: """
             The command checks the nodes, disks, budgets, certificates, clocks, topics, copies, \
-            archives, consumers and dead letters. It lists the worst findings first, and at most \
-            10 of one kind. The console's overview shows the same list.
+            archives, consumers, lost and refused messages, zones, backups and standbys. It lists the worst findings first, and at most \
+            10 of one kind. The console's overview and the alerts use the same list. To hide a \
+            finding for a time, use `wiber silence`.
 
             The exit status is 0 if the cluster is healthy, which allows notices. It is 2 if the \
             worst finding is a warning, 3 if it is critical, and 1 if no node answers.
@@ -48,10 +49,12 @@ struct DoctorCommand: AsyncParsableCommand {
 
     private func print(_ report: DoctorReport) {
         FindingTable.print(report.findings)
-        if report.findings.isEmpty { Terminal.say("Nothing needs attention.") }
+        let silenced = report.silenced ?? []
+        if report.findings.isEmpty, silenced.isEmpty { Terminal.say("Nothing needs attention.") }
         if report.omitted > 0 {
             Terminal.say("\(Units.count(report.omitted, "more finding")) of the same kinds.\n")
         }
+        FindingTable.print(silenced, report.silences ?? [])
         FindingTable.printSummary(of: report)
     }
 }

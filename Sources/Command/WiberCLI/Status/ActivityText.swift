@@ -27,6 +27,13 @@ struct ActivityText {
         return trend ?? (activity.trend == .unknown ? "no trend yet" : "steady")
     }
 
+    private var outcomes: String {
+        let counts = activity.outcomes
+        return "\(Units.count(counts.acknowledged)) acknowledged, \(Units.count(counts.terminated))"
+            + " terminated, \(Units.count(counts.givenUp)) given up, \(Units.count(counts.deleted))"
+            + " deleted"
+    }
+
     var rows: [DetailSection.Row] {
         func ago(_ age: UInt64?) -> String? { age.map { "\(Self.time($0)) ago" } }
         func rate(_ rate: UInt64) -> String { Units.rate(Double(rate) / 1_000) + " messages/s" }
@@ -37,6 +44,7 @@ struct ActivityText {
             ("Backlog", backlog),
             ("Arriving", rate(activity.arrivalRate)),
             ("Acknowledged", rate(activity.ackRate)),
+            ("Outcomes", outcomes),
             ("Last pull", ago(activity.lastPullMilliseconds)),
             ("Last delivery", ago(activity.lastDeliveryMilliseconds)),
             ("Last acknowledgement", ago(activity.lastAckMilliseconds)),

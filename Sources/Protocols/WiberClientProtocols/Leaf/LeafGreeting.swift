@@ -162,6 +162,7 @@ public struct LeafGreeting: Equatable, Sendable {
             json.field("info_on_connect", announcesAnswer)
             guard isAnswer else { return }
             json.field("connect_info", true)
+            if extra.isSystemAccount { json.field("acc_is_sys", true) }
             Self.write(imports, as: "import", into: &json)
             Self.write(exports, as: "export", into: &json)
         }

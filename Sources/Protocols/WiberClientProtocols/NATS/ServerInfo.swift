@@ -45,6 +45,8 @@ public struct ServerInfo: Sendable {
     public var domain = ""
     /// Whether clients must authenticate.
     public var requiresAuthentication = false
+    /// Whether the client has logged in to the system account.
+    public var isSystemAccount = false
     /// The text that an NKey signs.
     public var nonce: String?
     /// The ports that use TLS.
@@ -93,6 +95,7 @@ public struct ServerInfo: Sendable {
             json.field("client_ip", Self.withoutPort(clientAddress))
             json.field("cluster", cluster)
             if !urls.isEmpty { json.array("connect_urls", urls) { $0.string($1) } }
+            if isSystemAccount { json.field("acc_is_sys", true) }
             if isLameDuck { json.field("ldm", true) }
         }
         bytes.appendLiteral("INFO ")

@@ -38,8 +38,10 @@ public struct TopicStatus: Sendable {
     public var target: [String]?
     /// The leader's term.
     public var term: UInt64 = 0
-    /// The last committed entry; `nil` if the answering node has no replica.
+    /// The last committed entry as of the replicas' positions; `nil` if the answering node has no replica.
     public var commitIndex: UInt64?
+    /// The publishes that the leader has refused since its node started.
+    public var refused: UInt64 = 0
     /// The first message's sequence.
     public var firstSequence: UInt64 = 1
     /// The last message's sequence; one less than the first if there is none.
@@ -113,6 +115,7 @@ public struct TopicStatus: Sendable {
             json.field("messages", messages)
             json.field("bytes", bytes)
             json.field("removed", removed)
+            if refused > 0 { json.field("refused", refused) }
             if erasuresPending > 0 { json.field("erasures_pending", erasuresPending) }
             if let subjectCount { json.field("subject_count", subjectCount) }
             json.field("first_time", firstTime?.rfc3339)

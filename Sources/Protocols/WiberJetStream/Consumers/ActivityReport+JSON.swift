@@ -12,11 +12,28 @@ extension ActivityReport {
             Field("last_ack_ms", \.lastAckMilliseconds, .optional(.unsigned), .always),
             Field("observed_ms", \.observedMilliseconds, .unsigned, .always),
             Field("ack_rate", \.ackRate, .thousandths, .always),
+            Field("done_rate", \.doneRate, .thousandths, .always),
             Field("arrival_rate", \.arrivalRate, .thousandths, .always),
             Field("trend", \.trend, trends, .always),
             Field("drain_ms", \.drainMilliseconds, .optional(.unsigned), .always),
             Field("oldest_unacked", \.oldestUnacked, .optional(.object(UnackedMessage.table))),
             Field("is_stuck", \.isStuck, .flag, .always),
+            Field("outcomes", \.outcomes, .object(outcomeTable), .always),
+            Field("given_up_kept", \.givenUpKept, .unsigned, .always),
+            Field("first_given_up", \.firstGivenUp, .unsigned),
+            Field("last_given_up_ms", \.lastGivenUpMilliseconds, .optional(.unsigned), .always),
+            Field("last_expired_ms", \.lastExpiredMilliseconds, .optional(.unsigned), .always),
+            Field("archive_problem", \.archiveProblem, .text),
+        ]
+    )
+
+    private static let outcomeTable = FieldTable(
+        MessageOutcomes(),
+        [
+            Field("acknowledged", \.acknowledged, .unsigned, .always),
+            Field("terminated", \.terminated, .unsigned, .always),
+            Field("given_up", \.givenUp, .unsigned, .always),
+            Field("deleted", \.deleted, .unsigned, .always),
         ]
     )
 

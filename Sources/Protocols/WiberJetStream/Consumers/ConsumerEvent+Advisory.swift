@@ -24,8 +24,6 @@ extension ConsumerEvent {
         case .created: ("ADVISORY.CONSUMER.CREATED", "advisory.v1.consumer_action")
         case .deleted: ("ADVISORY.CONSUMER.DELETED", "advisory.v1.consumer_action")
         case .paused: ("ADVISORY.CONSUMER.PAUSE", "advisory.v1.consumer_pause")
-        case .leaderElected:
-            ("ADVISORY.CONSUMER.LEADER_ELECTED", "advisory.v1.consumer_leader_elected")
         case .exhausted: ("ADVISORY.CONSUMER.MAX_DELIVERIES", "advisory.v1.max_deliver")
         case .naked: ("ADVISORY.CONSUMER.MSG_NAKED", "advisory.v1.nak")
         case .terminated: ("ADVISORY.CONSUMER.MSG_TERMINATED", "advisory.v1.terminated")
@@ -48,9 +46,6 @@ extension ConsumerEvent {
             let until = until ?? Timestamp(rawValue: 0)
             json.field("paused", until > time)
             json.field("pause_until", until.apiText)
-        case .leaderElected(let node):
-            json.field("leader", node)
-            json.field("replicas", String?.none)
         case .exhausted(let sequence, let deliveries):
             json.field("stream_seq", sequence.rawValue)
             json.field("deliveries", deliveries)

@@ -15,6 +15,7 @@ extension ConsumerCondition {
         switch self {
         case .paused: "paused"
         case .deadLettersBlocked: "dead_letters_blocked"
+        case .archiveUnreadable: "archive_unreadable"
         case .scanning: "scanning"
         case .noSubscriber: "no_subscriber"
         case .workerBusy: "worker_busy"
@@ -35,7 +36,27 @@ extension ConsumerCondition {
 
 extension ConsumerInfo {
     /// A few sentences that say why the consumer is or is not delivering, and what to do.
-    public var explanation: String {
+    public var explanation: String { losses + reason }
+
+    /// A sentence for each kind of recent loss, with a trailing space.
+    private var losses: String {
+        guard let activity else { return "" }
+        func isRecent(_ age: UInt64?) -> Bool { age ?? .max < ActivityReport.recentMilliseconds }
+        var text = ""
+        if isRecent(activity.lastGivenUpMilliseconds), configuration.deadLetterTopic == nil {
+            text +=
+                "The consumer has given up on \(Self.messages(activity.outcomes.givenUp)) after"
+                + " max_deliver attempts. "
+        }
+        if isRecent(activity.lastExpiredMilliseconds), configuration.isDurable {
+            text +=
+                "\(Self.messages(activity.outcomes.deleted, "was", "were")) deleted before the"
+                + " consumer was done. "
+        }
+        return text
+    }
+
+    private var reason: String {
         if let culprit { return culprit }
         let push = configuration.push
         switch condition {
@@ -49,6 +70,9 @@ extension ConsumerInfo {
             let effect = most > 0 && ackPending >= most ? ", and delivery has stopped" : ""
             return "\(Self.messages(deadLetters.waiting, "waits", "wait")) for the dead-letter"
                 + " topic\(effect). \(deadLetters.problem)"
+        case .archiveUnreadable:
+            return "The consumer has \(backlog), but the next one cannot be read. "
+                + (activity?.archiveProblem ?? "")
         case .scanning:
             return "The leader is reading the stream to find the messages that match the filters,"
                 + " and has found \(pending) so far. No action is needed."

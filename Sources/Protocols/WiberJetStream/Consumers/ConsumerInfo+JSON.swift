@@ -179,6 +179,7 @@ private struct ConsumerInfoFields {
             .standingBy,
             .caughtUp(nextRedelivery: nextRedelivery), .noPullRequest, .flowControlStalled,
             .congested, .throttled, .delivering, .deadLettersBlocked, .workerBusy,
+            .archiveUnreadable,
         ]
         if let known = conditions.first(where: { $0.word == condition }) { info.condition = known }
         return info

@@ -96,7 +96,7 @@ public struct InterventionRequest: Equatable, Sendable {
         let text =
             switch refusal {
             case .notPending:
-                "does not wait for an acknowledgement. It is done, or was never delivered."
+                "does not wait for an acknowledgement. It is done or given up, or was never delivered."
                     + " List the unacknowledged messages again."
             case .dead:
                 "waits for its copy in the dead-letter topic, and is not delivered again."

@@ -55,6 +55,11 @@ extension APIError {
         APIError(noPeers.status, noPeers.code, "\(noPeers.text), \(reason)")
     }
 
+    /// A placement names another cluster than `own`.
+    public static func otherCluster(than own: String) -> APIError {
+        noPeers("this cluster is named \"\(own)\". Use that name in the placement, or none")
+    }
+
     /// The message was already deleted.
     public static func sequenceNotFound(_ sequence: UInt64) -> APIError {
         APIError(400, 10_043, "sequence \(sequence) not found")

@@ -78,6 +78,8 @@ public struct RestoreRequest: Sendable {
     public private(set) var topic: TopicConfiguration
     /// The stream's state when the snapshot began.
     public let state: SnapshotState
+    /// The cluster that the stream's placement names; empty for none.
+    public let placementCluster: String
 
     /// Reads and checks the payload of a request to restore the stream that its subject names.
     public init(_ payload: [UInt8], for stream: ByteString, defaultReplicas: Int) throws(APIError) {
@@ -91,6 +93,7 @@ public struct RestoreRequest: Sendable {
         topic = try settings.newTopic(defaultReplicas: defaultReplicas)
         topic.stream.isSealed = fields.settings.isSealed
         state = fields.state
+        placementCluster = settings.placementCluster
     }
 
     /// Returns the settings as the client sent them.

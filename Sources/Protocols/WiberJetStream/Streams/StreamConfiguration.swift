@@ -16,6 +16,7 @@ public struct StreamConfiguration: Equatable, Sendable {
     }
 
     struct Placement: Equatable, Sendable {
+        var cluster = ""
         var tags: [String] = []
         var preferred = ""
     }
@@ -56,6 +57,11 @@ public struct StreamConfiguration: Equatable, Sendable {
     var metadata: [ByteString: ByteString] = [:]
     /// Whether the request is refused if the server would choose another value for a setting.
     var isPedantic = false
+
+    /// The cluster that `placement` names; empty for none.
+    ///
+    /// It is checked but not stored, because a stream can only be in the cluster that creates it.
+    public var placementCluster: String { placement.cluster }
 
     /// The fields of a stream's configuration, in nats-server's order.
     public static let table = FieldTable(StreamConfiguration(), identity + limitRows + featureRows)
@@ -159,7 +165,7 @@ public struct StreamConfiguration: Equatable, Sendable {
     private static let placementTable = FieldTable(
         Placement(),
         [
-            .unsupported("cluster", "placement in a named cluster"),
+            Field("cluster", \.cluster, .text),
             Field("tags", \.tags, .list(.text)),
             Field("preferred", \.preferred, .text),
         ]

@@ -19,6 +19,16 @@ public struct StreamInfo: Sendable {
 
         /// Creates the description of a replica about which nothing is known.
         public init(name: String) { self.name = name }
+
+        /// Writes the fields into an object that the caller has opened.
+        func write(into json: inout JSONWriter) {
+            json.field("name", name)
+            json.field("current", isCurrent)
+            if isOffline { json.field("offline", true) }
+            json.field("active", silence)
+            if lag > 0 { json.field("lag", lag) }
+            json.field("peer", name)
+        }
     }
 
     /// The size at which a page of streams or of subjects ends, well below the limit of a frame.
@@ -55,6 +65,10 @@ public struct StreamInfo: Sendable {
     public var cluster: String?
     /// The name of the leader's node, if one is known.
     public var leader: String?
+    /// The time of the leader's election, which only the leader knows.
+    public var leaderSince: Timestamp?
+    /// The name of the Raft group; `nil` for a stream with one replica.
+    public var raftGroup: ByteString?
     /// The other replicas.
     public var replicas: [Replica] = []
     /// The progress of the stream's mirror or sources.
@@ -119,16 +133,11 @@ public struct StreamInfo: Sendable {
     public func writeCluster(into json: inout JSONWriter) {
         if let cluster { json.field("name", cluster) }
         if let leader { json.field("leader", leader) }
+        if let leaderSince { json.field("leader_since", leaderSince.apiText) }
+        if let raftGroup { json.field("raft_group", raftGroup) }
         guard !replicas.isEmpty else { return }
         json.array("replicas", replicas) { json, replica in
-            json.object { json in
-                json.field("name", replica.name)
-                json.field("current", replica.isCurrent)
-                if replica.isOffline { json.field("offline", true) }
-                json.field("active", replica.silence)
-                if replica.lag > 0 { json.field("lag", replica.lag) }
-                json.field("peer", replica.name)
-            }
+            json.object { replica.write(into: &$0) }
         }
     }
 }

@@ -129,10 +129,22 @@ public struct MessageDeleteRequest: Equatable, Sendable {
 public struct StepDownRequest: Equatable, Sendable {
     /// The constraints on the next leader.
     public struct Placement: Equatable, Sendable {
+        /// The cluster's name; empty for any.
+        public var cluster = ""
         /// The node's name; empty for any.
         public var preferred = ""
         /// The tags that the node must have.
         public var tags: [String] = []
+
+        /// Returns whether a node with this name and these tags may lead.
+        public func allows(_ node: String, tags own: [String]) -> Bool {
+            (preferred.isEmpty || preferred == node) && tags.allSatisfy { own.contains($0) }
+        }
+
+        /// Refuses the request if it names another cluster than `own`.
+        public func check(cluster own: String) throws(APIError) {
+            guard cluster.isEmpty || cluster == own else { throw .otherCluster(than: own) }
+        }
     }
 
     /// The constraints on the next leader.
@@ -147,7 +159,7 @@ public struct StepDownRequest: Equatable, Sendable {
     private static let placementTable = FieldTable(
         Placement(),
         [
-            .unsupported("cluster", "placement in a named cluster"),
+            Field("cluster", \.cluster, .text),
             Field("tags", \.tags, .list(.text)), Field("preferred", \.preferred, .text),
         ]
     )

@@ -7,6 +7,12 @@ package struct DoctorReport: JSONReply {
         package let kind, title, cause, remedy: String
     }
 
+    /// A request to keep some findings out of the list.
+    package struct Silence: JSONReply {
+        package let kind, until: String
+        package let node, account, topic, consumer, reason: String?
+    }
+
     /// `healthy`, `degraded` or `no_quorum`.
     package let status: String
     /// The status and its reasons, in one line.
@@ -18,4 +24,8 @@ package struct DoctorReport: JSONReply {
     package let findings: [Finding]
     /// The number of further findings.
     package let omitted: Int
+    /// The findings that a silence covers; `nil` from release 0.1.
+    package let silenced: [Finding]?
+    /// The silences that have not ended; `nil` from release 0.1.
+    package let silences: [Silence]?
 }

@@ -5,6 +5,8 @@ package struct UsageReport: JSONReply {
         package let totalBytes, freeBytes: UInt64?
         /// The size of the node's own files.
         package let dataBytes: UInt64
+        /// The time that most of the last syncs have needed at least; `nil` without recent ones.
+        package let syncMs: UInt64?
     }
 
     /// A budget that has a limit.
@@ -27,6 +29,8 @@ package struct UsageReport: JSONReply {
     package let disk: Disk
     package let budgets: [Budget]
     package let corruption: Corruption
+    /// The local replicas with timestamps in the future; `nil` from release 0.1.
+    package let topicsAhead: UInt64?
     /// The configured hubs to which the node has no connection.
     package let hubsDisconnected: UInt64
 }

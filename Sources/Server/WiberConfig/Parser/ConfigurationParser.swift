@@ -29,7 +29,7 @@ struct ConfigurationParser {
             "data_dir", "durability", "sync_interval", "auto_create_topics",
             "clock", "lame_duck", "disk_reserve", "disk_quota", "feature_level_max", "archive",
             "dedup_memory", "subject_memory", "ttl_memory", "consumer_memory", "jetstream", "http",
-            "topics", "tls", "insecure_peers", "websocket", "mqtt", "leafnodes",
+            "topics", "tls", "insecure_peers", "websocket", "mqtt", "leafnodes", "backup_max_age",
         ]
         let excluded =
             isEmbedded ? ["nodes", "data_dir", "archive", "websocket", "mqtt", "leafnodes"] : []
@@ -53,7 +53,11 @@ struct ConfigurationParser {
         configuration.archive = ArchiveParser.parse(fields["archive"], &reader)
         parseDurability(fields)
         configuration.clock = parseClock(fields["clock"])
-        configuration.http = parseHTTP(fields["http"])
+        configuration.http = HTTPSettings.read(fields["http"], with: &reader)
+        configuration.http.backupAgeMax = reader.duration(
+            fields["backup_max_age"],
+            "backup_max_age"
+        )
         configuration.lameDuck = parseLameDuck(fields["lame_duck"])
         configuration.nodes =
             isEmbedded ? ClusterConfiguration.single().nodes : parseNodes(fields["nodes"], root)
@@ -124,22 +128,6 @@ struct ConfigurationParser {
             }
         }
         return clock
-    }
-
-    private mutating func parseHTTP(_ node: Node?) -> HTTPSettings {
-        var http = HTTPSettings()
-        guard let node,
-            let fields = reader.fields(node, "http", known: ["allowed_hosts", "console"])
-        else { return http }
-        for entry in reader.list(fields["allowed_hosts"], "http.allowed_hosts") ?? [] {
-            if let name = reader.host(entry, "http.allowed_hosts") {
-                http.allowedHosts.append(name)
-            }
-        }
-        let names = ConsoleAccess.allCases.map(\.rawValue)
-        let name = reader.choice(fields["console"], "http.console", among: names)
-        http.console = name.flatMap { ConsoleAccess(rawValue: $0) } ?? http.console
-        return http
     }
 
     private mutating func parseLameDuck(_ node: Node?) -> LameDuckConfiguration {

@@ -8,6 +8,11 @@ package struct HTTPSettings: Equatable, Sendable {
     package var treatsVarzAsProbe = false
     /// Whether a node without users serves only monitoring, as the port of nats-server does.
     package var isMonitoringOnlyWithoutUsers = false
+    /// Whether a node with users serves a part of nats-server's monitoring pages without a login.
+    package var hasPublicMonitoring = false
+
+    /// The age from which the doctor reports the last backup, in nanoseconds; `nil` if it does not.
+    package var backupAgeMax: UInt64?
 
     /// Creates the default settings.
     package init() {}

@@ -3,7 +3,7 @@ import WiberAuth
 import WiberBase
 import WiberNATSProtocol
 
-/// The keys that may sign accounts, from the JWTs of the configured operators.
+/// The keys that may sign accounts, from the configuration and the JWTs of its operators.
 struct OperatorTrust: Sendable {
     private struct Claims: Decodable {
         let signingKeys: [String]?
@@ -17,6 +17,7 @@ struct OperatorTrust: Sendable {
 
     /// Reads and verifies the JWTs, which blocks.
     init(_ settings: OperatorSettings) throws(TokenProblem) {
+        keys = Set(settings.trustedKeys)
         var named: [AccountName] = []
         for (number, source) in zip(1..., settings.operators) {
             let text = try Self.token(in: source)

@@ -46,11 +46,14 @@ struct AccessControl: RouterMiddleware {
         let isAdmitted = isNode || user != nil
         if isAdmitted { connection?.admit() }
         defer { if !isAdmitted { connection?.endAfterResponse() } }
+        let page = verdict == .rejected ? publicPage(for: request, route) : nil
         var response =
-            if !isNode, let refusal = refusal(of: request, route, verdict) {
+            if !isNode, page == nil, let refusal = refusal(of: request, route, verdict) {
                 refusal
             } else {
-                try await perform(request, route, as: user) { try await next($0, context) }
+                try await perform(request, route, as: user, limitedTo: page) {
+                    try await next($0, context)
+                }
             }
         if !isAdmitted { response.headers[.connection] = "close" }
         response.headers[.cacheControl] = "no-store"
@@ -64,6 +67,16 @@ struct AccessControl: RouterMiddleware {
                 || route == "GET \(SeriesRoutes.partPath)"
         else { return false }
         return await tickets.accepts(ticket)
+    }
+
+    /// The page for a request that has not tried to log in, if the route has one.
+    ///
+    /// A wrong password or an ended session must get 401, or its owner would not notice.
+    private func publicPage(for request: Request, _ route: String) -> PublicPage? {
+        guard settings.hasPublicMonitoring, request.headers[.authorization] == nil,
+            logins.session(of: request) == nil, !request.isFromConsole
+        else { return nil }
+        return PublicPage.serving(route, request.parameters)
     }
 
     private func refusal(of request: Request, _ route: String, _ verdict: Verdict) -> Response? {
@@ -93,10 +106,12 @@ struct AccessControl: RouterMiddleware {
         _ request: Request,
         _ route: String,
         as user: User?,
+        limitedTo page: PublicPage? = nil,
         _ answer: (Request) async throws -> Response
     ) async throws -> Response {
         let choice = AccountChoice(request, route, user, logins.authenticator.policy)
-        let caller = Caller(user: user, address: HTTPConnection.current?.address ?? "", choice)
+        let address = HTTPConnection.current?.address ?? ""
+        let caller = Caller(user: user, address: address, choice, publicPage: page)
         let response = try await Caller.$current.withValue(caller) {
             if let refusal = choice.refusal { return refusal }
             return try await answer(choice.request)

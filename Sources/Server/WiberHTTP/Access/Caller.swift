@@ -25,14 +25,17 @@ final class Caller: Sendable {
     let coversAllAccounts: Bool
     /// Whether the user may act in every account, and see the nodes.
     let overseesCluster: Bool
+    /// The part of a monitoring page to which a request without credentials is limited.
+    let publicPage: PublicPage?
     /// The name or subject that the request's body or query gives, for the audit log.
     let created = Mutex<String?>(nil)
     /// Whether the request is the first page of a search, which alone goes to the audit log.
     let startsSearch = Atomic(false)
 
-    init(user: User?, address: String, _ choice: AccountChoice?) {
+    init(user: User?, address: String, _ choice: AccountChoice?, publicPage: PublicPage? = nil) {
         self.user = user
         self.address = address
+        self.publicPage = publicPage
         account = choice?.account ?? .global
         coversAllAccounts = choice?.coversAll ?? false
         overseesCluster = choice?.overseesCluster ?? false

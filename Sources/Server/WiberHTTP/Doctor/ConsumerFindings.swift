@@ -1,6 +1,7 @@
 import WiberAdminClient
 import WiberBase
 import WiberNode
+import WiberPeerProtocol
 
 /// The findings about consumers, from the activity that their leaders report.
 enum ConsumerFindings {
@@ -19,10 +20,11 @@ enum ConsumerFindings {
                     from: sources.filter { consumers.isVisible($0.topic) }
                 )
             }
-            guard topic.consumers > 0, !isExempt(topic.name), consumers.isVisible(topic.name) else {
-                continue
-            }
+            guard !isExempt(topic.name), consumers.isVisible(topic.name) else { continue }
+            all += unmatched(in: topic)
+            guard topic.consumers > 0 else { continue }
             all += consumers.scan?.findings[topic.name] ?? []
+            all += consumers.scan?.losses[topic.name]?.flatMap { $0.all(in: topic) } ?? []
             if consumers.scan?.unchecked.contains(topic.name) ?? true {
                 unchecked.append(topic.name)
             }
@@ -50,13 +52,41 @@ enum ConsumerFindings {
             let name = info.text("name"),
             let (kind, text) = problem(info, backlog: backlog, "Consumer \(name) of \(topic)")
         else { return nil }
+        var causes = [Finding.Cause(kind: .archiveUnreadable, topic: topic)]
+        if kind == .backlogGrowing || kind == .backlogSlow {
+            causes.append(.init(kind: .messagesExpired, topic: topic, consumer: name))
+        }
         return Finding(
             severity: .warning,
             kind: kind,
             topic: topic,
             consumer: name,
-            weight: backlog
+            weight: backlog,
+            causes: kind == .deadLettersBlocked ? [] : causes
         ) { text }
+    }
+
+    private static func unmatched(in topic: HealthSnapshot.Topic) -> [Finding] {
+        guard case let count = topic.trouble.unmatched, count > 0, !topic.isInternal else {
+            return []
+        }
+        let finding = Finding(
+            severity: .warning,
+            kind: .jobsUnmatched,
+            topic: topic.name,
+            weight: count
+        ) {
+            .init(
+                title:
+                    "Work queue \(topic.name) has \(Wording.count(count, "job")) for no consumer",
+                cause: topic.consumers == 0
+                    ? "It has no consumer." : "No consumer's filters match their subjects.",
+                remedy: "`wiber topic get \(topic.name.name) \(topic.trouble.firstUnmatched)` shows"
+                    + " the first. Add a consumer for its subject, or delete that subject's jobs with"
+                    + " `wiber topic purge \(topic.name.name) --subject SUBJECT`."
+            )
+        }
+        return [finding]
     }
 
     private static func problem(
@@ -75,6 +105,14 @@ enum ConsumerFindings {
             return (.deadLettersBlocked, text)
         }
         guard let activity = info.object("wiber_activity") else { return nil }
+        if info.text("wiber_condition") == "archive_unreadable" {
+            let text = Finding.Text(
+                title: "\(subject) is stuck",
+                cause: explanation,
+                remedy: "Its workers are not at fault."
+            )
+            return (.consumerStuck, text)
+        }
         guard activity.flag("is_stuck") == true else {
             return pace(activity, backlog: backlog, subject)
         }
@@ -100,11 +138,9 @@ enum ConsumerFindings {
         backlog: UInt64,
         _ subject: String
     ) -> (Finding.Kind, Finding.Text)? {
-        func rate(_ name: String) -> Double {
-            Double(String(decoding: activity[name] ?? [], as: UTF8.self)) ?? 0
-        }
-        let (acks, arrivals) = (rate("ack_rate"), rate("arrival_rate"))
-        guard acks > 0 else { return nil }
+        let acks = max(activity.rate("ack_rate"), activity.rate("done_rate"))
+        let arrivals = activity.rate("arrival_rate")
+        guard acks > 0 else { return standstill(activity, backlog: backlog, subject) }
         let (trend, drain) = (activity.text("trend"), activity.number("drain_ms"))
         let (isGrowing, work) = (trend == "growing", Double(backlog) / acks)
         let isBehind =
@@ -122,10 +158,30 @@ enum ConsumerFindings {
         let text = Finding.Text(
             title: "\(subject) " + (isGrowing ? "is falling behind" : "is slow"),
             cause:
-                "Its backlog is \(Wording.count(backlog, "message")), and its workers acknowledge \(Wording.rate(acks, beside: acks)).\(outlook)",
+                "Its backlog is \(Wording.count(backlog, "message")), and its workers finish \(Wording.rate(acks, beside: acks)).\(outlook)",
             remedy: "Add workers, or make them faster."
         )
         return (isGrowing ? .backlogGrowing : .backlogSlow, text)
+    }
+
+    /// Judges a consumer whose oldest message is with a worker that may be slow or dead.
+    private static func standstill(
+        _ activity: EncodedObject,
+        backlog: UInt64,
+        _ subject: String
+    ) -> (Finding.Kind, Finding.Text)? {
+        let quiet = min(
+            activity.object("oldest_unacked")?.number("age_ms") ?? 0,
+            activity.number("last_ack_ms") ?? .max
+        )
+        guard activity.text("trend") == "growing", quiet >= 120_000 else { return nil }
+        let text = Finding.Text(
+            title: "\(subject) is falling behind",
+            cause: "Its backlog is \(Wording.count(backlog, "message")) and grows, and its workers"
+                + " have finished none for \(Wording.duration(milliseconds: quiet)).",
+            remedy: "Check that its workers are running, or add some."
+        )
+        return (.backlogGrowing, text)
     }
 
     /// Points to the consumer, which can send its letters back, unless several share the topic.

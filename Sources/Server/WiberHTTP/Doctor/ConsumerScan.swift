@@ -1,5 +1,6 @@
 import WiberAdminClient
 import WiberBase
+import WiberJetStream
 import WiberShardContext
 
 /// The consumers that need attention, as the leaders of all topics report them.
@@ -17,6 +18,10 @@ struct ConsumerScan: Sendable {
 
     /// The findings about the consumers of each topic.
     private(set) var findings: [TopicName: [Finding]] = [:]
+    /// The consumers of each topic that have lost messages.
+    private(set) var losses: [TopicName: [LossFindings]] = [:]
+    /// The state of each account's standby, or `nil` if its supervisor did not answer.
+    var standbys: [AccountName: StandbyStatus?] = [:]
     /// The consumers that have used each dead-letter topic.
     private(set) var deadLetterSources: [TopicName: [DeadLetterSource]] = [:]
     /// The topics whose leaders did not answer, or were not asked in time.
@@ -54,6 +59,7 @@ struct ConsumerScan: Sendable {
             if let finding = ConsumerFindings.finding(about: info, of: topic) {
                 findings[topic, default: []].append(finding)
             }
+            if let loss = LossFindings(info) { losses[topic, default: []].append(loss) }
             guard info.object("wiber_dead_letters")?.number("copied") ?? 0 > 0,
                 let target = info.object("config")?.object("metadata")?.text("wiber.dlq")
             else { continue }

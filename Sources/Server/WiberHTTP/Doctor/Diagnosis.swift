@@ -2,11 +2,13 @@ import WiberAdminClient
 import WiberBase
 import WiberClientProtocols
 import WiberJSON
+import WiberMeta
 import WiberNode
+import WiberShardContext
 
 /// The document at `/api/doctor`: everything that needs attention, and the verdict that follows.
 ///
-/// The command line and the console show it, and judge nothing themselves. The snapshot decides
+/// The command line, the console and the alerts use it, and judge nothing themselves. The snapshot decides
 /// what is true now. The older results of the surveys count only for the nodes that are up and
 /// for the topics that have a leader in it.
 struct Diagnosis {
@@ -31,35 +33,87 @@ struct Diagnosis {
         case known([String: UsageReport?])
     }
 
-    /// All findings, worst first.
+    /// The findings that need attention, worst first, without those that others explain.
     let findings: [Finding]
+    /// The findings that a silence covers.
+    let silenced: [Finding]
+    /// All findings, including consequences and silenced ones.
+    private let all: [Finding]
+    private let silences: [Silence]
     private let snapshot: HealthSnapshot
     private let consumerAge: Duration?
     private let isChecking: Bool
 
-    init(_ snapshot: HealthSnapshot, _ consumers: Consumers, _ usage: Usage) {
+    /// `backupAgeMax` is in nanoseconds.
+    init(
+        _ snapshot: HealthSnapshot,
+        _ consumers: Consumers,
+        _ usage: Usage,
+        backupAgeMax: UInt64? = nil
+    ) {
         self.snapshot = snapshot
         consumerAge = consumers.scan == nil ? nil : consumers.age
         if case .pending = usage { isChecking = true } else { isChecking = consumers.scan == nil }
-        let all =
-            NodeFindings.all(in: snapshot, usage) + snapshot.topics.flatMap(TopicFindings.all)
-            + ConsumerFindings.all(in: snapshot, consumers)
+        var found = NodeFindings.all(in: snapshot, usage)
+        found += snapshot.topics.flatMap { TopicFindings.all(of: $0, now: snapshot.clusterTime) }
+        found += ConsumerFindings.all(in: snapshot, consumers)
+        found += RecoveryFindings.all(in: snapshot, consumers.scan, backupAgeMax: backupAgeMax)
+        all = Self.sorted(found)
+        let silences = snapshot.notes.silences.filter { $0.until > snapshot.clusterTime }
+        if case .hidden = usage { self.silences = [] } else { self.silences = silences }
+        let (loud, quiet) = Self.fold(all) { finding in
+            silences.contains { finding.isCovered(by: $0.scope) }
+        }
+        (findings, silenced) = (Self.sorted(loud), quiet)
+    }
+
+    /// Moves each consequence into its cause, and sets the silenced findings apart.
+    ///
+    /// A silence covers the consequences too, except for the critical ones.
+    private static func fold(
+        _ all: [Finding],
+        isSilenced: (Finding) -> Bool
+    ) -> (loud: [Finding], quiet: [Finding]) {
+        var roots = all.filter(\.causes.isEmpty).map { (finding: $0, isQuiet: isSilenced($0)) }
+        let positions = Dictionary(zip(roots.map(\.finding.asCause), 0...)) { first, _ in first }
+        for finding in all where !finding.causes.isEmpty {
+            let causes = finding.causes.compactMap { positions[$0] }
+            let quietCause = finding.severity == .critical ? nil : causes.first
+            guard let position = causes.first(where: { !roots[$0].isQuiet }) ?? quietCause else {
+                roots.append((finding, isSilenced(finding)))
+                continue
+            }
+            roots[position].finding.consequences.append(finding)
+            roots[position].finding.severity = min(
+                roots[position].finding.severity,
+                finding.severity
+            )
+        }
+        return (
+            roots.filter { !$0.isQuiet }.map(\.finding), roots.filter(\.isQuiet).map(\.finding)
+        )
+    }
+
+    /// The order depends only on the findings, so that all nodes list the same ones.
+    private static func sorted(_ findings: [Finding]) -> [Finding] {
         let ranks = Dictionary(zip(Finding.Kind.allCases, 0...)) { first, _ in first }
-        // The order depends only on the findings, so that all nodes list the same ones.
-        findings = all.map { (rank: ranks[$0.kind] ?? 0, finding: $0) }.sorted { first, second in
+        return findings.map { (rank: ranks[$0.kind] ?? 0, finding: $0) }.sorted { first, second in
             let (left, right) = (first.finding, second.finding)
             guard left.severity == right.severity else { return left.severity < right.severity }
             guard first.rank == second.rank else { return first.rank < second.rank }
             guard left.weight == right.weight else { return left.weight > right.weight }
             if let one = left.topic, let other = right.topic, one != other { return one < other }
+            if let one = left.account, let other = right.account, one != other {
+                return one < other
+            }
             return (left.consumer ?? "", left.node ?? "") < (right.consumer ?? "", right.node ?? "")
         }.map(\.finding)
     }
 
-    /// `healthy`, `degraded` or `no_quorum`.
+    /// `healthy`, `degraded` or `no_quorum`; a silence does not make a cluster healthy.
     var status: String {
         guard snapshot.quorum == .present else { return "no_quorum" }
-        return findings.first?.severity ?? .notice == .notice ? "healthy" : "degraded"
+        return all.first?.severity ?? .notice == .notice ? "healthy" : "degraded"
     }
 
     /// The status and its reasons, in one line.
@@ -68,16 +122,42 @@ struct Diagnosis {
             return "No quorum: \(problem.cause). \(problem.remedy)"
         }
         var details = ["\(nodesUp) of \(Wording.count(snapshot.cluster.nodes.count, "node")) up"]
-        if status == "healthy", !snapshot.topics.isEmpty {
+        let isReplicated = snapshot.topics.allSatisfy { $0.availability == .healthy }
+        if status == "healthy", isReplicated, !snapshot.topics.isEmpty {
             details.append("all topics fully replicated")
         }
         // An expiry needs an operator even if nothing else happens, so it is never left out.
-        let counts = Self.counts(
-            findings.filter { $0.severity != .notice || $0.kind == .certificateExpiring }
+        let counts = Finding.Kind.counts(
+            in: all.filter { $0.severity != .notice || $0.kind == .certificateExpiring }
         )
         details += counts.compactMap { $0.kind.phrase($0.count) }
+        if !silenced.isEmpty { details.append(Wording.count(silenced.count, "silenced finding")) }
         return
             "\(status == "healthy" ? "Healthy" : "Degraded"): \(details.joined(separator: ", "))."
+    }
+
+    /// The worst severity of each kind, and the listed findings.
+    var metrics: [Metric] {
+        let worst = Dictionary(findings.map { ($0.kind, $0.severity) }, uniquingKeysWith: min)
+        let levels: [Finding.Severity: Int] = [.notice: 1, .warning: 2, .critical: 3]
+        let kinds = Finding.Kind.allCases.map { kind in
+            Metric.gauge(
+                "wiber_finding_severity",
+                "Worst finding of this kind: 0 for none, 1 notice, 2 warning, 3 critical.",
+                worst[kind].flatMap { levels[$0] } ?? 0
+            ).labelled([("kind", kind.rawValue)])
+        }
+        var seen: Set<[String]> = []
+        let details = listed.compactMap { finding -> Metric? in
+            let labels =
+                [("kind", finding.kind.rawValue), ("severity", "\(finding.severity)")]
+                + finding.subject
+            // Prometheus rejects a scrape that repeats a series.
+            guard seen.insert(labels.map { $0 + "=" + $1 }).inserted else { return nil }
+            let help = "1 for each of the worst 10 findings of a kind."
+            return Metric.gauge("wiber_finding", help, 1).labelled(labels)
+        }
+        return kinds + details
     }
 
     /// The first ``listedMax`` findings of each kind.
@@ -102,8 +182,12 @@ struct Diagnosis {
             json.field("checking", isChecking)
             json.array("findings", listed) { json, finding in json.object(finding.write) }
             json.field("omitted", UInt64(findings.count - listed.count))
+            json.array("silenced", silenced.prefix(5 * Self.listedMax)) { json, finding in
+                json.object(finding.write)
+            }
+            json.array("silences", silences) { json, silence in json.object(silence.write) }
             json.object("counts") { json in
-                for (kind, count) in Self.counts(findings) {
+                for (kind, count) in Finding.Kind.counts(in: all) {
                     json.field(kind.rawValue, UInt64(count))
                 }
             }
@@ -112,10 +196,16 @@ struct Diagnosis {
     }
 
     private var nodesUp: Int { snapshot.cluster.nodes.count(where: \.isUp) }
+}
 
-    private static func counts(_ findings: [Finding]) -> [(kind: Finding.Kind, count: Int)] {
-        let counts = Dictionary(findings.map { ($0.kind, 1) }, uniquingKeysWith: +)
-        return Finding.Kind.allCases.compactMap { kind in counts[kind].map { (kind, $0) } }
+extension Silence {
+    fileprivate func write(into json: inout JSONWriter) {
+        let fields = [
+            ("kind", scope.kind), ("node", scope.node), ("account", scope.account),
+            ("topic", scope.topic), ("consumer", scope.consumer), ("reason", reason),
+        ]
+        for (name, value) in fields where !value.isEmpty { json.field(name, value) }
+        json.field("until", until)
     }
 }
 

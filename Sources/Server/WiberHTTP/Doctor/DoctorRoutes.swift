@@ -3,6 +3,7 @@ import WiberAdminClient
 import WiberAuth
 import WiberBase
 import WiberClientProtocols
+import WiberJetStream
 import WiberNIO
 import WiberNode
 import WiberShardContext
@@ -11,13 +12,18 @@ import WiberShardContext
 struct DoctorRoutes: Sendable {
     private let host: ShardHost
     private let consumers: Survey<ConsumerScan?>
+    /// The consumers of the topics that this node leads.
+    private let ownConsumers: Survey<ConsumerScan?>
+    private let backupAgeMax: UInt64?
     private let usage: Survey<[String: UsageReport?]>
 
     /// All readers share the surveys, so each request filters their results.
     ///
     /// Only an overseer starts the survey of the nodes, which gets its tickets as that caller.
-    init(host: ShardHost, remote: RemoteDocuments) {
+    init(host: ShardHost, remote: RemoteDocuments, backupAgeMax: UInt64?) {
         self.host = host
+        self.backupAgeMax = backupAgeMax
+        ownConsumers = Survey { try? await Self.scanOwnConsumers(host) }
         consumers = Survey { try? await Self.scanConsumers(host) }
         usage = Survey { (try? await Self.collectUsage(host, remote)) ?? [:] }
     }
@@ -26,6 +32,22 @@ struct DoctorRoutes: Sendable {
         router.get("/api/usage") { _, _ in Response.json(try await host.inspect { $0.usageJSON() })
         }
         router.get("/api/doctor") { _, _ in Response.json(try await diagnose(for: Caller.current)) }
+    }
+
+    /// The findings that this node knows without asking others, which together export all.
+    func metrics() async throws -> [Metric] {
+        let scan = await ownConsumers.result()?.value
+        let (snapshot, usage) = try await host.inspect {
+            ($0.healthSnapshot(of: nil, withNodeDetails: true), $0.usageJSON())
+        }
+        let report = try UsageReport(json: String(decoding: usage, as: UTF8.self))
+        return Diagnosis(
+            snapshot,
+            // A scan that is still running would count the topics of other nodes as unchecked.
+            Diagnosis.Consumers(scan: scan ?? ConsumerScan()),
+            .known([report.node: report]),
+            backupAgeMax: backupAgeMax
+        ).metrics
     }
 
     private func diagnose(for caller: Caller) async throws -> [UInt8] {
@@ -49,7 +71,8 @@ struct DoctorRoutes: Sendable {
         return Diagnosis(
             snapshot,
             visible,
-            isOverseer ? reports.map { .known($0.value) } ?? .pending : .hidden
+            isOverseer ? reports.map { .known($0.value) } ?? .pending : .hidden,
+            backupAgeMax: backupAgeMax
         ).json
     }
 
@@ -58,12 +81,48 @@ struct DoctorRoutes: Sendable {
         let topics = snapshot.topics.filter {
             $0.consumers > 0 && $0.hasLeader && !ConsumerFindings.isExempt($0.name)
         }
-        return await ConsumerScan.run(topics.map { ($0.name, $0.consumers) }) {
+        var scan = await ConsumerScan.run(topics.map { ($0.name, $0.consumers) }) {
             account,
             subject,
             payload in
             try await host.administer(.jetStream(subject: subject, payload: payload), in: account)
         }
+        scan.standbys = await standbys(among: snapshot.topics, host)
+        return scan
+    }
+
+    private static func scanOwnConsumers(_ host: ShardHost) async throws -> ConsumerScan {
+        var (scan, next) = (ConsumerScan(), Optional(LoadSlice.Position.start))
+        while let start = next {
+            let slice = try await host.inspect { LoadReader($0).explainedConsumers(from: start) }
+            for (topic, json) in slice.consumers { scan.add([json], of: topic) }
+            next = slice.next
+        }
+        let snapshot = try await host.inspect { $0.healthSnapshot(of: nil, withNodeDetails: false) }
+        scan.standbys = await standbys(among: snapshot.topics.filter(\.isLedHere), host)
+        return scan
+    }
+
+    private static func standbys(
+        among topics: [HealthSnapshot.Topic],
+        _ host: ShardHost
+    ) async -> [AccountName: StandbyStatus?] {
+        var standbys: [AccountName: StandbyStatus?] = [:]
+        for topic in topics where topic.standby == .supervisor && topic.hasLeader {
+            let request = AdminCommand.jetStream(
+                subject: "STREAM.INFO.\(topic.name.name)",
+                payload: []
+            )
+            var status: StandbyStatus?
+            if case .message(let json)? = try? await host.administer(
+                request,
+                in: topic.name.account
+            ) {
+                status = try? StandbyStatus.field.decode(json)
+            }
+            standbys.updateValue(status, forKey: topic.name.account)
+        }
+        return standbys
     }
 
     private static func collectUsage(

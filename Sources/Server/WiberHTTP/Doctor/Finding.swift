@@ -1,5 +1,6 @@
 import WiberBase
 import WiberJSON
+import WiberMeta
 
 /// Something that needs an operator's attention.
 struct Finding: Sendable {
@@ -22,21 +23,33 @@ struct Finding: Sendable {
         case corruption
         case topicLost = "topic_lost"
         case topicLeaderless = "topic_leaderless"
+        case topicRefusing = "topic_refusing"
+        case archiveUnreadable = "archive_unreadable"
         case budgetExhausted = "budget_exhausted"
         case certificateExpired = "certificate_expired"
+        case standbyStopped = "standby_stopped"
         case copyStopped = "copy_stopped"
+        case messagesExpired = "messages_expired"
+        case messagesGivenUp = "messages_given_up"
+        case jobsUnmatched = "jobs_unmatched"
         case deadLettersBlocked = "dead_letters_blocked"
         case consumerStuck = "consumer_stuck"
         case backlogGrowing = "backlog_growing"
         case backlogSlow = "backlog_slow"
         case topicUnderReplicated = "topic_under_replicated"
+        case zoneMajority = "zone_majority"
+        case backupOld = "backup_old"
         case archiveBehind = "archive_behind"
         case deadLetters = "dead_letters"
         case hubDisconnected = "hub_disconnected"
         case clockWrong = "clock_wrong"
+        case topicsAhead = "topics_ahead"
+        case diskSlow = "disk_slow"
         case diskLow = "disk_low"
         case budgetLow = "budget_low"
         case certificateExpiring = "certificate_expiring"
+        case standbyLagging = "standby_lagging"
+        case standbyOrphaned = "standby_orphaned"
         case copyLagging = "copy_lagging"
         case consumersUnchecked = "consumers_unchecked"
         case nodeUnchecked = "node_unchecked"
@@ -49,33 +62,80 @@ struct Finding: Sendable {
         let remedy: String
     }
 
-    let severity: Severity
+    /// Names another finding, of which one is a consequence.
+    struct Cause: Hashable, Sendable {
+        let kind: Kind
+        var node: String?
+        var topic: TopicName?
+        var consumer: String?
+    }
+
+    var severity: Severity
     let kind: Kind
     var node: String?
+    /// The account of a finding that has no topic.
+    var account: AccountName?
     var topic: TopicName?
     var consumer: String?
     /// Orders the findings of one kind, with the largest first.
     var weight: UInt64 = 0
+    /// The findings that would explain this one, into the first of which it is folded.
+    var causes: [Cause] = []
+    /// The findings that are folded into this one.
+    var consequences: [Finding] = []
     /// Runs only for the findings that are listed, of which there are far fewer than topics.
     let text: @Sendable () -> Text
+
+    var asCause: Cause { Cause(kind: kind, node: node, topic: topic, consumer: consumer) }
+
+    /// The names of the things that the finding is about, as JSON fields and as metric labels.
+    var subject: [(String, String)] {
+        let account = (topic?.account ?? account).flatMap { $0.isGlobal ? nil : $0.description }
+        let fields = [
+            ("node", node), ("account", account), ("topic", topic?.name.text),
+            ("consumer", consumer),
+        ]
+        return fields.compactMap { name, value in value.map { (name, $0) } }
+    }
+
+    func isCovered(by scope: Silence.Scope) -> Bool {
+        func matches(_ wanted: ByteString, _ value: String?) -> Bool {
+            wanted.isEmpty || wanted.text == value
+        }
+        return scope.kind.text == kind.rawValue && matches(scope.node, node)
+            && matches(scope.account, (topic?.account ?? account)?.description)
+            && matches(scope.topic, topic?.name.text) && matches(scope.consumer, consumer)
+    }
 
     func write(into json: inout JSONWriter) {
         let text = text()
         json.field("severity", "\(severity)")
         json.field("kind", kind.rawValue)
-        if let node { json.field("node", node) }
-        if let topic {
-            if !topic.account.isGlobal { json.field("account", topic.account.description) }
-            json.field("topic", topic.name)
-        }
-        if let consumer { json.field("consumer", consumer) }
+        for (name, value) in subject { json.field(name, value) }
         json.field("title", text.title)
-        json.field("cause", text.cause)
+        json.field("cause", text.cause + result)
         json.field("remedy", text.remedy)
+    }
+
+    /// A sentence about the consequences, with a leading space; empty if there are none.
+    private var result: String {
+        let parts = Kind.counts(in: consequences).compactMap { kind, count in
+            let all = consequences.lazy.filter { $0.kind == kind }
+            let names = all.compactMap { $0.consumer ?? $0.topic?.description }.prefix(3)
+            let examples = Array(names) + (count > 3 ? ["others"] : [])
+            return kind.phrase(count).map { "\($0) (\(Wording.list(examples)))" }
+        }
+        return parts.isEmpty ? "" : " As a result: \(parts.joined(separator: ", "))."
     }
 }
 
 extension Finding.Kind {
+    /// Counts the findings of each kind that occurs.
+    static func counts(in findings: [Finding]) -> [(kind: Self, count: Int)] {
+        let counts = Dictionary(findings.map { ($0.kind, 1) }, uniquingKeysWith: +)
+        return allCases.compactMap { kind in counts[kind].map { (kind, $0) } }
+    }
+
     /// Counts the findings of this kind for the summary; `nil` if the summary has them anyway.
     func phrase(_ count: Int) -> String? {
         func of(_ noun: String, _ rest: String = "") -> String {
@@ -88,6 +148,18 @@ extension Finding.Kind {
         case .corruption: of("node", "with corrupt data")
         case .topicLost: of("lost topic")
         case .topicLeaderless: of("topic", "without a leader")
+        case .topicRefusing: of("topic", "refusing publishes")
+        case .archiveUnreadable: of("topic", "with an unreadable archive")
+        case .standbyStopped: Wording.count(count, "stopped standby", "stopped standbys")
+        case .messagesExpired: of("consumer", "losing messages")
+        case .messagesGivenUp: of("consumer", "with given-up messages")
+        case .jobsUnmatched: of("work queue", "with unmatched jobs")
+        case .zoneMajority: "exposed to the loss of a zone"
+        case .backupOld: of("account", "without a recent backup")
+        case .topicsAhead: of("node", "with timestamps in the future")
+        case .diskSlow: of("slow disk")
+        case .standbyLagging: of("lagging standby")
+        case .standbyOrphaned: of("account", "with topics of a former standby")
         case .budgetExhausted: of("exhausted budget")
         case .certificateExpired: of("node", "with an expired certificate")
         case .copyStopped: Wording.count(count, "stopped copy", "stopped copies")

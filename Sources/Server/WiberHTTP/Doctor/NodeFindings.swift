@@ -11,6 +11,8 @@ import WiberTime
 struct NodeFindings {
     /// The percentages of a disk or a budget from which it gets a notice, and a warning.
     private static let (noticePercent, warningPercent) = (90, 98)
+    /// The time for a sync from which a disk counts as slow, in milliseconds.
+    private static let slowSync: UInt64 = 250
     /// The time left at which an expiring certificate gets a warning, in nanoseconds.
     private static let certificateWarning: UInt64 = 3 * 86_400 * 1_000_000_000
     private static let portNames = [
@@ -89,7 +91,7 @@ struct NodeFindings {
             cause:
                 "Its heartbeats have stopped. It has a replica of \(Wording.count(node.replicas, "topic")).",
             remedy:
-                "Start the node, or check its machine and the network. If it is gone for good, run `wiber cluster replace-node \(node.id)`."
+                "Start the node, or check its machine and the network. If it is gone for good, run `wiber cluster replace-node \(node.id)`, and start it with an empty data directory."
         )
     }
 
@@ -175,6 +177,24 @@ struct NodeFindings {
     private mutating func check(_ report: UsageReport) {
         for use in report.budgets { check(use) }
         check(report.corruption)
+        if let time = report.disk.syncMs, time >= Self.slowSync {
+            add(
+                .warning,
+                .diskSlow,
+                "The disk of \(node.id) is slow",
+                cause: "Most of its syncs need \(time) ms or more, and each commit waits for one.",
+                remedy: "Check the disk, its I/O limits, and the other programs that use it."
+            )
+        }
+        if let count = report.topicsAhead, count > 0 {
+            add(
+                .warning,
+                .topicsAhead,
+                "Node \(node.id) has \(Wording.count(count, "topic")) with timestamps in the future",
+                cause: "A wrong clock has assigned them.",
+                remedy: "Run `wiber time`, which names the topics and says what to do."
+            )
+        }
         guard report.hubsDisconnected > 0 else { return }
         add(
             .warning,

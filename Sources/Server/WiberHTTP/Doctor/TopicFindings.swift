@@ -3,13 +3,92 @@ import WiberLog
 import WiberNode
 import WiberPeerProtocol
 
-/// The findings about the replicas, the origins and the archive of a topic.
+/// The findings about the replicas, the publishes, the origins and the archive of a topic.
 enum TopicFindings {
     /// The number of messages by which a copy must be behind to get a notice.
     private static let lagMax: UInt64 = 10_000
 
-    static func all(of topic: HealthSnapshot.Topic) -> [Finding] {
-        [availability(of: topic), copying(of: topic), archiving(of: topic)].compactMap(\.self)
+    /// The number of refusals in close succession from which bad publishes get a warning.
+    private static let streakMin: UInt64 = 10
+
+    /// `now` is cluster time.
+    static func all(of topic: HealthSnapshot.Topic, now: Timestamp) -> [Finding] {
+        var availability = availability(of: topic)
+        availability?.causes = topic.downNodes.map { .init(kind: .nodeDown, node: $0) }
+        return [
+            availability, refusing(of: topic, now: now), copying(of: topic), archiving(of: topic),
+            reading(of: topic),
+        ].compactMap(\.self)
+    }
+
+    private static func refusing(of topic: HealthSnapshot.Topic, now: Timestamp) -> Finding? {
+        guard let last = topic.trouble.refusal else { return nil }
+        let age = (now.rawValue - min(now, last.time).rawValue) / 1_000_000
+        let limit = limit(behind: last.outcome)
+        let isSerious = limit != nil || last.streak >= streakMin
+        let isTooLarge = last.outcome == .tooLarge || last.outcome == .overSizeLimit
+        guard isSerious || isTooLarge, age < Wording.memory else { return nil }
+        // Publishers back off, so a topic that has not changed since is probably still refusing.
+        let isNow = isSerious && age < (last.isOngoing ? 120_000 : 15_000)
+        return Finding(
+            severity: !isNow ? .notice : limit == nil ? .warning : .critical,
+            kind: .topicRefusing,
+            topic: topic.name,
+            weight: topic.trouble.refused
+        ) {
+            let count = Wording.count(topic.trouble.refused, "publish", "publishes")
+            return .init(
+                title: "Topic \(topic.name) \(isNow ? "refuses" : "has refused") publishes",
+                cause: "\(limit?.cause ?? reason(behind: last.outcome)) Its leader has refused"
+                    + " \(count), the last one \(Wording.duration(milliseconds: age)) ago.",
+                remedy: (isNow
+                    ? "" : "Check whether the publishers have retried. If it happens again: ")
+                    + (limit?.remedy
+                        ?? "Fix the publishers, or change the topic with `wiber topic edit`.")
+            )
+        }
+    }
+
+    /// Describes a refusal that is not the publisher's fault.
+    private static func limit(behind outcome: PublishOutcome) -> (cause: String, remedy: String)? {
+        let raise = "Consume or purge messages, or raise the limit with `wiber topic edit`."
+        return switch outcome {
+        case .quotaOfMessages: ("It reached its maximum number of messages.", raise)
+        case .quotaOfBytes: ("It reached its maximum size.", raise)
+        case .quotaOfSubject: ("A subject reached its maximum number of messages.", raise)
+        case .accountFull:
+            ("Its account ran out of storage.", "Delete messages, or raise the account's limit.")
+        case .subjectsFull: ("subject_memory is used up.", Budget.subjectMemory.remedy)
+        case .timesToLiveFull: ("ttl_memory is used up.", Budget.ttlMemory.remedy)
+        case .clockUntrusted:
+            ("The clocks disagree, and the clock policy is strict.", "Run `wiber time`.")
+        case _: nil
+        }
+    }
+
+    private static func reason(behind outcome: PublishOutcome) -> String {
+        switch outcome {
+        case .tooLarge, .overSizeLimit: "The messages are too large."
+        case .sealed: "It is sealed."
+        case .mirror: "It is a mirror or a standby, which takes no publishes."
+        case .restoring: "It is being restored."
+        case .idsUnavailable, .subjectsUnknown, .lastIDUnknown, .messageLoading:
+            "It is still reading its state from the disk."
+        case _: "The messages break its rules, as the errors to the publishers say."
+        }
+    }
+
+    private static func reading(of topic: HealthSnapshot.Topic) -> Finding? {
+        guard case let problem = topic.trouble.archiveProblem, !problem.isEmpty else { return nil }
+        return Finding(severity: .critical, kind: .archiveUnreadable, topic: topic.name) {
+            let (cause, advice) = Wording.split(problem)
+            return .init(
+                title: "Topic \(topic.name) cannot read messages from the archive",
+                cause: cause,
+                remedy: (advice ?? "Check the archive.")
+                    + " If the messages are gone for good, purge them with `wiber topic purge`."
+            )
+        }
     }
 
     private static func availability(of topic: HealthSnapshot.Topic) -> Finding? {
@@ -38,7 +117,11 @@ enum TopicFindings {
                 )
             }
         case .lagging, .short:
-            return Finding(severity: .warning, kind: .topicUnderReplicated, topic: name) {
+            // A standby may have fewer nodes than its primary.
+            let isIntended =
+                topic.availability == .short && [.follower, .supervisor].contains(topic.standby)
+            let severity = isIntended ? Finding.Severity.notice : .warning
+            return Finding(severity: severity, kind: .topicUnderReplicated, topic: name) {
                 let (cause, remedy) =
                     if !topic.downNodes.isEmpty {
                         (outage(topic), "Start or replace \(Wording.list(topic.downNodes)).")
@@ -70,6 +153,8 @@ enum TopicFindings {
     }
 
     private static func copying(of topic: HealthSnapshot.Topic) -> Finding? {
+        // The findings of a standby cover its topics.
+        guard topic.standby == .none || topic.standby == .orphan else { return nil }
         let (name, noun) = (topic.name, topic.isMirror ? "Mirror" : "Topic")
         let stopped = topic.origins.filter { $0.status.problem != nil }
         if let origin = stopped.first, let problem = origin.status.problem {

@@ -1,5 +1,8 @@
 /// The numbers and lists in the text of findings.
 enum Wording {
+    /// The time for which a past loss stays in the list as a notice, in milliseconds.
+    static let memory: UInt64 = 86_400_000
+
     /// A number of things: `1 topic`, `1,234 topics`.
     static func count(
         _ number: some BinaryInteger,

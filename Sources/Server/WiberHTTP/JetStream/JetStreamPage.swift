@@ -19,6 +19,8 @@ struct JetStreamPage {
 
     /// Whether only the leader of the meta group should answer.
     let isOnlyForLeader: Bool
+    /// Whether the consumers of MQTT's topics are listed, whose names follow from client IDs.
+    var showsMQTTSessions = true
     /// The only account to list; empty for all.
     private let wanted: String
     private let offset: Int
@@ -138,7 +140,8 @@ struct JetStreamPage {
             guard let name = info.object("config")?.text("name").map({ ByteString($0) }),
                 let topic = local[name], !showsOnlyLedStreams || usage.ledTopics.contains(name)
             else { return nil }
-            let needsConsumers = showsConsumers && topic.consumers > 0
+            let isHidden = !showsMQTTSessions && name.utf8.starts(with: "$MQTT_".utf8)
+            let needsConsumers = showsConsumers && topic.consumers > 0 && !isHidden
             return Stream(name: name, info: info, consumers: needsConsumers ? nil : [])
         }
         let asked = streams.indices.filter {
@@ -161,6 +164,16 @@ struct JetStreamPage {
             return json.field("wiber_consumers_unavailable", true)
         }
         guard !consumers.isEmpty else { return }
+        if showsGroups {
+            // A consumer's state is in the log of its stream.
+            let consumerNames = consumers.compactMap { EncodedObject($0)?.text("name") }
+            json.array("consumer_raft_groups", consumerNames) { json, name in
+                json.object { json in
+                    json.field("name", name)
+                    json.field("raft_group", stream.name)
+                }
+            }
+        }
         json.array("consumer_detail", consumers) { json, consumer in
             guard !showsSettings, let info = EncodedObject(consumer) else {
                 return json.rawValue(consumer)

@@ -14,65 +14,74 @@ struct MonitoringRoutes: Sendable {
     let host: ShardHost
 
     let requests: RequestCounts
+    private let publicMonitoring = PublicMonitoring()
 
     func add(to router: Router<BasicRequestContext>) {
         HealthRoutes(host: host, requests: requests).add(to: router)
         page("/varz", router) { _ in
             let facts = ProcessFacts(of: host, requests)
-            return .json(try await host.inspect { $0.reports.varzJSON(facts) })
+            return try await host.inspect { $0.reports.varzJSON(facts) }
         }
-        page("/routez", router) { _ in .json(try await host.inspect { $0.reports.routezJSON() }) }
-        page("/timez", router) { _ in .json(try await host.inspect { $0.timeJSON() }) }
-        page("/connz", router) { query in
-            .json(try await host.inspect { $0.reports.connzJSON(query) })
-        }
+        page("/routez", router) { _ in try await host.inspect { $0.reports.routezJSON() } }
+        page("/timez", router) { _ in try await host.inspect { $0.timeJSON() } }
+        page("/connz", router) { query in try await host.inspect { $0.reports.connzJSON(query) } }
         for path in ["/subsz", "/subscriptionsz"] {
-            page(path, router) { query in
-                .json(try await host.inspect { $0.reports.subszJSON(query) })
-            }
+            page(path, router) { query in try await host.inspect { $0.reports.subszJSON(query) } }
         }
         addAccountPages(to: router)
         let api = JetStreamPage.calls(to: host)
-        router.get("/jsz") { request, _ in
-            requests.count("/jsz")
-            return try await JetStreamFailure.responding {
-                let page = try JetStreamPage(request.parameters)
-                let summary = try await host.inspect { $0.reports.jetStreamSummary() }
-                return .json(try await page.json(summary, api))
-            }
+        serve("/jsz", router) { parameters in
+            var page = try JetStreamPage(parameters)
+            page.showsMQTTSessions = Caller.current.publicPage == nil
+            let summary = try await host.inspect { $0.reports.jetStreamSummary() }
+            return try await page.json(summary, api)
         }
     }
 
     private func addAccountPages(to router: Router<BasicRequestContext>) {
-        page("/gatewayz", router) { _ in .json(try await host.inspect { $0.reports.gatewayzJSON() })
-        }
-        page("/leafz", router) { query in
-            .json(try await host.inspect { $0.reports.leafzJSON(query) })
-        }
+        page("/gatewayz", router) { _ in try await host.inspect { $0.reports.gatewayzJSON() } }
+        page("/leafz", router) { query in try await host.inspect { $0.reports.leafzJSON(query) } }
         page("/accstatz", router) { query in
-            .json(try await host.inspect { $0.reports.accstatzJSON(query) })
+            try await host.inspect { $0.reports.accstatzJSON(query) }
         }
         page("/accountz", router) { query in
-            try await host.inspect { $0.reports.accountzJSON(query) }.map { Response.json($0) }
-                ?? .error(.badRequest, AccountMonitor.unknownText)
+            let found = try await host.inspect { $0.reports.accountzJSON(query) }
+            guard let found else { throw JetStreamFailure(.badRequest, AccountMonitor.unknownText) }
+            return found
         }
     }
 
     private func page(
         _ path: String,
         _ router: Router<BasicRequestContext>,
-        _ answer: @escaping @Sendable (MonitoringQuery) async throws -> Response
+        _ answer: @escaping @Sendable (MonitoringQuery) async throws -> [UInt8]
     ) {
-        let requests = requests
-        router.get(RouterPath(path)) { request, _ in
-            requests.count(path)
+        serve(path, router) { parameters in
             let query: MonitoringQuery
             do {
-                query = try MonitoringQuery(request.parameters)
+                query = try MonitoringQuery(parameters)
             } catch {
-                return Response.error(.badRequest, "\(error)")
+                throw JetStreamFailure(.badRequest, "\(error)")
             }
             return try await answer(query)
+        }
+    }
+
+    /// Adds a page, of which a caller without credentials gets only the public part.
+    private func serve(
+        _ path: String,
+        _ router: Router<BasicRequestContext>,
+        _ answer: @escaping @Sendable (PublicPage.Parameters) async throws -> [UInt8]
+    ) {
+        router.get(RouterPath(path)) { request, _ -> Response in
+            requests.count(path)
+            let parameters = request.parameters
+            return try await JetStreamFailure.responding {
+                guard let part = Caller.current.publicPage else {
+                    return Response.json(try await answer(parameters))
+                }
+                return try await publicMonitoring.respond(with: part, to: parameters, answer)
+            }
         }
     }
 }

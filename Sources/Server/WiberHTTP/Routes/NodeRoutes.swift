@@ -107,18 +107,20 @@ package struct NodeRoutes: Sendable {
         UserRoutes(host: host, remote: remote, node: node.name).add(to: router)
         DelayedRoutes(host: host).add(to: router)
         MQTTRoutes(host: host).add(to: router)
-        DoctorRoutes(host: host, remote: remote).add(to: router)
+        let doctor = DoctorRoutes(host: host, remote: remote, backupAgeMax: settings.backupAgeMax)
+        doctor.add(to: router)
+        NoteRoutes(host: host).add(to: router)
         SeriesRoutes(host: host, node: node.name, recorder: series, remote: remote, api: api)
             .add(to: router)
-        addStatus(to: router)
+        addStatus(to: router, doctor)
         remote.add(to: router)
         addIndex(to: router)
         return router
     }
 
-    private func addStatus(to router: Router<BasicRequestContext>) {
+    private func addStatus(to router: Router<BasicRequestContext>, _ doctor: DoctorRoutes) {
         router.get("/metrics") { _, _ in
-            let metrics = try await host.inspect { $0.metrics() }
+            let metrics = try await doctor.metrics() + host.inspect { $0.metrics() }
             return Response(
                 status: .ok,
                 headers: [.contentType: "text/plain; version=0.0.4; charset=utf-8"],

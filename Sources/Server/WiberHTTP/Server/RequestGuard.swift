@@ -40,7 +40,7 @@ package struct RequestGuard: RouterMiddleware {
         next: (Request, BasicRequestContext) async throws -> Response
     ) async throws -> Response {
         var response: Response
-        if let reason = await refusal(of: request) {
+        if let reason = await refusal(of: request, at: context.endpointPath ?? request.uri.path) {
             response = .error(.forbidden, reason)
         } else {
             response = try await next(request, context)
@@ -50,9 +50,9 @@ package struct RequestGuard: RouterMiddleware {
         return response
     }
 
-    private func refusal(of request: Request) async -> String? {
-        let path = request.uri.path
-        if Self.exemptPaths.contains(path) { return nil }
+    /// `path` is that of the matched route, since the exporter of NATS's chart asks for `//varz`.
+    private func refusal(of request: Request, at path: String) async -> String? {
+        if Self.exemptPaths.contains(path) || Caller.current.publicPage != nil { return nil }
         let authority = request.head.authority?.lowercased() ?? ""
         let host = Self.host(in: authority)
         if Self.natsPaths.contains(path) {

@@ -1,4 +1,5 @@
 package import WiberBase
+import WiberCluster
 package import WiberConsumer
 import WiberLog
 import WiberRaft
@@ -34,6 +35,7 @@ package final class ConsumerLog: TopicComponent {
     private let groups: GroupTable
     private let clocks: TopicClocks
     private let consensus: RaftDriver
+    private let readiness: Readiness
 
     /// The maximum number of entries in memory that one step of a replay visits.
     private static let entriesPerStep = 4_096
@@ -93,6 +95,7 @@ package final class ConsumerLog: TopicComponent {
         groups = lower.replicas.groups
         clocks = lower.replicas.clocks
         consensus = lower.replicas.consensus
+        readiness = lower.cluster.readiness
     }
 
     // MARK: - Reading the state
@@ -102,6 +105,11 @@ package final class ConsumerLog: TopicComponent {
     /// After a snapshot, it is complete only once the replica has also caught up with the leader.
     package func isCurrent(_ slot: GroupSlot) -> Bool {
         if case .current = states[slot].phase { true } else { false }
+    }
+
+    /// Returns whether the state is being read from the log.
+    func isReplaying(_ slot: GroupSlot) -> Bool {
+        if case .loading = states[slot].phase { true } else { false }
     }
 
     /// Returns the consumers in the applied log, or `nil` unless the state is current.
@@ -163,6 +171,7 @@ package final class ConsumerLog: TopicComponent {
         guard first >= oldestIndex(slot) else { return restart(slot, from: .zero) }
         let id = groups[slot].id
         var next = first
+        readiness.noteLoading()
         for _ in 0..<Self.entriesPerStep where next <= groups[slot].applied {
             guard let chunk = log.groups.chunk(id, at: next) else {
                 return read(slot, start, from: next)

@@ -26,6 +26,7 @@ final class PublishAdmission: TopicComponent {
     private let throttle: CatchUpThrottle
     private let meta: MetaStore
     private let topicSync: TopicSync
+    private let troubles: TopicTroubles
     let quotas: AccountQuotas
     let commits: CommitQueue
     private let idle: IdleExpiry
@@ -67,6 +68,7 @@ final class PublishAdmission: TopicComponent {
         throttle = lower.repair.throttle
         meta = lower.cluster.meta
         topicSync = lower.cluster.topicSync
+        troubles = lower.cluster.reports.troubles
         quotas = lower.cluster.quotas
         self.commits = commits
         self.idle = idle
@@ -122,6 +124,7 @@ final class PublishAdmission: TopicComponent {
                 }
             } catch {
                 counters.refusedPublishes += 1
+                troubles.noteRefusal(error.outcome, slot)
                 run.outcomes.record(error)
             }
         }

@@ -76,7 +76,7 @@ package final class Purger: TopicComponent {
     }
 
     /// Returns whether a purge of the topic is in progress.
-    func hasPurges(_ slot: GroupSlot) -> Bool { !states[slot].purges.isEmpty }
+    package func hasPurges(_ slot: GroupSlot) -> Bool { !states[slot].purges.isEmpty }
 
     /// Returns whether a command in progress deletes this one message.
     func isDeleting(_ sequence: Sequence, _ slot: GroupSlot) -> Bool {

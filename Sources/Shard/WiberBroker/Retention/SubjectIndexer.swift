@@ -1,4 +1,5 @@
 package import WiberBase
+import WiberCluster
 import WiberLog
 import WiberReplica
 import WiberShardContext
@@ -20,6 +21,7 @@ package final class SubjectIndexer: TopicComponent {
     private let groups: GroupTable
     private let topics: TopicWriter
     private let commits: CommitQueue
+    private let readiness: Readiness
 
     /// The maximum number of subjects that one sweep visits.
     private static let subjectsPerSweep = (total: 4_096, perTopic: 1_024)
@@ -53,6 +55,7 @@ package final class SubjectIndexer: TopicComponent {
         disk = lower.storage.disk
         diskReads = lower.storage.diskReads
         groups = lower.replicas.groups
+        readiness = lower.cluster.readiness
         self.commits = commits
     }
 
@@ -151,6 +154,7 @@ package final class SubjectIndexer: TopicComponent {
 
     /// Adds the next chunk, and skips any gap in the sequences before it.
     private func addToIndex(_ chunk: Chunk, _ slot: GroupSlot) {
+        readiness.noteLoading()
         work.charge(bytes: chunk.bytes.count)
         work.charge(steps: 2 * Int(chunk.header.count))
         topics[slot].skipIndex(to: chunk.header.baseSequence)
@@ -189,6 +193,7 @@ package final class SubjectIndexer: TopicComponent {
             let end = pages.first.flatMap { page in
                 try? SummaryPage.forEachMessage(in: page) { topics[slot].feedIndex($0) }
             }
+            readiness.noteLoading()
             work.charge(bytes: 16 * (pages.first?.bytes.count ?? 0))
             if end == nil { states[slot].unsummarized = segment }
             topics[slot].finishFeeding(before: end ?? .zero)

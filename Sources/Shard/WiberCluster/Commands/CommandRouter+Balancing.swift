@@ -127,7 +127,7 @@ extension CommandRouter {
 
     private var balancer: Balancer {
         Balancer(meta.state, defaultReplicas: meta.defaultReplicas) {
-            peers.isUp($0) && !peers.isStuck($0)
+            peers.isStaying($0) && !peers.isStuck($0)
         }
     }
 
@@ -135,9 +135,6 @@ extension CommandRouter {
         guard meta.state.node(node)?.isDrained == false, !shard.clock.isUnfitToLead(node) else {
             return false
         }
-        guard let peerIndex = peers.index(of: node) else {
-            return !shard.isLameDuck && disk.fullDisk == nil
-        }
-        return peers[peerIndex].health == .alive && !peers.liveness.isDiskStalled(node)
+        return peers.isStaying(node) && !placement.cannotWrite(node)
     }
 }

@@ -254,7 +254,7 @@ package final class CommandRouter {
     /// The error for a command that no meta leader accepted in time.
     var metaTimeoutText: String {
         // The node's problem can name a topic or a file of another account.
-        let problem = shard.accounts.hasTenants ? nil : readiness.problem()
+        let problem = shard.accounts.hasTenants ? nil : readiness.writeProblem()
         let reason = problem ?? "the meta leader is busy or unreachable"
         return "Nothing was changed. Try again when `wiber cluster status` shows a leader."
             + " Reason: \(reason)"
@@ -416,7 +416,7 @@ package final class CommandRouter {
             return target.count == nodes.count ? .resize(group, to: target) : command
         case .deleteTopic, .updateTopic, .move, .settled, .drain, .addNode, .removeNode,
             .restored, .abandonRestore, .promote, .tagNode, .claimTopic, .expireTopic,
-            .storeAccount:
+            .storeAccount, .note:
             return command
         }
     }

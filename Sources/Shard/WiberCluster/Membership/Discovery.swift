@@ -154,7 +154,7 @@ package final class Discovery {
     }
 
     /// Whether a new cluster still lacks some of its first nodes, and so must not store anything.
-    var awaitsFounders: Bool {
+    package var awaitsFounders: Bool {
         guard let count = shard.configuration.routes?.founderCount else { return false }
         return meta.state.lastNode.rawValue < count
             || meta.state.nodes.contains { $0.id.rawValue <= count && $0.storeID == .zero }

@@ -1,11 +1,11 @@
 import WiberMeta
 
 extension MetaCommand {
-    /// Whether the command changes a topic or an account, and leaves the nodes alone.
+    /// Whether the command changes a topic, an account or a note, and leaves the nodes alone.
     var changesOnlyTopic: Bool {
         switch self {
         case .createTopic, .updateTopic, .deleteTopic, .restored, .abandonRestore, .promote,
-            .storeAccount:
+            .storeAccount, .note:
             true
         case .form, .bindStore, .forgetNode, .moveNode, .announce, .raise, .markTestLevel,
             .recovered, .lostTopic, .resize, .move, .settled, .drain, .addNode, .removeNode,

@@ -8,6 +8,7 @@ struct MetaMembers {
     let selfID: NodeID
     let isUp: (NodeID) -> Bool
     let isDead: (NodeID) -> Bool
+    let isStaying: (NodeID) -> Bool
 
     /// The voters and learners that the group should have next.
     func target(_ current: Configuration, mayVote: (NodeID) -> Bool) -> Configuration.Target {
@@ -32,6 +33,12 @@ struct MetaMembers {
             let leaving = current.voters.filter { !staying.contains($0) }
             voters += leaving.filter { !isDead($0) } + leaving.filter(isDead)
             voters = Array(voters.prefix(current.voters.count))
+        }
+        if !isWaiting, voters.sorted() == current.voters {
+            // The leader keeps its vote, because a zone with too many has another voter.
+            let candidates = others.filter { mayVote($0) && isStaying($0) }
+            let zones = Zones(meta.stayingNodes)
+            voters = zones.improved(voters, from: candidates) { $0 != selfID } ?? voters
         }
         let followers = meta.nodes.filter { !$0.isLeaving || meta.isInUse($0.id) }.map(\.id)
         return Configuration.Target(

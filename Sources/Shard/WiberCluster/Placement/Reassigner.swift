@@ -83,7 +83,8 @@ package final class Reassigner: TopicComponent {
             meta: meta.state,
             selfID: shard.selfID,
             isUp: peers.isUp,
-            isDead: peers.isDead
+            isDead: peers.isDead,
+            isStaying: peers.isStaying
         )
         advance(slot, towards: members.target(raft.configuration, mayVote: mayVoteInMeta))
         forgetNodes()

@@ -37,19 +37,28 @@ package final class TopicPlacement {
 
     // MARK: New topics
 
-    /// Chooses nodes for a topic's replicas, preferring nodes that are up and have disk space.
-    func place(
+    /// Chooses nodes for a topic's replicas, preferring nodes that stay up and have disk space.
+    package func place(
         replicas: Int,
         on placement: TopicConfiguration.Placement,
-        keeping kept: [NodeID] = []
+        keeping kept: [NodeID] = [],
+        avoiding avoided: [NodeID] = []
     ) -> [NodeID] {
-        let down = meta.state.nodes.map(\.id).filter { !peers.isUp($0) || cannotWrite($0) }
+        let down = meta.state.nodes.map(\.id).filter { !peers.isStaying($0) || cannotWrite($0) }
         return (plannedMeta ?? meta.state).place(
             replicas: replicas,
             on: placement,
             keeping: kept,
-            avoiding: down
+            avoiding: avoided + down
         )
+    }
+
+    /// Whether this node has a zone, and the other nodes of a new cluster may not have told theirs.
+    func awaitsZones(electedAt: Instant?) -> Bool {
+        guard NodeTag.zone(in: shard.configuration.tags) != nil, let electedAt,
+            shard.now.since(electedAt) < .seconds(3)
+        else { return false }
+        return meta.state.nodes.contains { $0.tags.isEmpty && peers.isUp($0.id) }
     }
 
     /// The use of `max_topics`.
@@ -173,7 +182,7 @@ package final class TopicPlacement {
         // With too few nodes the topic stays, because a move must not reduce its replica count.
         guard target.count == count,
             target.allSatisfy({
-                kept.map(\.node).contains($0) || peers.isUp($0) && !peers.isStuck($0)
+                kept.map(\.node).contains($0) || peers.isStaying($0) && !peers.isStuck($0)
             })
         else { return nil }
         let present = record.move?.target.map(\.node) ?? []

@@ -56,6 +56,9 @@ final class Reaper: Job {
     /// Whether deliveries must wait, because the log does not take the removals.
     var isCongested: Bool { queueCount >= 2 * TopicState.removalQueueMax }
 
+    /// Whether the topic is a work queue in which every finished message has its removal queued.
+    var isIdleWorkQueue: Bool { interest == nil && unsized.isEmpty }
+
     private var queueCount: Int { groups.withTopic(slot) { $0.removalQueueCount } }
 
     // MARK: Events

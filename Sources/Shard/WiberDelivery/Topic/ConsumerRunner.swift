@@ -61,9 +61,9 @@ package final class ConsumerRunner: Job {
         nameBytes = Array(configuration.name.utf8)
         // A consumer that interest retention has made a logged one stays so.
         isVolatile = configuration.isVolatile && (origin == .created || origin == .copy)
-        host = RunnerHost(context, topic.slot, configuration)
+        host = RunnerHost(topic, configuration)
         dispatcher = Dispatcher(stored, origin: origin, host)
-        meter = ActivityMeter(at: topic.context.shard.now)
+        meter = ActivityMeter(dispatcher.reading, at: topic.context.shard.now)
         super.init()
         owner = topic.account
         host.job = self
@@ -79,8 +79,6 @@ package final class ConsumerRunner: Job {
     package var progress: ConsumerProgress { dispatcher.progress }
     /// The number of matching messages that have not been delivered yet.
     package var pendingCount: UInt64 { dispatcher.pendingCount(host) }
-    /// The number of messages that have become done under this leader.
-    package var doneCount: UInt64 { dispatcher.reading.done }
     var cursor: Sequence { dispatcher.progress.cursor }
     /// The progress of the search for matches, during which ``pendingCount`` is too low.
     package var scanPosition: Sequence? { dispatcher.scanPosition }
@@ -103,9 +101,20 @@ package final class ConsumerRunner: Job {
     /// Returns the same as ``info()``, with the recent activity and a condition that considers it.
     package func explainedInfo() -> ConsumerInfo {
         var info = info()
+        _ = outcomes()
         meter.observe(dispatcher.reading, at: context.shard.now)
-        meter.explain(&info, of: dispatcher, topic: topic.inflow, host)
+        let problem = dispatcher.stop == .reading ? topic.archiveProblem : nil
+        if problem != nil, info.condition == .delivering { info.condition = .archiveUnreadable }
+        meter.explain(&info, of: dispatcher, topic: topic.flow.inflow, host)
+        info.activity?.archiveProblem = problem ?? ""
         return info
+    }
+
+    /// Returns how the messages have ended, including changes that are not in the log yet.
+    package func outcomes() -> MessageOutcomes {
+        let counts = dispatcher.settleOutcomes(host)
+        if dispatcher.urgency > .whenever, !isListedAsChanged { context.scheduler.wake(self) }
+        return counts.outcomes
     }
 
     // MARK: Operators
@@ -394,6 +403,7 @@ package final class ConsumerRunner: Job {
 
     func prepareHandover() {
         dispatcher.skipUnmatched(host)
+        dispatcher.settleOutcomes(host)
         dispatcher.prepareHandover()
         context.scheduler.wake(self)  // The handover may fail.
     }
@@ -442,17 +452,7 @@ package final class ConsumerRunner: Job {
     // MARK: Memory
 
     private func measure(_ configuration: ConsumerConfiguration) {
-        let texts = [configuration.description] + configuration.filters
-        fixedBytes =
-            2_048 + texts.reduce(0) { $0 + 256 + 3 * $1.utf8.count }
-            + configuration.metadata.reduce(0) {
-                $0 + 96 + 2 * ($1.key.utf8.count + $1.value.utf8.count)
-            }
-        // Each token of a wildcard filter is a node in the table of filters.
-        for filter in configuration.filters
-        where filter.utf8.contains(where: { $0 == UInt8(ascii: "*") || $0 == UInt8(ascii: ">") }) {
-            fixedBytes += 128 * filter.utf8.count { $0 == UInt8(ascii: ".") }
-        }
+        fixedBytes = configuration.memoryBytes
         charge()
     }
 

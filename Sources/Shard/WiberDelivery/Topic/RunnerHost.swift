@@ -21,6 +21,7 @@ final class RunnerHost: DispatchHost {
 
     /// The job to wake when a disk read has finished.
     unowned var job: Job?
+    private unowned let topic: TopicConsumers
     var sendsHeadersOnly: Bool
     /// The ack subject of the last delivery, whose prefix the next one reuses.
     private var ackSubject: [UInt8]
@@ -34,9 +35,8 @@ final class RunnerHost: DispatchHost {
     private var checkedSubject: [UInt8] = []
     private var sent = (messages: UInt64(0), again: UInt64(0), bytes: 0)
 
-    init(_ context: DeliveryContext, _ slot: GroupSlot, _ configuration: ConsumerConfiguration) {
-        self.context = context
-        self.slot = slot
+    init(_ topic: TopicConsumers, _ configuration: ConsumerConfiguration) {
+        (self.topic, context, slot) = (topic, topic.context, topic.slot)
         shard = context.shard
         groups = context.lower.replicas.groups
         account = groups[slot].account
@@ -70,6 +70,7 @@ final class RunnerHost: DispatchHost {
     var now: Instant { shard.now }
     var time: Timestamp { shard.clock.estimate }
     var hasMemory: Bool { context.hasMemory(in: account) }
+    var deletions: DeletionHistory { topic.flow.deletions }
     var logTime: Timestamp { groups.withTopic(slot) { $0.lastTime } }
 
     var nextSequence: Sequence {

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberBroker
+import WiberCluster
 import WiberConsumer
 import WiberLog
 import WiberReplica
@@ -162,7 +163,9 @@ final class StateWriter: Job {
 
     /// Entries are small compared to a segment, so that tests with tiny segments also split them.
     private var recordWriter: RecordWriter {
-        RecordWriter(pieceBytes: min(256 << 10, segmentSize / 64))
+        var writer = RecordWriter(pieceBytes: min(256 << 10, segmentSize / 64))
+        writer.statesOutcomes = context.lower.cluster.meta.level >= .second
+        return writer
     }
 
     private func makePieces(isHandover: Bool, evenIfEmpty: Bool) {

@@ -33,15 +33,8 @@ package final class TopicConsumers {
     private var nextID: UInt64 = 1
     /// The retention policy that is in effect on this node.
     private var policy = TopicConfiguration.RetentionPolicy.limits
-    /// The topic's first sequence, as far as the consumers have been told.
-    private var firstSequence: Sequence
     private var isHandingOver = false
-    /// The messages that the topic has stored since this node took the consumers over.
-    package private(set) var storedCount: UInt64 = 0
-    /// The recent arrivals, which the consumers without filters share.
-    private(set) var inflow = Inflow()
-    /// The number of messages after the last applied chunk.
-    private var liveCount: UInt64
+    private(set) var flow: TopicFlow
     var backlogLimit = BacklogLimit()
 
     // Most topics have no consumers, so these parts are made on first use.
@@ -62,19 +55,19 @@ package final class TopicConsumers {
         account = context.lower.replicas.groups[slot].account
         groups = context.lower.replicas.groups
         isStandby = groups[slot].configuration.standby != nil
-        firstSequence = groups.withTopic(slot) { $0.firstSequence }
-        liveCount = groups.withTopic(slot) { $0.liveMessages }
+        flow = TopicFlow(groups, slot)
         let last = context.lower.broker.consumerLog.lastEntry(slot)
         let isHandover = last?.isHandover(at: context.shard.clock.estimate) == true
         for stored in logged.all { insert(stored, origin: isHandover ? .handover : .failover) }
         for stored in copied.all where logged[stored.definition.configuration.name] == nil {
             noteDefinition(of: insert(stored, origin: .copy))
         }
-        let name = context.shard.configuration.nodeName
+        let election = ElectionAnnouncer(context, slot)
+        election?.announce()
         for consumer in ordered {
-            consumer.didDelete(from: .zero, to: firstSequence)
-            if !consumer.isVolatile, groups[slot].hasOtherVoters {
-                consumer.report(.leaderElected(node: name))
+            consumer.didDelete(from: .zero, to: flow.firstSequence)
+            if !consumer.isVolatile {
+                election?.announce(consumer: consumer.definition.configuration.name)
             }
         }
         context.lower.cluster.reports.setConsumerCount(count, slot)
@@ -84,6 +77,11 @@ package final class TopicConsumers {
     // MARK: Finding consumers
 
     package var count: Int { consumers.count }
+
+    /// The messages that the topic has stored since this node took the consumers over.
+    package var storedCount: UInt64 { flow.storedCount }
+
+    var archiveProblem: String? { context.lower.cluster.reports.troubles.archiveProblem(slot) }
 
     /// The number of messages that wait for a dead-letter topic.
     var deadCount: Int { consumers.values.reduce(0) { $0 + $1.progress.deadCount } }
@@ -321,11 +319,8 @@ package final class TopicConsumers {
     /// Tells the consumers about the messages that an applied chunk adds and deletes.
     func didApply(_ chunk: Chunk) {
         let header = chunk.header
-        let first = firstSequence
-        firstSequence = header.firstSequence
-        storedCount &+= UInt64(header.count)
-        let goneCount = liveCount &+ UInt64(header.count) &- header.liveMessages
-        liveCount = header.liveMessages
+        let first = flow.firstSequence
+        let goneCount = flow.apply(chunk, slot, context)
         let hasDeletions = header.firstSequence > first || header.removalCount > 0
         // No consumer holds a message that the reaper has removed.
         let mayAffectHolders = hasDeletions && reaper?.takeRemovedCount(in: chunk) != goneCount
@@ -335,8 +330,6 @@ package final class TopicConsumers {
             context.rangeIndexes.drop(before: header.firstSequence, slot)
         }
         guard !consumers.isEmpty else { return }
-        let deleted = header.firstSequence.rawValue - min(first, header.firstSequence).rawValue
-        inflow.add(arrived: UInt64(header.count), deleted: deleted, at: context.shard.now)
         filters?.didApply(chunk)
         if mayAffectHolders { reportDeletions(of: chunk) }
         guard header.kind != .state || header.awaitsTimeEntry else { return }

@@ -45,7 +45,9 @@ final class APIDispatcher {
             router.isOwnRequest(message.subject, in: space, jetStream),
             link != nil || !router.isForOtherCluster(message.subject, from: client)
         else { return false }
-        guard space.hasJetStream else { return jetStream.refuseDisabled(message, in: space.name) }
+        guard space.hasJetStream else {
+            return !importsJetStream(space) && jetStream.refuseDisabled(message, in: space.name)
+        }
         if let link, !["$JS.API.>", "$JS.>", ">"].contains(link.export.subject),
             jetStream.refuseBeyondExport(message, in: space.name)
         {
@@ -63,6 +65,14 @@ final class APIDispatcher {
             _ = router.route(admitted.forObservers)
         }
         return true
+    }
+
+    /// Whether an account uses the JetStream of another, so that it must not hear that it has none.
+    ///
+    /// As on nats-server, the subjects that it does not import then have no responders. Clients go
+    /// on after that answer, but give up after "JetStream not enabled for account".
+    private func importsJetStream(_ space: AccountSpace) -> Bool {
+        Array("$JS.API.INFO".utf8).withUnsafeBytes { router.isImported($0, in: space) }
     }
 
     private func route(

@@ -143,10 +143,16 @@ package final class InfoAnnouncer {
     func update(_ client: NATSClient) {
         guard needsUpdate(client) else { return }
         client.infoVersion = infoVersion
-        var info = info(client.connection, client.address, on: client.session.port)
-        info.payloadMax = client.session.limits.payloadMax(within: shard.limits.clients)
-        info.write(into: &client.output.tail)
+        info(for: client).write(into: &client.output.tail)
         router.hub.touch(client)
+    }
+
+    /// Builds the INFO message for a client that has logged in.
+    func info(for client: NATSClient) -> ServerInfo {
+        var own = info(client.connection, client.address, on: client.session.port)
+        own.payloadMax = client.session.limits.payloadMax(within: shard.limits.clients)
+        own.isSystemAccount = client.session.account == shard.accounts.system
+        return own
     }
 
     private func needsUpdate(_ client: NATSClient) -> Bool {

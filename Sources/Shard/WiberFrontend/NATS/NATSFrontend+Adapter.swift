@@ -41,7 +41,8 @@ extension NATSFrontend: ClientAdapter {
         )
         client.output.tail = session.out
         session.out = []
-        client.infoVersion = session.infoVersion
+        // The first INFO could not say that the client is in the system account.
+        client.infoVersion = session.account == shard.accounts.system ? .max : session.infoVersion
         router.hub.clients[client.connection] = client
         router.hub.touch(client)
         return client

@@ -105,7 +105,7 @@ extension TopicAccess {
         case .mqtt(.removeSession): try require(.messageDelete, "$MQTT_sessions")
         case .restricted(_, let inner): try check(inner)
         case .balance, .balanceLeaders, .drain, .addNode, .removeNode, .replaceNode, .readBackup,
-            .endBackup, .confirmState, .mqtt(.listSessions):
+            .endBackup, .confirmState, .note, .mqtt(.listSessions):
             break  // The user's role decides.
         }
     }

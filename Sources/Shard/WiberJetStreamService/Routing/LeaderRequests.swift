@@ -143,6 +143,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
 
     /// Performs the waiting requests of a topic that are ready, in order.
     package func endTurn(of slot: GroupSlot) {
+        streamAPI.editor.endTurn(of: slot)
         streamAPI.exports.endTurn(of: slot)
         guard !queues.isEmpty, let queue = queues[slot] else { return }
         confirm(queue, slot)

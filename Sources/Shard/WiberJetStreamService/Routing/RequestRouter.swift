@@ -16,7 +16,7 @@ import WiberShardContext
 package final class RequestRouter {
     private let shard: ShardContext
     private let groups: GroupTable
-    private let lookups: TopicLookups
+    private let lookups: StreamLookups
     private let publisher: Publisher
     private let responder: Responder
     private let gateway: APIGateway
@@ -46,7 +46,7 @@ package final class RequestRouter {
     ) {
         shard = lower.shard
         groups = lower.replicas.groups
-        lookups = lower.cluster.lookups
+        lookups = lower.lookups
         publisher = lower.broker.publisher
         self.responder = responder
         self.gateway = gateway

@@ -29,7 +29,7 @@ final class SnapshotReceiver: TopicComponent {
     private let peers: PeerTable
     private let groups: GroupTable
     private let meta: MetaStore
-    private let lookups: TopicLookups
+    private let lookups: StreamLookups
     private let router: CommandRouter
     private let publisher: Publisher
     private let output: ClientOutput
@@ -55,7 +55,7 @@ final class SnapshotReceiver: TopicComponent {
         peers = lower.transport.peers
         groups = lower.replicas.groups
         meta = lower.cluster.meta
-        lookups = lower.cluster.lookups
+        lookups = lower.lookups
         router = lower.cluster.commands
         publisher = lower.broker.publisher
         output = lower.output
@@ -80,6 +80,7 @@ final class SnapshotReceiver: TopicComponent {
         shard.work.charge(bytes: size * min(size / 8, 1_024) / 2)
         let replicas = shard.configuration.jetStream.defaultReplicas
         let wanted = try RestoreRequest(payload, for: request.stream, defaultReplicas: replicas)
+        try planner.checkCluster(wanted.placementCluster)
         if sessions.count == Self.sessionsMax {
             sessions.removeAll { if case .failed = $0.stage { true } else { false } }
         }

@@ -9,13 +9,13 @@ final class StreamAPI {
     private let queue: CommandThrottle
     private let scans: SubjectScans
     private let catalog: StreamCatalog
-    private let editor: StreamEditor
     private let inspector: StreamInspector
     private let getter: MessageGetter
     private let deleter: MessageDeleter
     private let redriver: Redriver
     private let stepDowns: LeaderStepDown
     private let importer: OutlineReceiver
+    let editor: StreamEditor
     let exports: StreamExporter
     let snapshots: SnapshotSender
     let restores: SnapshotReceiver
@@ -90,6 +90,7 @@ final class StreamAPI {
     ///
     /// Call this after the indexer's sweep.
     func sweep() {
+        editor.sweep()
         scans.sweep()
         getter.sweep()
         exports.sweep()

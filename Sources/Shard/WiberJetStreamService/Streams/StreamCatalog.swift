@@ -16,7 +16,7 @@ final class StreamCatalog {
     private let shard: ShardContext
     private let groups: GroupTable
     private let meta: MetaStore
-    private let lookups: TopicLookups
+    private let lookups: StreamLookups
     private let quotas: AccountQuotas
     private let responder: Responder
     private let describer: StreamDescriber
@@ -25,7 +25,7 @@ final class StreamCatalog {
         shard = lower.shard
         groups = lower.replicas.groups
         meta = lower.cluster.meta
-        lookups = lower.cluster.lookups
+        lookups = lower.lookups
         quotas = lower.cluster.quotas
         self.responder = responder
         self.describer = describer

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberCluster
+import WiberDelivery
 import WiberJSON
 import WiberJetStream
 import WiberMeta
@@ -47,13 +48,26 @@ struct StreamDescriber {
         info.consumerCount = UInt64(report?.consumers ?? 0)
         info.origins = report?.origins ?? []
         let nodes = group.members.map(\.node)
-        // A create does not wait for the first election, which a sole replica cannot lose.
-        let leader =
-            reports.leader(slot) ?? (nodes.count == 1 ? nodes.first(where: peers.isUp) : nil)
+        let leader = self.leader(slot)
         if peers.present.count > 1 { info.cluster = shard.configuration.cluster }
         info.leader = leader.map { peers.name(of: $0) }
-        info.replicas = nodes.filter { $0 != leader }.map { replica(on: $0, report) }
+        info.replicas = nodes.filter { $0 != leader }.map {
+            StreamInfo.Replica(on: $0, report, peers, shard)
+        }
+        // Like nats-server, which has no Raft group for a sole replica.
+        if nodes.count > 1 {
+            info.raftGroup = group.configuration.name
+            info.leaderSince = group.isLeader ? group.electionTime : nil
+        }
         return info
+    }
+
+    /// Returns the node that a description names as the leader.
+    func leader(_ slot: GroupSlot) -> NodeID? {
+        if let leader = reports.leader(slot) { return leader }
+        // A sole replica cannot lose its election, so nothing needs to wait for that.
+        let nodes = groups[slot].members.map(\.node)
+        return nodes.count == 1 ? nodes.first(where: peers.isUp) : nil
     }
 
     /// Describes a stream after a create or an update.
@@ -76,19 +90,5 @@ struct StreamDescriber {
     /// Returns whether this node has a replica that is not behind the leader's report.
     private func usesReplica(_ group: Group, besides report: TopicReport?) -> Bool {
         group.raft != nil && group.topic.appliedNextSequence >= report?.next ?? .zero
-    }
-
-    private func replica(on node: NodeID, _ report: TopicReport?) -> StreamInfo.Replica {
-        var replica = StreamInfo.Replica(name: peers.name(of: node))
-        replica.isOffline = !peers.isUp(node)
-        if node != shard.selfID {
-            replica.silence = shard.now.since(peers.liveness[node] ?? shard.startedAt).nanoseconds
-        }
-        guard let all = report?.replicas, let own = all.first(where: { $0.node == node }) else {
-            return replica
-        }
-        replica.isCurrent = own.isCurrent && !replica.isOffline
-        replica.lag = (all.map(\.match).max() ?? own.match).rawValue - own.match.rawValue
-        return replica
     }
 }

@@ -24,6 +24,17 @@ final class StreamEditor {
         var hasChanged = false
     }
 
+    /// A job that is done, and whose response waits for the stream's election.
+    private struct Election {
+        let job: Job
+        let group: GroupID
+        let deadline: Instant
+    }
+
+    /// The time after which a response is sent without a leader, well before clients give up.
+    private static let electionWait = Instant.Span.seconds(2)
+    /// The number of waiting responses beyond which further ones do not wait.
+    private static let electionsMax = 1_024
     private static let bytesMax = 16 << 20
     /// The number of times that a request may lose against concurrent changes.
     private static let refusalsMax = 16
@@ -31,7 +42,7 @@ final class StreamEditor {
     private let shard: ShardContext
     private let groups: GroupTable
     private let meta: MetaStore
-    private let lookups: TopicLookups
+    private let lookups: StreamLookups
     private let commands: CommandRouter
     private let responder: Responder
     private let describer: StreamDescriber
@@ -40,6 +51,7 @@ final class StreamEditor {
 
     /// The total size of the jobs in progress.
     private var budget: SharedBudget
+    private var elections: [Election] = []
 
     init(
         _ lower: JetStreamDependencies,
@@ -50,7 +62,7 @@ final class StreamEditor {
         shard = lower.shard
         groups = lower.replicas.groups
         meta = lower.cluster.meta
-        lookups = lower.cluster.lookups
+        lookups = lower.lookups
         commands = lower.cluster.commands
         self.responder = responder
         self.describer = describer
@@ -85,7 +97,7 @@ final class StreamEditor {
             let origin = try? StandbyOrigin.field.decode(payload)
         {
             let topic = try origin.standby(
-                for: try StreamConfiguration(payload, for: request.stream),
+                for: try configuration(request, payload),
                 in: request.account,
                 defaultReplicas: shard.configuration.jetStream.defaultReplicas
             )
@@ -95,7 +107,7 @@ final class StreamEditor {
         case .streamPromote:
             return .promote(try PromoteRequest.table.decodeOptional(payload).others)
         case .streamCreate:
-            let settings = try StreamConfiguration(payload, for: request.stream)
+            let settings = try configuration(request, payload)
             let defaults = shard.configuration.jetStream
             var topic = try settings.newTopic(defaultReplicas: defaults.defaultReplicas)
             if settings.wantsTopicReplicas {
@@ -105,7 +117,7 @@ final class StreamEditor {
             topic.account = request.account
             topic.placement.spread = topic.placement.spread ?? defaults.defaultSpread
             return .create(topic)
-        case .streamUpdate: return .update(try StreamConfiguration(payload, for: request.stream))
+        case .streamUpdate: return .update(try configuration(request, payload))
         case .streamDelete:
             try StreamDeleteRequest.check(payload)
             return .delete
@@ -115,6 +127,15 @@ final class StreamEditor {
             return .removePeer(peer)
         case _: throw .badRequest
         }
+    }
+
+    private func configuration(
+        _ request: APIRequest,
+        _ payload: [UInt8]
+    ) throws(APIError) -> StreamConfiguration {
+        let settings = try StreamConfiguration(payload, for: request.stream)
+        try planner.checkCluster(settings.placementCluster)
+        return settings
     }
 
     /// Submits the job's next command, or ends the job if the metadata `isCurrent`.
@@ -193,19 +214,59 @@ final class StreamEditor {
                 return fail(job, .unavailable)
             }
             let isCreate = request.endpoint == .streamCreate
-            responder.respond(to: request) { json in
-                describer.write(describer.changedInfo(slot), into: &json)
-                if isCreate { json.field("did_create", true) }
+            if describer.leader(slot) == nil, elections.count < Self.electionsMax {
+                let deadline = shard.now + Self.electionWait
+                elections.append(Election(job: job, group: groups[slot].id, deadline: deadline))
+            } else {
+                describe(slot, for: job)
             }
             if job.hasChanged || !isCreate {
                 announce(isCreate ? .create : .modify, request.topic)
             }
+            return
         case .delete:
             responder.respond(to: request) { $0.field("success", true) }
             announce(.delete, request.topic)
         case .removePeer, .promote: responder.respond(to: request) { $0.field("success", true) }
         }
         budget.charge(-job.byteCount, to: job.request.account)
+    }
+
+    /// Ends a job with the description of its stream.
+    private func describe(_ slot: GroupSlot, for job: Job) {
+        budget.charge(-job.byteCount, to: job.request.account)
+        responder.respond(to: job.request) { json in
+            describer.write(describer.changedInfo(slot), into: &json)
+            if job.request.endpoint == .streamCreate { json.field("did_create", true) }
+        }
+    }
+
+    /// Sends the responses that wait for a leader of the topic, if it has one.
+    func endTurn(of slot: GroupSlot) {
+        guard !elections.isEmpty, describer.leader(slot) != nil else { return }
+        let group = groups[slot].id
+        endElections { $0.group == group }
+    }
+
+    /// Sends the responses that have waited too long, or whose stream has a leader or is gone.
+    func sweep() {
+        endElections { election in
+            guard let slot = groups.slotOfGroup[election.group] else { return true }
+            return election.deadline <= shard.now || describer.leader(slot) != nil
+        }
+    }
+
+    private func endElections(where isOver: (Election) -> Bool) {
+        let ended = elections.filter(isOver)
+        guard !ended.isEmpty else { return }
+        elections.removeAll(where: isOver)
+        for election in ended {
+            if let slot = groups.slotOfGroup[election.group] {
+                describe(slot, for: election.job)
+            } else {
+                fail(election.job, .unavailable)
+            }
+        }
     }
 
     private func announce(_ action: StreamResponse.Action, _ stream: TopicName) {

@@ -74,6 +74,13 @@ struct StreamPlanner {
         quotas.refusal(of: command).map { APIError($0.cause) }
     }
 
+    /// Refuses a placement in another cluster, which a single server ignores, as nats-server does.
+    func checkCluster(_ name: String) throws(APIError) {
+        let own = shard.configuration.cluster
+        let isAlone = shard.configuration.routes == nil && peers.present.count == 1
+        guard name.isEmpty || name == own || isAlone else { throw .otherCluster(than: own) }
+    }
+
     private func create(
         _ requested: TopicConfiguration,
         besides record: TopicRecord?
@@ -154,11 +161,11 @@ struct StreamPlanner {
         guard let node = meta.state.node(named: name)?.id,
             holders.contains(where: { $0.node == node })
         else { throw .peerNotMember }
-        let target = meta.state.place(
+        let target = placement.place(
             replicas: holders.count,
             on: record.configuration.placement,
             keeping: holders.filter { $0.node != node },
-            avoiding: meta.state.nodes.map(\.id).filter { $0 == node || !peers.isUp($0) }
+            avoiding: [node]
         )
         guard target.count == holders.count, !target.contains(node) else { throw .peerRemapFailed }
         return Step(command: .move(record.group, to: target))

@@ -80,7 +80,8 @@ public struct MonitoringQuery: Sendable {
                 }
                 filterSubject = Array(value.utf8)
             case "state":
-                guard let found = State(rawValue: value.lowercased()) else {
+                let word = value.lowercased()
+                guard let found = word == "all" ? .all : State(rawValue: word) else {
                     throw Problem(description: "Invalid state: use open, closed or any.")
                 }
                 state = found

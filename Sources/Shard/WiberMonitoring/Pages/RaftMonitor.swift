@@ -92,6 +92,7 @@ struct RaftMonitor {
         json.field("committed", raft.commitIndex.rawValue)
         json.field("applied", group.applied.rawValue)
         if let leader = group.leader { json.field("leader", peers.name(of: leader)) }
+        if group.isLeader, let time = group.electionTime { json.field("leader_since", time) }
         json.field("ever_had_leader", group.leader != nil || group.applied > .zero)
         json.field("term", raft.currentTerm.rawValue)
         json.field("pindex", raft.lastIndex.rawValue)

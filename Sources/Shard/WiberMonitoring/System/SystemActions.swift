@@ -17,6 +17,7 @@ final class SystemActions {
     private let groups: GroupTable
     private let meta: MetaStore
     private let leadership: Leadership
+    private let commands: CommandRouter
     private let frontend: Frontend
     private let output: SystemOutput
 
@@ -30,6 +31,7 @@ final class SystemActions {
         groups = lower.replicas.groups
         meta = lower.cluster.meta
         leadership = lower.cluster.leadership
+        commands = lower.cluster.commands
         self.frontend = frontend
         self.output = output
     }
@@ -69,9 +71,45 @@ final class SystemActions {
             let target = try successor(StepDownRequest.table.decodeOptional(request.body).placement)
             leadership.receive(TransferLeadership(group: .meta, node: target))
         } catch { failure = error }
+        respond(to: request, type: "meta_leader_stepdown", failure)
+    }
+
+    /// Starts to remove a node like `wiber cluster remove-node`, if this node is the meta leader.
+    func removeNode(_ request: SystemRequest) {
+        guard groups.meta.isLeader else { return }
+        let type = "meta_server_remove"
+        // A node's name is also its peer ID.
+        guard let name = request.options["peer"] ?? request.options["server"] else {
+            return respond(to: request, type: type, APIError.badRequest)
+        }
+        guard let node = meta.state.node(named: name) else {
+            let error = APIError(400, 10_044, "server is not a member of the cluster")
+            return respond(to: request, type: type, error)
+        }
+        guard commands.taskCount < CommandRouter.tasksMax else {
+            return respond(to: request, type: type, APIError.tooManyRequests)
+        }
+        let token = shard.commandToken { [unowned self] outcome in
+            respond(to: request, type: type, Self.error(for: outcome))
+        }
+        commands.begin(token, MetaCommand.removeNode(node.id))
+    }
+
+    private static func error(for outcome: AdminOutcome) -> APIError? {
+        switch outcome {
+        case .done: nil
+        case .refused(let text), .missing(let text), .forbidden(let text):
+            APIError(500, 10_041, text)
+        case .busy: APIError.tooManyRequests
+        case .late, .block, .elsewhere, .message: APIError.unavailable
+        }
+    }
+
+    /// Answers a request below `$JS.API.`, with success unless there is a `failure`.
+    private func respond(to request: SystemRequest, type: String, _ failure: APIError?) {
         guard let address = request.address else { return }
         output.sendObject(to: address) { json in
-            json.field("type", "io.nats.jetstream.api.v1.meta_leader_stepdown_response")
+            json.field("type", "io.nats.jetstream.api.v1.\(type)_response")
             guard let failure else { return json.field("success", true) }
             json.object("error") { json in
                 json.field("code", failure.status)
@@ -83,12 +121,12 @@ final class SystemActions {
 
     /// Returns the current voter with the longest log among those that the request allows.
     private func successor(_ wanted: StepDownRequest.Placement) throws(APIError) -> NodeID {
+        try wanted.check(cluster: shard.configuration.cluster)
         let candidates = RaftMonitor.followers(of: groups.meta, peers, shard).filter { follower in
             guard follower.isCurrent, follower.isVoter, let node = meta.state.node(follower.node)
             else { return false }
             return !node.isDrained && !shard.clock.isUnfitToLead(node.id)
-                && (wanted.preferred.isEmpty || wanted.preferred == node.name)
-                && wanted.tags.allSatisfy(node.tags.contains)
+                && wanted.allows(node.name, tags: node.tags)
         }
         guard let best = candidates.min(by: { $0.lag < $1.lag }) else {
             throw APIError(

@@ -93,6 +93,7 @@ final class SystemResponder {
         case .kick: return actions.kick(try query().connection)
         case .lameDuck: return actions.askToMove(try query().connection)
         case .stepDown: actions.stepDown(request)
+        case .removeNode: actions.removeNode(request)
         case .profilez, .expvarz, .ipqueuesz:
             let name = request.subject.kind.rawValue
             return .failure(

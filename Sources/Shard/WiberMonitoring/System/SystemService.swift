@@ -68,6 +68,8 @@ package final class SystemService: SystemAPI {
             !routing.isImported(message.subject, in: account),
             importer.map({ mayImport(subject, from: account, by: $0) }) != false
         else { return false }
+        // A removal is permanent, and a leaf node's request may mean a server of its own cluster.
+        if subject.kind == .removeNode, importer != nil || session.port.isLeaf { return false }
         if subject.kind == .user {
             if let address = address(for: message, in: account) {
                 let user = UserDescription.json(

@@ -27,9 +27,10 @@ struct SystemSubject {
         case accountConnections = "CONNS"
         case user = "USER.INFO"
         case stepDown = "LEADER.STEPDOWN"
+        case removeNode = "SERVER.REMOVE"
 
         /// Whether the request changes something, so that it belongs in the audit log.
-        var isChange: Bool { [.reload, .kick, .lameDuck, .stepDown].contains(self) }
+        var isChange: Bool { [.reload, .kick, .lameDuck, .stepDown, .removeNode].contains(self) }
 
         fileprivate var isOnlyForAccounts: Bool {
             [.accountInfo, .accountStatistics, .accountConnections].contains(self)
@@ -42,6 +43,7 @@ struct SystemSubject {
 
     private static let prefix = Array("$SYS.REQ.".utf8)
     private static let stepDown = Array("$JS.API.META.LEADER.STEPDOWN".utf8)
+    private static let removeNode = Array("$JS.API.SERVER.REMOVE".utf8)
 
     let kind: Kind
     /// The ID of the only node that answers; `nil` if all do.
@@ -59,8 +61,10 @@ struct SystemSubject {
     /// Parses a subject of `account`, and returns `nil` if no node answers it there.
     init?(_ subject: UnsafeRawBufferPointer, in account: AccountName, isSystem: Bool) {
         guard subject.starts(with: Self.prefix) else {
-            guard isSystem, subject.elementsEqual(Self.stepDown) else { return nil }
-            kind = .stepDown
+            guard isSystem else { return nil }
+            let isStepDown = subject.elementsEqual(Self.stepDown)
+            guard isStepDown || subject.elementsEqual(Self.removeNode) else { return nil }
+            kind = isStepDown ? .stepDown : .removeNode
             return
         }
         let tokens = subject.dropFirst(Self.prefix.count)

@@ -1,5 +1,6 @@
 public import WiberBase
 public import WiberClientProtocols
+public import WiberMeta
 public import WiberPeerProtocol
 
 /// The state of the nodes and the topics at one moment, as one node sees it.
@@ -30,6 +31,18 @@ public struct HealthSnapshot: Sendable {
         case lost
     }
 
+    /// The part that a topic plays in a standby.
+    public enum StandbyRole: Sendable {
+        /// The topic does not belong to a standby.
+        case none
+        /// The topic keeps the state of its account's standby.
+        case supervisor
+        /// The topic follows one of the primary.
+        case follower
+        /// The topic was left behind by a standby that has been stopped.
+        case orphan
+    }
+
     /// The state of one topic.
     public struct Topic: Sendable {
         /// The topic's account and name.
@@ -50,6 +63,20 @@ public struct HealthSnapshot: Sendable {
         public var origins: [(name: ByteString, status: OriginStatus)] = []
         /// The state of the archive, if its uploads fail or lag; `nil` without a leader.
         public var lateArchive: ArchiveStatus?
+        /// The faults that the leader reports; none without a leader.
+        public var trouble = TopicTrouble()
+        /// Whether a message stays until it is acknowledged, as in a work queue.
+        public var awaitsAcknowledgements = false
+        /// The part that the topic plays in a standby.
+        public var standby = StandbyRole.none
+        /// Whether Wiber has created the topic for itself.
+        public var isInternal = false
+        /// Whether the node that took the snapshot leads the topic.
+        public var isLedHere = false
+        /// The zone whose loss would stop the topic, if another placement would avoid that.
+        public var criticalZone: String?
+        /// The cluster time at which the topic was created.
+        public var created = Timestamp.zero
 
         /// Creates the state of an empty topic.
         public init(_ name: TopicName, _ availability: Availability) {
@@ -66,10 +93,18 @@ public struct HealthSnapshot: Sendable {
     public var quorum: Quorum
     /// The topics, in no particular order.
     public var topics: [Topic]
+    /// Cluster time, to which the times of topics and notes belong.
+    public var clusterTime: Timestamp
+    /// The silences, and the times of backups.
+    public var notes = DoctorNotes()
+    /// The zone whose loss would stop the meta group; `nil` also if all nodes are in one zone.
+    public var criticalZone: String?
+    /// The number of zones that have nodes.
+    public var zoneCount = 0
 
     /// Creates a snapshot.
     public init(time: Timestamp, cluster: ClusterStatus, quorum: Quorum, topics: [Topic]) {
-        self.time = time
+        (self.time, clusterTime) = (time, time)
         self.cluster = cluster
         self.quorum = quorum
         self.topics = topics

@@ -1,7 +1,10 @@
 public import WiberBase
+import WiberCluster
 import WiberConsumer
 import WiberDelivery
 import WiberFrontend
+import WiberJSON
+import WiberJetStream
 import WiberMonitoring
 import WiberRaft
 import WiberReplica
@@ -33,10 +36,10 @@ public struct LeaderLoad: Sendable {
     public let group: GroupID
     /// The consumer, or `nil` for the topic itself.
     public let consumer: (name: ByteString, created: Timestamp)?
-    /// Changes whenever ``count`` starts again from zero.
+    /// Changes whenever ``counts`` start again from zero.
     public let epoch: UInt64
-    /// The messages that the topic has stored, or that the consumer has finished.
-    public let count: UInt64
+    /// A topic's stored and refused messages, or a consumer's acknowledged and unprocessed ones.
+    public let counts: [UInt64]
     /// A topic's messages and bytes, or a consumer's pending and unacknowledged messages.
     ///
     /// It is `nil` while a consumer still searches for its pending messages.
@@ -107,34 +110,76 @@ public struct LoadReader {
     /// If consumers are deleted between two slices, one of the others may be left out.
     public func leaderLoads(from start: LoadSlice.Position) -> LoadSlice {
         var slice = LoadSlice(now: core.shard.now)
+        slice.next = visit(from: start, stepsPerConsumer: 1) { slot, topic, consumer in
+            let group = core.replicas.groups[slot]
+            let term = group.raft?.currentTerm.rawValue ?? 0
+            let refused = core.cluster.reports.troubles.refusedCount(slot)
+            slice.loads.append(
+                consumer.map { LeaderLoad(group, $0, term: term) }
+                    ?? LeaderLoad(group, topic, refused: refused, term: term)
+            )
+        }
+        return slice
+    }
+
+    /// Explains some of the consumers that this node leads, in the JSON of `CONSUMER.INFO`.
+    ///
+    /// It leaves out those that have no backlog and have acknowledged every message, and the
+    /// consumers of internal topics.
+    public func explainedConsumers(
+        from start: LoadSlice.Position
+    ) -> (consumers: [(topic: TopicName, json: [UInt8])], next: LoadSlice.Position?) {
+        var found: [(topic: TopicName, json: [UInt8])] = []
+        let next = visit(from: start, stepsPerConsumer: 4) { slot, _, consumer in
+            let topic = core.replicas.groups[slot].configuration
+            guard let consumer, !topic.isInternal,
+                consumer.pendingCount > 0 || consumer.progress.ackPendingCount > 0
+                    || consumer.outcomes().unprocessed > 0
+                    || consumer.progress.exhaustedCount > 0
+                    || consumer.progress.deadLetterCounts.copied > 0
+            else { return }
+            let info = consumer.explainedInfo()
+            var json = JSONWriter()
+            json.object {
+                info.writeFields(into: &$0, stream: topic.name, now: clusterTime, explains: true)
+            }
+            found.append((topic.qualifiedName, json.bytes))
+        }
+        return (found, next)
+    }
+
+    /// Calls `body` for each topic, without a consumer, and then for each of its consumers.
+    ///
+    /// - Returns: The position at which the steps were used up, or `nil` at the end.
+    private func visit(
+        from start: LoadSlice.Position,
+        stepsPerConsumer: Int,
+        _ body: (GroupSlot, TopicConsumers, ConsumerRunner?) -> Void
+    ) -> LoadSlice.Position? {
         var steps = 0
         for slot in core.replicas.groups.indices.dropFirst(start.slot) {
             let first = slot.offset == start.slot ? start.consumer : 0
-            slice.next = .init(slot: slot.offset, consumer: first)
-            guard steps < Self.sliceSteps else { return slice }
+            guard steps < Self.sliceSteps else { return .init(slot: slot.offset, consumer: first) }
             steps += 1
             guard let topic = core.consumers[slot] else { continue }
-            let group = core.replicas.groups[slot]
-            let term = group.raft?.currentTerm.rawValue ?? 0
-            if first == 0 { slice.loads.append(LeaderLoad(group, topic, term: term)) }
+            if first == 0 { body(slot, topic, nil) }
             // Counting a consumer's pending messages visits the topic's deleted ones.
-            let cost = 1 + core.replicas.groups.withTopic(slot) { $0.removalByteCount >> 14 }
+            let deleted = core.replicas.groups.withTopic(slot) { $0.removalByteCount >> 13 }
             for position in topic.positions.dropFirst(first) {
-                slice.next?.consumer = position
-                guard steps < Self.sliceSteps || position == first else { return slice }
-                steps += cost
-                guard let consumer = topic.consumer(at: position) else { continue }
-                slice.loads.append(LeaderLoad(group, consumer, term: term))
+                guard steps < Self.sliceSteps || position == first else {
+                    return .init(slot: slot.offset, consumer: position)
+                }
+                steps += stepsPerConsumer * (1 + deleted)
+                if let consumer = topic.consumer(at: position) { body(slot, topic, consumer) }
             }
         }
-        slice.next = nil
-        return slice
+        return nil
     }
 }
 
 extension LeaderLoad {
-    fileprivate init(_ topic: Group, _ consumers: TopicConsumers, term: UInt64) {
-        (group, consumer, epoch, count) = (topic.id, nil, term, consumers.storedCount)
+    fileprivate init(_ topic: Group, _ consumers: TopicConsumers, refused: UInt64, term: UInt64) {
+        (group, consumer, epoch, counts) = (topic.id, nil, term, [consumers.storedCount, refused])
         levels = (topic.topic.liveMessages, topic.topic.countedBytes)
     }
 
@@ -143,7 +188,8 @@ extension LeaderLoad {
         group = topic.id
         consumer = (definition.configuration.name, definition.created)
         epoch = term << 32 &+ definition.id
-        count = runner.doneCount
+        let outcomes = runner.outcomes()
+        counts = [outcomes.acknowledged, outcomes.unprocessed]
         levels =
             runner.scanPosition == nil
             ? (runner.pendingCount, UInt64(runner.progress.ackPendingCount)) : nil

@@ -155,49 +155,29 @@ final class NodeStatus {
     /// It has the nodes' certificates and budgets only `withNodeDetails`.
     func healthSnapshot(of account: AccountName?, withNodeDetails: Bool) -> HealthSnapshot {
         var topics: [HealthSnapshot.Topic] = []
+        let health = TopicHealth(lower)
         _ = topicTotals { slot, availability in
             guard account == nil || replicas.groups[slot].account == account else { return }
-            topics.append(health(of: slot, availability))
+            topics.append(health.describe(slot, availability))
         }
         shard.work.charge(steps: 8 * replicas.groups.count)
-        return HealthSnapshot(
+        var snapshot = HealthSnapshot(
             time: shard.time.wall,
             cluster: clusterStatus(confinedTo: withNodeDetails ? nil : account ?? .global),
             quorum: quorum,
             topics: topics
         )
+        (snapshot.clusterTime, snapshot.notes) = (shard.clock.estimate, cluster.meta.state.notes)
+        snapshot.zoneCount = health.zones.names.count
+        if withNodeDetails, snapshot.zoneCount > 1 {
+            let voters = replicas.groups.meta.raft?.configuration.voters ?? []
+            snapshot.criticalZone = health.zones.criticalZone(of: voters)
+        }
+        return snapshot
     }
 
     /// The JSON of `/api/usage`.
     var usageJSON: [UInt8] { NodeUsage(lower).json }
-
-    private func health(
-        of slot: GroupSlot,
-        _ availability: HealthSnapshot.Availability
-    ) -> HealthSnapshot.Topic {
-        let (group, reports) = (replicas.groups[slot], cluster.reports)
-        var topic = HealthSnapshot.Topic(group.qualifiedName, availability)
-        topic.messages =
-            group.memberID != nil ? group.topic.liveMessages : reports.received(slot)?.messages ?? 0
-        topic.consumers = reports.consumerCount(slot)
-        if availability != .healthy {
-            let members = group.members
-            topic.replicas = members.count
-            topic.downNodes = members.filter { !transport.peers.isUp($0) }.map {
-                transport.peers.name(of: $0)
-            }
-        }
-        guard availability != .leaderless, availability != .lost else { return topic }
-        if group.configuration.stream.copying.hasOrigins {
-            topic.isMirror = group.configuration.isMirror
-            topic.origins = OriginStatus.list(
-                group.configuration.stream.copying.origins,
-                reports.current(slot)?.origins ?? []
-            ).map { ($0.origin.name, $0.status) }
-        }
-        if reports.isArchiveBehind(slot) { topic.lateArchive = reports.current(slot)?.archive }
-        return topic
-    }
 
     private var quorum: HealthSnapshot.Quorum {
         guard metaLeader == nil, !shard.configuration.isMesh else { return .present }
@@ -326,6 +306,12 @@ final class NodeStatus {
             guard group.id != .meta else { continue }
             add("wiber_stream_messages", "Messages in the topic.", group.topic.liveMessages)
             add("wiber_stream_bytes", "Bytes of messages in the topic.", group.topic.countedBytes)
+            let refused = Metric.counter(
+                "wiber_topic_refused_total",
+                "Publishes that this node has refused as leader, other than for a failed condition.",
+                cluster.reports.troubles.refusedCount(slot)
+            )
+            if refused.value > 0 { metrics.append(refused.labelled(labels)) }
             add(
                 "wiber_topic_subscribers",
                 "Connections on this node that are subscribed to the topic.",

@@ -5,8 +5,10 @@ import WiberLeafService
 import WiberLog
 import WiberPeerProtocol
 import WiberRepair
+import WiberReplica
 import WiberShardContext
 import WiberStorage
+import WiberTime
 
 /// The document at `/api/usage`: this node's disk, its budgets, and the faults that only it knows.
 ///
@@ -33,6 +35,7 @@ struct NodeUsage {
                 json.object { write(budget, into: &$0) }
             }
             json.object("corruption", writeCorruption)
+            json.field("topics_ahead", UInt64(lower.replicas.clocks.timeStatus.topicsAhead.count))
             json.field(
                 "hubs_disconnected",
                 UInt64(clamping: lower.leaves?.disconnectedHubCount ?? 0)
@@ -49,6 +52,8 @@ struct NodeUsage {
         json.field("total_bytes", size)
         json.field("free_bytes", size.map { $0 - min($0, used) })
         json.field("data_bytes", data)
+        let sync = lower.storage.log.recentSyncs.typical(at: lower.shard.now)
+        json.field("sync_ms", sync.map { $0.nanoseconds / 1_000_000 })
     }
 
     private func write(_ budget: Budget, into json: inout JSONWriter) {

@@ -65,6 +65,8 @@ package final class Group {
     package internal(set) var leaderHint: NodeID?
     /// When this node became the leader; `nil` if it does not lead.
     package internal(set) var electedAt: Instant?
+    /// The cluster time at ``electedAt``, for monitoring.
+    package internal(set) var electionTime: Timestamp?
     /// The topic's time, which ``TopicClocks`` keeps up to date.
     package internal(set) var clock = TopicClock()
 

@@ -389,6 +389,7 @@ package final class RaftDriver {
         if change.role == .leader { counters.elections += 1 }
         groups[slot].leaderlessSince = change.leader == nil ? shard.clock.estimate : nil
         groups[slot].electedAt = change.role == .leader ? shard.now : nil
+        groups[slot].electionTime = change.role == .leader ? shard.clock.estimate : nil
         if change.role == .leader {
             groups[slot].topic.beginLeading()
             // Report unreachable peers, or Raft would probe them repeatedly.

@@ -1,5 +1,6 @@
 public import WiberAuth
 public import WiberBase
+public import WiberMeta
 
 /// An operator's request, which ends with one ``AdminOutcome``.
 ///
@@ -61,6 +62,8 @@ public enum AdminCommand: Equatable, Sendable {
     case readMessage(topic: String, MessageQuery)
     /// Waits until this node has applied all metadata that was committed before the request.
     case confirmState
+    /// Stores a silence, or the time of a backup.
+    case note(DoctorNote)
     /// Sends a request to the JetStream API, such as `CONSUMER.INFO.orders.billing`.
     ///
     /// The outcome is the JSON response, which may describe an error.
@@ -80,7 +83,7 @@ public enum AdminCommand: Equatable, Sendable {
             .finishRestore(let name), .readMessage(let name, _):
             name
         case .balance, .balanceLeaders, .createTopic, .drain, .addNode, .removeNode, .replaceNode,
-            .readBackup, .endBackup, .confirmState, .jetStream, .mqtt, .restricted:
+            .readBackup, .endBackup, .confirmState, .note, .jetStream, .mqtt, .restricted:
             nil
         }
     }

@@ -47,6 +47,13 @@ extension Metric {
         Metric(name: name, help: help, kind: .counter, labels: [], value: Double(value))
     }
 
+    /// Returns the sample with these labels.
+    package func labelled(_ labels: [(String, String)]) -> Metric {
+        var metric = self
+        metric.labels = labels
+        return metric
+    }
+
     /// Creates a gauge without labels.
     package static func gauge(_ name: String, _ help: String, _ value: some BinaryInteger) -> Metric
     {

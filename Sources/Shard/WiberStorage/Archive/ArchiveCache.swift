@@ -68,6 +68,7 @@ final class ArchiveCache {
     private var requestCount = 0
     private var nextWarning = Instant.zero
     private var counters = Counters()
+    private(set) var problems = ReadProblems()
 
     private struct Counters {
         var requests: UInt64 = 0
@@ -156,6 +157,9 @@ final class ArchiveCache {
 
     private func fail(_ waiter: Waiter, _ error: ArchiveError) {
         counters.failures += 1
+        if let range = waiter.plan.archived?.range {
+            problems.noteFailure(error, of: range, in: waiter.plan.group, now: shard.now)
+        }
         if nextWarning <= shard.now {
             nextWarning = shard.now + .seconds(10)
             shard.trace(.warning, "archive read failed", [("why", "\(error)")])
@@ -219,6 +223,7 @@ final class ArchiveCache {
             item.answer = answer
             var bytes = 0
             if case .chunks(let chunks) = answer {
+                problems.noteSuccess(of: item.key.name, in: item.key.group)
                 bytes = chunks.reduce(0) { $0 + $1.bytes.count }
                 // A chunk's decoded header is kept beside its bytes.
                 item.byteCount = bytes + chunks.count * MemoryLayout<Chunk>.stride

@@ -81,6 +81,7 @@ package final class FailureDetector {
         heartbeat.space = disk.isExhausted ? .exhausted : disk.lacksSpace ? .low : .enough
         shard.clock.fill(&heartbeat)
         heartbeat.certificate = ownCertificate
+        heartbeat.isLameDuck = shard.isLameDuck || shard.isStopping
         heartbeat.exhaustedBudgets = shard.budgets.exhausted
         links.send(.heartbeat(heartbeat), to: index)
     }
@@ -98,6 +99,7 @@ package final class FailureDetector {
         peers.liveness.setDiskStalled(heartbeat.isDiskStalled, for: node)
         trackDiskStall(in: heartbeat, index)
         peers.setSpace(heartbeat.space, index)
+        peers.setLameDuck(heartbeat.isLameDuck, index)
         peerCertificates[node] = heartbeat.certificate
         peerBudgets[node] = heartbeat.exhaustedBudgets
         heartbeatsReceived += 1

@@ -18,6 +18,8 @@ package final class PeerTable {
     package internal(set) var liveness = Liveness()
     /// The nodes whose last heartbeat reported a lack of disk space, by index.
     private var shortages: [PeerIndex: Heartbeat.Space] = [:]
+    /// The nodes whose last heartbeat said that they are about to stop.
+    private var lameDucks: Set<PeerIndex> = []
     /// The longest time that a large frame has recently taken, and when that was measured.
     private var transfer = (span: Instant.Span.seconds(0), at: Instant.zero)
 
@@ -105,6 +107,14 @@ package final class PeerTable {
         index(of: node).map { peers[$0].health == .alive } ?? true
     }
 
+    /// Whether a node is up and not about to stop, so that it should get new replicas and leaders.
+    package func isStaying(_ node: NodeID) -> Bool {
+        guard let index = index(of: node) else {
+            return node.node != shard.selfID || !shard.isLameDuck && !shard.isStopping
+        }
+        return peers[index].health == .alive && !lameDucks.contains(index)
+    }
+
     /// Whether another node's disk has been full or stalled for `stuckAfter`.
     package func isStuck(_ node: NodeID) -> Bool {
         index(of: node).map { peers[$0].stall.isStuck } ?? false
@@ -128,6 +138,10 @@ package final class PeerTable {
 
     func setSpace(_ space: Heartbeat.Space, _ index: PeerIndex) {
         shortages[index] = space == .enough ? nil : space
+    }
+
+    func setLameDuck(_ isLameDuck: Bool, _ index: PeerIndex) {
+        if isLameDuck { lameDucks.insert(index) } else { lameDucks.remove(index) }
     }
 
     /// Whether another node is dead or unknown.

@@ -19,6 +19,8 @@ final class PlannedConsumer {
 
     let topic: String
     private(set) var configuration: ConsumerConfiguration
+    /// Whether any request for the consumer has had filters.
+    private(set) var hadFilters: Bool
     /// The subjects that all requested filters match, and those that any of them matches.
     private(set) var subjects: (certain: SubjectSet, possible: SubjectSet)
     /// Whether any client has asked to delete the consumer.
@@ -40,6 +42,7 @@ final class PlannedConsumer {
         self.configuration = configuration
         let matching = SubjectSet(filters: configuration.filters)
         subjects = (matching, matching)
+        hadFilters = !configuration.filters.isEmpty
         (logsFirst, shortestAckWait) = (Self.logsFirst(configuration), configuration.ackWait)
     }
 
@@ -114,6 +117,7 @@ final class PlannedConsumer {
         else { return }
         configuration.filterSubjects = Self.drawFilters(topic, isExclusive: isExclusive, &random)
         let matching = SubjectSet(filters: configuration.filters)
+        hadFilters = hadFilters || !configuration.filters.isEmpty
         subjects = (subjects.certain.intersection(matching), subjects.possible.union(matching))
     }
 
@@ -145,6 +149,15 @@ final class PlannedConsumer {
     func noteAcknowledged(_ sequence: UInt64) {
         acknowledged.insert(sequence)
         highestAcknowledged = max(highestAcknowledged, sequence)
+    }
+
+    /// The most messages that the acknowledgements sent so far can have ended.
+    var acknowledgedMax: UInt64 {
+        switch configuration.ackPolicy {
+        case .none: .max
+        case .all, .flowControl: highestAcknowledged
+        case .explicit: UInt64(acknowledged.count)
+        }
     }
 
     /// Whether the ack policy and the acknowledgements sent so far allow a message to be done.

@@ -4,9 +4,13 @@ import WiberBase
 extension World {
     /// Gives each machine an old or a new release at random.
     ///
-    /// Only the scenario `regions` uses a feature of level 2. The others stay at level 1.
+    /// The scenario `regions` needs level 2, and most runs with consumers use it to log outcomes.
+    /// The others stay at level 1.
     func drawLevels() {
-        if settings.region != nil { for machine in machines { machine.levels = .supported } }
+        if settings.region != nil || settings.scenario.hasConsumers && random.chance(perMille: 800)
+        {
+            for machine in machines { machine.levels = .supported }
+        }
         guard settings.levelsVary else { return }
         for machine in machines {
             machine.levels = random.chance(perMille: 600) ? .firstRelease : .testing

@@ -6,12 +6,13 @@ public import WiberBase
 public struct ActivityMeter {
     /// The figures that the meter takes from a dispatcher after each run.
     public struct Reading {
-        /// The number of messages that have become done under this leader.
-        public internal(set) var done: UInt64
+        var outcomes: MessageOutcomes
         /// The open and the matching messages; `nil` without a filter, and during a scan.
         var filteredBacklog: UInt64?
         var isPaused: Bool
         var lastDelivery: Instant?
+
+        var done: UInt64 { outcomes.done }
     }
 
     /// The silence after which a worker without a message counts as absent.
@@ -20,16 +21,17 @@ public struct ActivityMeter {
     private static let patience = Instant.Span.seconds(30)
     /// The same if a redelivered message holds up others.
     private static let patienceWithFailure = Instant.Span.seconds(5)
-    /// The same if a worker still has time for its message, which holds up no other.
-    private static let patienceWithLease = Instant.Span.seconds(120)
+    /// The ack wait beyond which jobs count as long, so that one redelivery is no sign of trouble.
+    private static let longJob = Instant.Span.seconds(120)
     private static let paceMax = Instant.Span.seconds(300)
 
     /// The time at which the meter began to watch.
     public let start: Instant
     private var done = RecentCounts()
+    private var acknowledged = RecentCounts()
     /// The arrivals of a consumer with filters; any other consumer has those of its topic.
     private var inflow = Inflow()
-    private var last = Reading(done: 0, isPaused: false)
+    private var last: Reading
     /// The last reading that had a filtered backlog.
     private var lastCounted: (backlog: UInt64, done: UInt64)?
     /// The last time at which a message became done, or a pause ended.
@@ -42,8 +44,10 @@ public struct ActivityMeter {
     /// The longest recent silence that ended with an acknowledgement.
     private var pace = Instant.Span(nanoseconds: 0)
 
-    /// Creates a meter that has seen nothing.
-    public init(at now: Instant) { (start, lastProgress) = (now, now) }
+    /// Creates a meter that has seen only its first reading.
+    public init(_ reading: Reading, at now: Instant) {
+        (last, start, lastProgress) = (reading, now, now)
+    }
 
     // MARK: Events
 
@@ -70,6 +74,7 @@ public struct ActivityMeter {
     public mutating func observe(_ reading: Reading, at now: Instant) {
         if reading.done > last.done || last.isPaused { lastProgress = now }
         done.add(reading.done &- last.done, at: now)
+        acknowledged.add(reading.outcomes.acknowledged &- last.outcomes.acknowledged, at: now)
         last = reading
         guard let backlog = reading.filteredBacklog else { return }
         if let old = lastCounted {
@@ -102,6 +107,14 @@ public struct ActivityMeter {
         report.lastAckMilliseconds = info.lastAck.map(age)
         report.oldestUnacked = dispatcher.unacked(from: .zero, limit: 1, since: start, host).first
 
+        let counts = dispatcher.tracker.counter.counts
+        (report.outcomes, report.givenUpKept) = (
+            counts.outcomes, dispatcher.progress.exhaustedCount
+        )
+        report.firstGivenUp = dispatcher.progress.exhausted.first?.rawValue ?? 0
+        if counts.lastGivenUp > .zero { report.lastGivenUpMilliseconds = age(counts.lastGivenUp) }
+        if counts.lastExpired > .zero { report.lastExpiredMilliseconds = age(counts.lastExpired) }
+
         var inflow = info.configuration.filters.isEmpty ? topic : self.inflow
         // A topic deletes its oldest messages, which only a consumer at its start still needs.
         if info.configuration.filters.isEmpty,
@@ -112,6 +125,7 @@ public struct ActivityMeter {
         let history = BacklogHistory(inflow, done: done, since: start, now: now)
         let backlog = info.pending + info.ackPending
         history.describe(backlog: backlog, in: &report)
+        report.ackRate = history.rate(of: acknowledged)
         let isOld = backlog > 0 && Int64(clamping: backlog) > history.growth
         report.isStuck = isStuck(info, report.oldestUnacked, hasOldBacklog: isOld, now)
         if report.isStuck || last.isPaused, backlog > 0 { report.drainMilliseconds = nil }
@@ -137,6 +151,7 @@ public struct ActivityMeter {
         guard !info.condition.isDeliberateWait else { return false }
         let sinceProgress = now.since(lastProgress).milliseconds
         guard let oldest else { return hasOldBacklog && sinceProgress >= allowing(Self.patience) }
+        guard !Self.hasLease(oldest, info) else { return false }
         let quiet = min(sinceProgress, oldest.ageMilliseconds)
         let keepsFailing = oldest.deliveries > 2
         if oldest.isBlocking, keepsFailing || oldest.deliveries > 1 && oldest.state != .inProgress {
@@ -154,8 +169,14 @@ public struct ActivityMeter {
         guard !oldest.isBlocking else { return quiet >= allowing(Self.patience) }
         // A worker has asked for this delay.
         if oldest.state == .delayed, info.pending == 0, !keepsFailing { return false }
-        let hasLease = oldest.state == .inFlight && oldest.deliveries == 1
-        return quiet >= allowing(hasLease ? Self.patienceWithLease : Self.patience)
+        return quiet >= allowing(Self.patience)
+    }
+
+    /// Whether a worker is within the ack wait for a message that does not keep failing.
+    private static func hasLease(_ message: UnackedMessage?, _ info: ConsumerInfo) -> Bool {
+        guard let message, message.state == .inFlight else { return false }
+        let isLong = info.configuration.ackWait(afterDelivery: 2) > longJob.nanoseconds
+        return message.deliveries <= (isLong ? 2 : 1)
     }
 
     private func condition(
@@ -179,20 +200,21 @@ public struct ActivityMeter {
         {
             return .workerBusy
         }
-        let limit = oldest?.state == .inFlight ? Self.patienceWithLease : Self.absence
+        let limit = oldest?.state == .inFlight ? Self.longJob : Self.absence
         guard info.condition == .noPullRequest,
             isPulling || isRecent(lastAnswer, within: Self.absence, now)
-                || oldest?.state == .inProgress || silence < allowing(limit)
+                || oldest?.state == .inProgress || Self.hasLease(oldest, info)
+                || silence < allowing(limit)
         else { return info.condition }
         return .workerBusy
     }
 }
 
 extension ConsumerCondition {
-    /// Whether the consumer waits because of its settings or its leader, and not for a worker.
+    /// Whether the consumer waits because of its settings or the server, and not for a worker.
     fileprivate var isDeliberateWait: Bool {
         switch self {
-        case .paused, .scanning, .reordering, .throttled: true
+        case .paused, .scanning, .reordering, .throttled, .archiveUnreadable: true
         case .deadLettersBlocked, .noSubscriber, .workerBusy, .ackPendingFull, .memoryFull,
             .keysBusy, .caughtUp, .noPullRequest, .standingBy, .flowControlStalled, .congested,
             .delivering:

@@ -25,7 +25,7 @@ struct BacklogHistory {
 
     /// Fills in the rates, the trend and the time to drain.
     func describe(backlog: UInt64, in report: inout ActivityReport) {
-        (report.ackRate, report.arrivalRate) = (rate(of: done), rate(of: inflow.arrived))
+        (report.doneRate, report.arrivalRate) = (rate(of: done), rate(of: inflow.arrived))
         if backlog == 0 { report.drainMilliseconds = 0 }
         let count = UInt64(periods.count)
         guard count >= Self.periodsMin else { return }
@@ -52,7 +52,7 @@ struct BacklogHistory {
     }
 
     /// Returns events per 1,000 seconds.
-    private func rate(of counts: RecentCounts) -> UInt64 {
+    func rate(of counts: RecentCounts) -> UInt64 {
         guard !periods.isEmpty else { return 0 }
         let elapsed = now.nanoseconds - periods.lowerBound * RecentCounts.periodLength
         let sum = counts.sum(periods.lowerBound..<periods.upperBound + 1)

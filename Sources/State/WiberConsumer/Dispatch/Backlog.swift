@@ -58,8 +58,12 @@ struct Backlog {
         if !isChoosingLatest { (latest, latestBytes) = ([:], 0) }
     }
 
-    mutating func remove(from start: Sequence, to end: Sequence) {
+    /// Removes the messages in `start..<end`, and returns their number.
+    @discardableResult
+    mutating func remove(from start: Sequence, to end: Sequence) -> UInt64 {
+        let count = candidates.count
         candidates.remove(from: start, to: end)
+        return count - candidates.count
     }
 
     /// Removes the messages in `range` that `deleted` lists, and returns the words looked at.

@@ -15,6 +15,8 @@ public protocol DispatchHost: AnyObject {
     var nextSequence: Sequence { get }
     /// The timestamp of the topic's last entry.
     var logTime: Timestamp { get }
+    /// The deletions in the topic.
+    var deletions: DeletionHistory { get }
     /// Returns the first sequence from `start` on that is not deleted.
     func firstKept(from start: Sequence) -> Sequence
     /// Returns the number of messages from `start` on.

@@ -30,12 +30,12 @@ extension Dispatcher {
         case .ack, .next:
             lastAck = now
             if let position { sample(delivery, at: position, host) }
-            finish(delivery.sequence, at: position)
+            finish(delivery.sequence, at: position, as: .acknowledged)
         case .terminate(let reason):
             lastAck = now
             if position != nil { host.report(.terminated(delivery, reason: reason)) }
             if let position, markDead(at: position, .terminated(reason)) { break }
-            finish(delivery.sequence, at: position)
+            finish(delivery.sequence, at: position, as: .terminated)
         case .nak(let delay):
             // The nak of an earlier delivery must not end the lease of another worker.
             guard let position, tracker.progress.open[position].stage != .reserved,
@@ -51,13 +51,12 @@ extension Dispatcher {
         return true
     }
 
-    private mutating func finish(_ sequence: Sequence, at position: Int?) {
+    private mutating func finish(_ sequence: Sequence, at position: Int?, as outcome: Outcome) {
+        if let position { tracker.finish(at: position, as: outcome) }
         if definition.configuration.ackPolicy == .all {
-            tracker.finish(from: .zero, to: sequence.next)
-        } else if let position {
-            tracker.finish(at: position)
-        } else {
-            tracker.finish(from: sequence, to: sequence.next)  // It may be exhausted.
+            tracker.finish(from: .zero, to: sequence.next, as: .acknowledged)
+        } else if position == nil {
+            tracker.finish(from: sequence, to: sequence.next, as: outcome)  // It may be exhausted.
         }
         guard position != nil else { return }
         hasUnloggedAcks = true

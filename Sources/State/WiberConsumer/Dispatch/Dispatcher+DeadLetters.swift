@@ -14,7 +14,7 @@ extension Dispatcher {
             tracker.progress.open[position].stage == .dead
         else { return }
         tracker.countCopiedDeadLetter()
-        tracker.finish(at: position)
+        tracker.finish(at: position, as: Outcome(tracker.progress.open.cause(ofDeath: sequence)))
     }
 
     /// Makes an open message dead, or returns `false` if the consumer has no dead-letter topic.
@@ -32,7 +32,7 @@ extension Dispatcher {
             if tracker.progress.open.cause(ofDeath: sequence) == .exhausted {
                 tracker.exhaust(at: position)
             } else {
-                tracker.finish(at: position)
+                tracker.finish(at: position, as: .terminated)
             }
         }
     }

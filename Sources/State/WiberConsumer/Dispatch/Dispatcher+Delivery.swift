@@ -40,7 +40,7 @@ extension Dispatcher {
         let now = host.now
         if !pulls.isEmpty || push?.isBound == true { lastActive = now }
         if pulls.deadline <= now || push != nil { skipUnmatched(host) }
-        let last = heartbeatPosition
+        let last = tracker.progress.marks.heartbeatPosition
         if ackDeadline <= now { expireDeliveries(host) }
         if pulls.deadline <= now { pulls.runTimers(host, last: last) }
         if priority.deadline <= now { priority.unpin(isTimeout: true, &pulls, host) }
@@ -67,13 +67,6 @@ extension Dispatcher {
         if !reservations.isEmpty { expireReservations(at: now) }
         let next = pauseEnd ?? inactivityDeadline(host)
         if next <= now { stop = .inactive } else { deadline = min(deadline, next) }
-    }
-
-    /// The last delivery, whose stream sequence includes skipped messages as in nats-server.
-    var heartbeatPosition: ConsumerPosition {
-        var position = tracker.progress.marks.delivered
-        position.stream = max(position.stream, tracker.progress.marks.cursor.previous)
-        return position
     }
 
     /// Returns the end of the pause, or `nil` if the consumer is not paused.
@@ -258,27 +251,28 @@ extension Dispatcher {
                 var open = OpenMessage(sequence: sequence)
                 open.isLate = order?.hold(message) ?? false
                 keys?.add(sequence, key: host.key(of: message))
-                take(sequence, keeping: open, &pass)
+                take(open, &pass)
                 noteWatermark()
-                pass.budget -= Self.cost(ofHolding: message)
+                pass.budget -= message.holdingCost
             }
         case .resume(let open):
             return host.withMessage(at: open.sequence, readsAhead: true) { message in
                 order?.resume(message, isLate: open.isLate)
                 keys?.add(open.sequence, key: host.key(of: message))
-                pass.budget -= Self.cost(ofHolding: message)
+                pass.budget -= message.holdingCost
             }
         }
     }
 
-    /// The key of a message is found in its subject or its headers.
-    private static func cost(ofHolding message: Message) -> Int {
-        64 + (message.body.subject?.count ?? 0) + (message.body.headers?.count ?? 0)
+    mutating func take(_ open: OpenMessage, _ pass: inout Pass) {
+        tracker.take(open)
+        backlog?.remove(from: .zero, to: open.sequence.next)
+        pass.unread -= 1
     }
 
-    mutating func take(_ sequence: Sequence, keeping open: OpenMessage?, _ pass: inout Pass) {
-        tracker.take(sequence, keeping: open)
-        backlog?.remove(from: .zero, to: sequence.next)
+    private mutating func take(_ done: FinishedMessage, as outcome: Outcome, _ pass: inout Pass) {
+        tracker.take(done, as: outcome)
+        backlog?.remove(from: .zero, to: done.sequence.next)
         pass.unread -= 1
     }
 
@@ -355,12 +349,11 @@ extension Dispatcher {
     private mutating func skip(_ message: Message, at position: Int?, _ pass: inout Pass) {
         pass.budget -= 64
         if let position {
-            tracker.finish(at: position)
+            tracker.finish(at: position, as: .unknown)
             if keys != nil { noteClosedKeys() }
         } else {
-            take(message.sequence, keeping: nil, &pass)
             let length = UInt32(clamping: message.length)
-            tracker.finished?.append(FinishedMessage(sequence: message.sequence, length: length))
+            take(FinishedMessage(sequence: message.sequence, length: length), as: .unknown, &pass)
         }
     }
 
@@ -379,9 +372,9 @@ extension Dispatcher {
             marks.oldestTime = min(marks.oldestTime, delivery.time)
         }
         guard definition.configuration.ackPolicy != .none else {
-            if let position { return tracker.finish(at: position) }
-            take(delivery.sequence, keeping: nil, &pass)
-            tracker.finished?.append(FinishedMessage(sequence: delivery.sequence, length: length))
+            if let position { return tracker.finish(at: position, as: .acknowledged) }
+            let done = FinishedMessage(sequence: delivery.sequence, length: length)
+            take(done, as: .acknowledged, &pass)
             return tracker.raiseFloor()
         }
         let deadline = pass.now.adding(limit: ackWait(afterDelivery: delivery.count))
@@ -398,7 +391,7 @@ extension Dispatcher {
         if let position { return tracker.update(at: position, urgency, mark) }
         var open = OpenMessage(sequence: delivery.sequence)
         mark(&open)
-        take(delivery.sequence, keeping: open, &pass)
+        take(open, &pass)
     }
 
     /// Returns how soon the next delivery of an open message must be in the log.
@@ -413,5 +406,12 @@ extension Dispatcher {
         if definition.configuration.deliveriesMax > 0 || count <= steps { return .now }
         if count.nonzeroBitCount == 1 { return .now }
         return steps > 0 || open.wait != .ack ? .soon : .whenever
+    }
+}
+
+extension Message {
+    /// The work of holding a message, whose key is found in its subject or its headers.
+    fileprivate var holdingCost: Int {
+        64 + (body.subject?.count ?? 0) + (body.headers?.count ?? 0)
     }
 }

@@ -7,14 +7,14 @@ extension Dispatcher {
         guard definition.configuration.ackPolicy == .flowControl else { return }
         (lastActive, lastAck) = (host.now, host.now)
         let cursor = tracker.progress.marks.cursor
-        tracker.finish(from: .zero, to: last < cursor ? last.next : cursor)
+        tracker.finish(from: .zero, to: last < cursor ? last.next : cursor, as: .acknowledged)
     }
 
     /// Looks up the subscriber, and sends it a heartbeat if one is due.
     mutating func tendSubscriber(_ host: any DispatchHost) {
         findSubscriber(host)
         guard let due = push?.deadline, due <= host.now else { return }
-        var last = heartbeatPosition
+        var last = tracker.progress.marks.heartbeatPosition
         if backlog == nil, definition.configuration.servesCopy {
             // A standby must learn of the deleted messages at the end.
             let next = min(host.firstKept(from: tracker.progress.cursor), host.nextSequence)

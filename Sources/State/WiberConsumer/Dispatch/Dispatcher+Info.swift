@@ -35,6 +35,13 @@ extension Dispatcher {
         return info
     }
 
+    /// Brings the counts of outcomes up to date with the topic's deletions, and returns them.
+    @discardableResult
+    public mutating func settleOutcomes(_ host: any DispatchHost) -> OutcomeCounts {
+        tracker.settleOutcomes(unread: backlog == nil ? unreadCount(host) : nil, host)
+        return tracker.counter.counts
+    }
+
     /// Returns the times of the last delivery and acknowledgement, under this leader or before.
     func activity(_ host: any DispatchHost) -> ConsumerActivity {
         func clusterTime(of instant: Instant) -> Timestamp {
@@ -70,7 +77,9 @@ extension Dispatcher {
         if nextDue() == nil, reservations.isEmpty {
             let most = configuration.ackPendingMax
             if most > 0, info.ackPending >= most { return .ackPendingFull }
-            if info.pending == 0 { return .caughtUp(nextRedelivery: nextRedelivery(host.now)) }
+            if info.pending == 0 {
+                return .caughtUp(nextRedelivery: progress.open.nextRedelivery(after: host.now))
+            }
             if stop == .memoryFull { return .memoryFull }
             if areKeysBusy(host) {
                 return .keysBusy(held: UInt64(tracker.progress.open.heldCount))
@@ -83,10 +92,13 @@ extension Dispatcher {
         return stop == .stalled
             ? .flowControlStalled : stop == .congested ? .congested : .delivering
     }
+}
 
-    private func nextRedelivery(_ now: Instant) -> UInt64? {
+extension OpenMessages {
+    /// Returns the time until the first message is due again, in nanoseconds.
+    fileprivate func nextRedelivery(after now: Instant) -> UInt64? {
         var earliest = Instant.distantFuture
-        tracker.progress.open.visitAll { earliest = min(earliest, $0.deadline) }
+        visitAll { earliest = min(earliest, $0.deadline) }
         return earliest == .distantFuture ? nil : earliest.since(now).nanoseconds
     }
 }

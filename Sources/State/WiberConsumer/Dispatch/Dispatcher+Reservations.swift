@@ -32,7 +32,7 @@ extension Dispatcher {
         } else {
             var open = OpenMessage(sequence: message.sequence)
             mark(&open)
-            take(message.sequence, keeping: open, &pass)
+            take(open, &pass)
         }
         reservations.append(message.sequence)
         reservations.lastUse = pass.now

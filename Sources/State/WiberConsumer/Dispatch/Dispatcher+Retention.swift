@@ -37,15 +37,15 @@ extension Dispatcher {
         most: Int,
         _ host: any DispatchHost
     ) {
-        tracker.finish(from: .zero, to: end)  // A client may have pulled from the consumer.
+        // A client may have pulled from the consumer.
+        tracker.finish(from: .zero, to: end, as: .acknowledged)
         for _ in 0..<most {
             let next =
                 backlog == nil
                 ? host.firstKept(from: tracker.progress.cursor) : backlog?.candidates.first
             guard let sequence = next, sequence < min(end, host.nextSequence) else { break }
-            tracker.take(sequence, keeping: nil)
+            tracker.take(FinishedMessage(sequence: sequence, length: 0), as: .acknowledged)
             backlog?.remove(from: .zero, to: sequence.next)
-            tracker.finished?.append(FinishedMessage(sequence: sequence, length: 0))
             tracker.updateMarks(.soon) { marks in
                 marks.delivered.consumer &+= 1
                 marks.delivered.stream = max(marks.delivered.stream, sequence)

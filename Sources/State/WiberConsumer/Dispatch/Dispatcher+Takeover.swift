@@ -71,7 +71,8 @@ extension Dispatcher {
                 deleted.append(open.sequence)
             }
         }
-        for sequence in deleted { tracker.finish(from: sequence, to: sequence.next) }
+        let outcome: Outcome = host.deletions.explainsGaps ? .deleted : .unknown
+        for sequence in deleted { tracker.finish(from: sequence, to: sequence.next, as: outcome) }
     }
 
     /// Counts a reserved message as delivered just now, because it may have been.

@@ -5,7 +5,7 @@ extension Dispatcher {
     /// The figures for an ``ActivityMeter``.
     public var reading: ActivityMeter.Reading {
         var reading = ActivityMeter.Reading(
-            done: tracker.doneCount,
+            outcomes: tracker.counter.counts.outcomes,
             isPaused: stop == .paused,
             lastDelivery: lastDelivery
         )

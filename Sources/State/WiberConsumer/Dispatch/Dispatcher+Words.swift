@@ -55,7 +55,9 @@ extension Dispatcher {
     ///
     /// - Returns: The number of words and messages that this has looked at.
     public mutating func didDelete(in range: Range<Sequence>, deleted: (UInt64) -> UInt64) -> Int {
+        let unread = backlog?.candidates.count ?? 0
         var steps = backlog?.remove(in: range, deleted: deleted) ?? 0
+        tracker.counter.add(.deleted, unread - (backlog?.candidates.count ?? 0))
         var start = range.lowerBound
         while let first = firstHeld(from: start), first < min(range.upperBound, progress.cursor) {
             let held = heldBits(inWord: first.word)

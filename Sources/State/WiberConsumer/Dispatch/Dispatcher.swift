@@ -119,6 +119,8 @@ public struct Dispatcher {
         restartScan(host)
         inheritDeliveries(isHandover: origin == .handover, host)
         releaseDeadLetters()
+        if !host.deletions.explainsGaps { tracker.counter.restart() }
+        settleOutcomes(host)
         // Even after a handover, a leader may have delivered more than it has logged.
         if origin != .created, configuration.ackPolicy == .flowControl {
             push?.announcesItself = true
@@ -158,6 +160,7 @@ public struct Dispatcher {
     /// Other filters apply from the cursor on.
     public mutating func update(_ new: ConsumerConfiguration, _ host: any DispatchHost) {
         skipUnmatched(host)
+        settleOutcomes(host)
         let old = configuration
         definition.configuration = new
         isDefinitionLogged = false
@@ -165,6 +168,8 @@ public struct Dispatcher {
         if new.filters != old.filters {
             tracker.updateMarks(.soon) { $0.scanFrom = .zero }
             restartScan(host)
+            tracker.counter.restart()
+            settleOutcomes(host)
         }
         if new.push != old.push { push = new.isPush ? PushTarget(new) : nil }
         if new.push.subject != old.push.subject { abandonDeliveries(host) }
@@ -231,15 +236,7 @@ public struct Dispatcher {
     ) -> ConsumerStatus? {
         let limits = definition.configuration.pull
         guard push == nil else { return .pushBased }
-        if limits.batchMax > 0, request.batch > limits.batchMax {
-            return .batchTooLarge(limits.batchMax)
-        }
-        if limits.expiryMax > 0, request.expiry > limits.expiryMax {
-            return .expiryTooLong(limits.expiryMax)
-        }
-        if limits.bytesMax > 0, request.bytesMax > limits.bytesMax {
-            return .bytesTooMany(limits.bytesMax)
-        }
+        if let status = limits.refusal(of: request) { return status }
         if let status = priority.admit(request, definition.configuration.priority, at: host.now) {
             return status
         }
@@ -302,10 +299,12 @@ public struct Dispatcher {
     ///
     /// - Returns: Whether the dispatcher must run.
     public mutating func didDelete(from start: Sequence, to end: Sequence) -> Bool {
-        if Mutant.deletedStillPending.isOn { return tracker.forget(from: start, to: end) }
-        backlog?.remove(from: start, to: end)
+        if Mutant.deletedStillPending.isOn {
+            return tracker.forget(from: start, to: end, as: .deleted)
+        }
+        tracker.counter.add(.deleted, backlog?.remove(from: start, to: end) ?? 0)
         if Mutant.deletedStillOpen.isOn { return false }
-        return tracker.forget(from: start, to: end)
+        return tracker.forget(from: start, to: end, as: .deleted)
     }
 
     /// Moves the reported positions up to the stream's first message after a purge, as nats-server
@@ -373,9 +372,12 @@ public struct Dispatcher {
         _ host: any DispatchHost
     ) {
         if !isDefinitionLogged { writer.append(.define(definition)) }
+        // A consumer that stays idle needs counts in the log, from which to find its losses.
+        if !isDefinitionLogged, writer.statesOutcomes { tracker.raise(to: .whenever) }
         isDefinitionLogged = true
         guard tracker.urgency > .none else { return }
         refreshMarks(host)
+        settleOutcomes(host)
         let recentFrom = isFinal ? 0 : firstRecentDelivery
         tracker.updateMarks(.none) { $0.recentFrom = recentFrom }
         tracker.writeChanges(id: definition.id, to: &writer)

@@ -31,8 +31,7 @@ struct ProgressTracker {
     private var newDeaths: [Sequence]
     private var loggedCounts: DeadLetterCounts
     private var loggedActivity: ConsumerActivity
-    /// The number of messages that this leader has made done or exhausted, without deleted ones.
-    private(set) var doneCount: UInt64 = 0
+    var counter: OutcomeCounter
 
     init(_ progress: ConsumerProgress, ordersByKey: Bool) {
         self.progress = progress
@@ -41,6 +40,7 @@ struct ProgressTracker {
         newDeaths = progress.open.deadSequences
         loggedCounts = progress.deadLetterCounts
         loggedActivity = progress.activity
+        counter = OutcomeCounter(progress.outcomeCounts)
     }
 
     /// The consumer sequence of the last delivery that was written.
@@ -60,10 +60,18 @@ struct ProgressTracker {
 
     mutating func raise(to urgency: LogUrgency) { self.urgency = max(self.urgency, urgency) }
 
-    /// Moves the cursor past a message, which stays open unless `message` is `nil`.
-    mutating func take(_ sequence: Sequence, keeping message: OpenMessage?) {
-        progress.marks.cursor = sequence.next
-        if let message { progress.open.insert(message) } else { doneCount &+= 1 }
+    /// Moves the cursor past a message, which stays open.
+    mutating func take(_ message: OpenMessage) {
+        progress.marks.cursor = message.sequence.next
+        progress.open.insert(message)
+        raise(to: .soon)
+    }
+
+    /// Moves the cursor past a message, which is done at once.
+    mutating func take(_ message: FinishedMessage, as outcome: Outcome) {
+        progress.marks.cursor = message.sequence.next
+        counter.add(outcome)
+        finished?.append(message)
         raise(to: .soon)
     }
 
@@ -84,10 +92,10 @@ struct ProgressTracker {
     }
 
     /// Makes an open message done.
-    mutating func finish(at position: Int) {
+    mutating func finish(at position: Int, as outcome: Outcome) {
         let message = progress.open[position]
         let wasFirst = progress.open.first?.sequence == message.sequence
-        close(at: position)
+        close(at: position, as: outcome)
         finished?.append(FinishedMessage(message))
         if wasFirst || progress.open.deliveredCount == 0 { raiseFloor() }
     }
@@ -97,7 +105,7 @@ struct ProgressTracker {
     /// The ack floor stays, as in nats-server.
     mutating func exhaust(at position: Int) {
         let sequence = progress.open[position].sequence
-        close(at: position)
+        close(at: position, as: .givenUp)
         progress.exhausted.insert(sequence)
         if sequence >= logged.cursor { newlyExhausted.append(sequence) }
     }
@@ -114,6 +122,14 @@ struct ProgressTracker {
         return newDeaths
     }
 
+    /// Updates the counts of outcomes; `unread` is `nil` for a consumer with filters.
+    mutating func settleOutcomes(unread: UInt64?, _ host: any DispatchHost) {
+        let (cursor, open) = (progress.marks.cursor, UInt64(progress.open.count))
+        let ended = unread.map { max(host.nextSequence, cursor).rawValue &- $0 &- open }
+        counter.settle(ended: ended, first: progress.open.first?.sequence ?? cursor, host)
+        if let logged = progress.outcomeCounts { raise(to: counter.urgency(after: logged)) }
+    }
+
     /// Sets the times that the next record states, without asking for a record.
     mutating func setActivity(_ activity: ConsumerActivity) { progress.activity = activity }
 
@@ -121,16 +137,13 @@ struct ProgressTracker {
 
     /// Moves the cursor past an unread message that will never be delivered.
     mutating func drop(unread sequence: Sequence) {
-        progress.marks.cursor = sequence.next
+        take(FinishedMessage(sequence: sequence, length: 0), as: .deleted)
         progress.deadLetterCounts.lost &+= 1
-        finished?.append(FinishedMessage(sequence: sequence, length: 0))
-        raise(to: .soon)
     }
 
     /// Gives up on a message that was delivered, and is not acknowledged.
     mutating func drop(open sequence: Sequence) {
-        guard finish(from: sequence, to: sequence.next) else { return }
-        doneCount &-= 1
+        guard finish(from: sequence, to: sequence.next, as: .deleted) else { return }
         progress.deadLetterCounts.lost &+= 1
     }
 
@@ -138,11 +151,9 @@ struct ProgressTracker {
     ///
     /// - Returns: Whether there were any.
     @discardableResult
-    mutating func finish(from start: Sequence, to end: Sequence) -> Bool {
+    mutating func finish(from start: Sequence, to end: Sequence, as outcome: Outcome) -> Bool {
         if finished != nil { listFinished(from: start, to: end) }
-        let count = progress.open.count
-        defer { doneCount &+= UInt64(count - progress.open.count) }
-        return forget(from: start, to: end)
+        return forget(from: start, to: end, as: outcome)
     }
 
     private mutating func listFinished(from start: Sequence, to end: Sequence) {
@@ -163,7 +174,7 @@ struct ProgressTracker {
     /// A dead message among them counts as lost.
     ///
     /// - Returns: Whether there were any.
-    mutating func forget(from start: Sequence, to end: Sequence) -> Bool {
+    mutating func forget(from start: Sequence, to end: Sequence, as outcome: Outcome) -> Bool {
         let (count, first) = (progress.open.count, progress.open.first?.sequence)
         let deadCount = progress.deadCount
         defer { progress.deadLetterCounts.lost &+= UInt64(deadCount - progress.deadCount) }
@@ -173,6 +184,7 @@ struct ProgressTracker {
                 changed.append(message.sequence)
             }
         }
+        counter.add(outcome, UInt64(count - progress.open.count))
         // A `done` run extends to the next open or exhausted message, so one sequence is enough.
         let exhausted = progress.exhausted.isEmpty ? nil : progress.exhausted.first(from: start)
         if let exhausted, exhausted < end {
@@ -209,12 +221,12 @@ struct ProgressTracker {
         }
     }
 
-    private mutating func close(at position: Int) {
+    private mutating func close(at position: Int, as outcome: Outcome) {
         let message = progress.open[position]
         if message.sequence < logged.cursor, !message.isChanged { changed.append(message.sequence) }
         closed?.append(message.sequence)
         progress.open.remove(at: position)
-        doneCount &+= 1
+        counter.add(outcome)
         raise(to: .soon)
     }
 
@@ -254,6 +266,11 @@ struct ProgressTracker {
             partial.oldestTime = marks.oldestTime
             partial.scanFrom = .zero
             return partial
+        }
+        // A leader that has just started may not know the feature level yet.
+        if writer.statesOutcomes || progress.outcomeCounts != nil {
+            progress.outcomeCounts = counter.counts
+            writer.appendToSamePiece(.outcomes(id: id, counter.counts))
         }
         if loggedCounts != progress.deadLetterCounts {
             loggedCounts = progress.deadLetterCounts

@@ -22,8 +22,10 @@ public struct ActivityReport: Equatable, Sendable {
     public var lastAckMilliseconds: UInt64?
     /// The time for which this leader has watched the consumer.
     public var observedMilliseconds: UInt64 = 0
-    /// The messages that become done, per 1,000 seconds.
+    /// The messages that are acknowledged, per 1,000 seconds.
     public var ackRate: UInt64 = 0
+    /// The messages that are acknowledged, terminated or given up, per 1,000 seconds.
+    public var doneRate: UInt64 = 0
     /// The messages that join the backlog, per 1,000 seconds.
     public var arrivalRate: UInt64 = 0
     /// The direction of the backlog.
@@ -34,6 +36,21 @@ public struct ActivityReport: Equatable, Sendable {
     public var oldestUnacked: UnackedMessage?
     /// Whether the consumer has a backlog, and makes no progress.
     public var isStuck = false
+    /// How the messages have ended, under any leader.
+    public var outcomes = MessageOutcomes()
+    /// The number of given-up messages that the topic still has, without dead letters.
+    public var givenUpKept: UInt64 = 0
+    /// The sequence of the first of them; 0 if there is none.
+    public var firstGivenUp: UInt64 = 0
+    /// The time since the consumer last gave up on a message; `nil` if it never has.
+    public var lastGivenUpMilliseconds: UInt64?
+    /// The time since a limit or a time to live last deleted a message too early.
+    public var lastExpiredMilliseconds: UInt64?
+    /// The reason why the next message cannot be read from the archive; empty if there is none.
+    public var archiveProblem = ""
+
+    /// The time for which a loss counts as going on, in milliseconds.
+    public static let recentMilliseconds: UInt64 = 15 * 60_000
 
     /// Creates the report of a consumer that was not watched yet.
     public init() {}

@@ -8,8 +8,6 @@ public enum ConsumerEvent: Equatable, Sendable {
     case deleted
     /// The consumer was paused until this time, or resumed if it is `nil`.
     case paused(until: Timestamp?)
-    /// A node began to lead a consumer that has several replicas.
-    case leaderElected(node: String)
     /// The last permitted delivery of a message was not acknowledged.
     case exhausted(Sequence, deliveries: UInt64)
     /// A client asked for a message to be delivered again.

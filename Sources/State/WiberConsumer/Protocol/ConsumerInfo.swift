@@ -22,6 +22,8 @@ public enum ConsumerCondition: Equatable, Sendable {
     case paused(until: Timestamp)
     /// The dead-letter topic does not store the copies of dead messages.
     case deadLettersBlocked
+    /// The next message is in the archive, and cannot be read.
+    case archiveUnreadable
     /// The leader is still reading the topic to find the messages that match the filters.
     case scanning
     /// No client subscribes to the deliver subject of a push consumer.

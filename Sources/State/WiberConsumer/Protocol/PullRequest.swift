@@ -35,3 +35,12 @@ public struct PullRequest: Equatable, Sendable {
     /// Creates a request for one message that never expires.
     public init() {}
 }
+
+extension ConsumerConfiguration.Pull {
+    /// Returns the status for a request that exceeds a limit.
+    func refusal(of request: PullRequest) -> ConsumerStatus? {
+        if batchMax > 0, request.batch > batchMax { return .batchTooLarge(batchMax) }
+        if expiryMax > 0, request.expiry > expiryMax { return .expiryTooLong(expiryMax) }
+        return bytesMax > 0 && request.bytesMax > bytesMax ? .bytesTooMany(bytesMax) : nil
+    }
+}

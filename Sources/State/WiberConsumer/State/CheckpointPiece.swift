@@ -29,7 +29,7 @@ public struct CheckpointPiece: Sendable {
             case .define(let definition): try add(definition)
             case .position(let key, _, let awaitsChunk):
                 if awaitsChunk { throw .invalid(field: "position", value: key) }
-            case .delete(let id): throw .invalid(field: "record", value: id)
+            case .delete(let id), .outcomes(let id, _): throw .invalid(field: "record", value: id)
             case .deadLetterCounts(let id, _), .activity(let id, _):
                 guard id == self.id ?? id else { throw .invalid(field: "counts", value: id) }
             case .progress(let id, let marks, let runs):

@@ -26,6 +26,14 @@ struct ProgressMarks: Equatable, Sendable {
         delivered = ConsumerPosition(stream: start.previous)
         ackFloor = delivered
     }
+
+    /// The last delivery, whose stream sequence includes skipped messages as in nats-server.
+    var heartbeatPosition: ConsumerPosition {
+        ConsumerPosition(
+            consumer: delivered.consumer,
+            stream: max(delivered.stream, cursor.previous)
+        )
+    }
 }
 
 /// The times at which a consumer last delivered a message, and last got an acknowledgement.
@@ -121,6 +129,8 @@ public struct ConsumerProgress: Sendable {
     var exhausted = SequenceBitmap()
     /// The numbers of dead messages that were copied or lost.
     public internal(set) var deadLetterCounts = DeadLetterCounts()
+    /// The outcomes as of the last record; `nil` before the first, and at feature level 1.
+    public internal(set) var outcomeCounts: OutcomeCounts?
     var activity = ConsumerActivity()
 
     init(start: Sequence) { marks = ProgressMarks(start: start) }
@@ -129,6 +139,8 @@ public struct ConsumerProgress: Sendable {
     public var cursor: Sequence { marks.cursor }
     /// The position up to which all deliveries are done.
     public var ackFloor: ConsumerPosition { marks.ackFloor }
+    /// The number of given-up messages that the topic still has, without dead letters.
+    public var exhaustedCount: UInt64 { exhausted.count }
     /// The number of messages that are delivered and not acknowledged.
     public var ackPendingCount: Int { open.deliveredCount }
 

@@ -13,6 +13,7 @@ import WiberBase
 ///               4, the same with `recentFrom` u64 before the count
 ///     counts    8, id u64, copied dead letters u64, lost dead letters u64
 ///     activity  9, id u64, last delivery u64, last acknowledgement u64, each 0 if there is none
+///     outcomes  10, id u64, the seven numbers of `OutcomeCounts` as u64, isCurrent u8; level 2
 ///     position  16, key u64, origin u64, next u64, lastTime u64, awaitsChunk u8
 ///
 ///     run       kind u8, first u64, then for `done`: end u64
@@ -32,6 +33,8 @@ enum ConsumerRecord: Equatable {
     case deadLetterCounts(id: UInt64, DeadLetterCounts)
     /// States when a consumer was last active. It is skipped if the ID is unknown.
     case activity(id: UInt64, ConsumerActivity)
+    /// States how a consumer's messages have ended. It is skipped if the ID is unknown.
+    case outcomes(id: UInt64, OutcomeCounts)
     /// Moves a mirror or a source on; see ``CopyPositions``.
     case position(key: UInt64, CopyPosition, awaitsChunk: Bool)
 
@@ -75,6 +78,10 @@ enum ConsumerRecord: Equatable {
         case .deadLetterCounts(let id, let counts):
             bytes.append(8)
             for number in [id, counts.copied, counts.lost] { bytes.appendInteger(number) }
+        case .outcomes(let id, let counts):
+            bytes.append(10)
+            bytes.appendInteger(id)
+            counts.encode(into: &bytes)
         case .activity(let id, let activity):
             bytes.append(9)
             bytes.appendInteger(id)
@@ -138,6 +145,7 @@ enum ConsumerRecord: Equatable {
             let times: [Timestamp] = [try reader.identifier(), try reader.identifier()]
             let known = times.map { $0 == .zero ? nil : $0 }
             return .activity(id: id, ConsumerActivity(lastDelivery: known[0], lastAck: known[1]))
+        case 10: return .outcomes(id: id, try OutcomeCounts.decode(&reader))
         case 16:
             let position = CopyPosition(
                 origin: try reader.identifier(),
@@ -202,6 +210,8 @@ public struct RecordWriter {
     private let pieceBytes: Int
     /// The encoded records, which must be applied in order.
     public private(set) var pieces: [[UInt8]] = []
+    /// Whether progress comes with the counts of outcomes, which need feature level 2.
+    public var statesOutcomes = false
 
     /// Creates a writer whose pieces are closed once they have `pieceBytes` bytes.
     public init(pieceBytes: Int = 256 << 10) { self.pieceBytes = pieceBytes }
@@ -211,6 +221,11 @@ public struct RecordWriter {
 
     mutating func append(_ record: ConsumerRecord) {
         if pieces.last.map({ $0.count >= pieceBytes }) ?? true { pieces.append([]) }
+        record.encode(into: &pieces[pieces.count - 1])
+    }
+
+    /// Appends a record that the log must not lack if it has the previous one.
+    mutating func appendToSamePiece(_ record: ConsumerRecord) {
         record.encode(into: &pieces[pieces.count - 1])
     }
 
@@ -248,6 +263,9 @@ public struct RecordWriter {
     mutating func restate(_ definition: ConsumerDefinition, _ progress: ConsumerProgress) {
         append(.define(definition))
         append(id: definition.id, progress.marks, progress.allRuns) { _ in progress.marks }
+        if let counts = progress.outcomeCounts {
+            appendToSamePiece(.outcomes(id: definition.id, counts))
+        }
         if progress.activity != ConsumerActivity() {
             append(.activity(id: definition.id, progress.activity))
         }

@@ -52,8 +52,9 @@ extension ConsumerState {
 
     /// Encodes a consumer, which goes back to the first open message for which there is no space.
     private static func records(of stored: StoredConsumer) -> [UInt8] {
-        var (definition, progress) = (stored.definition, stored.progress)
-        definition.servesLeaves = false
+        var portable = stored
+        portable.dropLocalState()
+        var progress = portable.progress
         var size = 0
         let excess = progress.allRuns.sorted { $0.first < $1.first }.first { run in
             size += 32 + (run.cause?.textLength ?? 0)
@@ -61,7 +62,7 @@ extension ConsumerState {
         }
         if let excess { progress.rewind(to: excess.first) }
         var writer = RecordWriter()
-        writer.restate(definition, progress)
+        writer.restate(portable.definition, progress)
         return writer.pieces.flatMap { $0 }
     }
 }

@@ -12,6 +12,11 @@ public struct StoredConsumer: Sendable {
         self.definition = definition
         progress = ConsumerProgress(start: definition.start)
     }
+
+    /// Drops what holds only in this cluster, and what a cluster at feature level 1 cannot store.
+    mutating func dropLocalState() {
+        (definition.servesLeaves, progress.outcomeCounts) = (false, nil)
+    }
 }
 
 /// The consumers of a topic, as a function of the records that were applied.
@@ -54,7 +59,7 @@ public struct ConsumerState: Sendable {
     /// Like ``checkpoint``, for a backup or an archive, which another cluster may restore.
     public var portableCheckpoint: [[UInt8]] {
         var state = self
-        for id in consumers.keys { state.consumers[id]?.definition.servesLeaves = false }
+        for id in consumers.keys { state.consumers[id]?.dropLocalState() }
         return state.checkpoint
     }
 
@@ -86,6 +91,7 @@ public struct ConsumerState: Sendable {
             consumer.definition.latestBefore = min(consumer.definition.latestBefore, end)
             let floor = max(consumer.definition.start, consumer.progress.ackFloor.stream.next)
             consumer.progress.rewind(to: areRecordsLost ? min(floor, end) : end)
+            consumer.progress.outcomeCounts = nil
             consumers[consumer.definition.id] = consumer
         }
     }
@@ -109,9 +115,11 @@ public struct ConsumerState: Sendable {
         case .progress(let id, let marks, let runs):
             guard let index = consumers.index(forKey: id) else { return }
             consumers.values[index].progress.marks = marks
+            consumers.values[index].progress.outcomeCounts?.isCurrent = false
             for run in runs { consumers.values[index].progress.apply(run) }
         case .deadLetterCounts(let id, let counts):
             consumers[id]?.progress.deadLetterCounts = counts
+        case .outcomes(let id, let counts): consumers[id]?.progress.outcomeCounts = counts
         case .activity(let id, let activity): consumers[id]?.progress.activity = activity
         }
     }
@@ -130,6 +138,7 @@ public struct ConsumerState: Sendable {
             != definition.configuration.filters
         {
             consumers.values[index].progress.marks.scanFrom = .zero
+            consumers.values[index].progress.outcomeCounts?.isCurrent = false
         }
         consumers.values[index].definition = definition
     }

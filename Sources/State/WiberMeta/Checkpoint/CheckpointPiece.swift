@@ -9,7 +9,8 @@ public import WiberBase
 ///     cluster       only in piece 0: everything but the topics
 ///     topics        a 32-bit count, and the records
 ///     deletedNames  a 32-bit count, and the strings
-///     accounts      a 32-bit count, and the records; absent if there are none
+///     accounts      a 32-bit count, and the records; absent if nothing is left
+///     notes         a 32-bit count, and the notes; absent if there are none
 public struct CheckpointPiece: Sendable {
     /// A piece's place in its checkpoint.
     struct Position: Sendable {
@@ -26,6 +27,8 @@ public struct CheckpointPiece: Sendable {
     public internal(set) var deletedNames: [TopicName] = []
     /// Some of the account JWTs.
     public internal(set) var accounts: [AccountRecord] = []
+    /// Some of the doctor's notes.
+    var notes: [DoctorNote] = []
 }
 
 extension CheckpointPiece {
@@ -68,6 +71,9 @@ extension CheckpointPiece {
         for _ in 0..<(reader.remaining == 0 ? 0 : try reader.integer(UInt32.self)) {
             piece.accounts.append(try AccountRecord.decode(&reader))
         }
+        for _ in 0..<(reader.remaining == 0 ? 0 : try reader.integer(UInt32.self)) {
+            piece.notes.append(try DoctorNote.decode(&reader))
+        }
         return piece
     }
 }
@@ -78,6 +84,7 @@ public struct CheckpointEncoder: Sendable {
     private var topics: ArraySlice<TopicRecord>
     private var deletedNames: ArraySlice<TopicName>
     private var accounts: ArraySlice<AccountRecord>
+    private var notes: ArraySlice<DoctorNote>
     private var number: UInt32 = 0
 
     /// Starts a checkpoint, which later changes of `state` do not affect.
@@ -86,19 +93,23 @@ public struct CheckpointEncoder: Sendable {
         topics = state.allTopics[...]
         self.deletedNames = deletedNames[...]
         accounts = state.accounts.all[...]
+        notes = state.notes.all[...]
     }
 
     /// Whether the last piece has been taken.
     public var isFinished: Bool {
-        number > 0 && topics.isEmpty && deletedNames.isEmpty && accounts.isEmpty
+        number > 0 && topics.isEmpty && deletedNames.isEmpty && accounts.isEmpty && notes.isEmpty
     }
 
-    /// Takes the next piece, which exceeds `size` bytes by at most one topic and one account.
+    /// Takes the next piece, which exceeds `size` bytes by at most one element of each list.
     public mutating func nextPiece(size: Int) -> [UInt8] {
         var body = number == 0 ? cluster : []
         Self.take(&topics, into: &body, size) { $0.encode(into: &$1) }
         Self.take(&deletedNames, into: &body, size) { $1.appendString($0) }
-        if !accounts.isEmpty { Self.take(&accounts, into: &body, size) { $0.encode(into: &$1) } }
+        if !accounts.isEmpty || !notes.isEmpty {
+            Self.take(&accounts, into: &body, size) { $0.encode(into: &$1) }
+        }
+        if !notes.isEmpty { Self.take(&notes, into: &body, size) { $0.encode(into: &$1) } }
         var bytes = [MetaCommand.version]
         bytes.appendInteger(number)
         number += 1

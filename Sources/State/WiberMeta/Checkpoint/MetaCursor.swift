@@ -101,6 +101,7 @@ public struct MetaCursor: Sendable {
             for topic in piece.topics { _ = load?.state.insert(topic) }
             load?.deletedNames += piece.deletedNames
             for account in piece.accounts { _ = load?.state.accounts.store(account) }
+            for note in piece.notes { load?.state.notes.store(note) }
         }
         guard position.isLast else { return [] }
         unfinished?.followsManyDeletions = deletions >= Self.deletionsMin

@@ -14,7 +14,7 @@ extension MetaCommand {
             .base
         case .createTopic(let topic, _), .updateTopic(_, _, let topic), .lostTopic(let topic):
             topic.level
-        case .promote: .second
+        case .promote, .note: .second
         case .markTestLevel: .test
         }
     }

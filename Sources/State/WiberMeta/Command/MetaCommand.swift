@@ -58,6 +58,8 @@ public enum MetaCommand: Equatable, Sendable {
     case lostTopic(TopicConfiguration)
     /// Stores an account's JWT or its deletion, unless a newer JWT is stored.
     case storeAccount(AccountRecord)
+    /// Stores a silence, or the time of a backup.
+    case note(DoctorNote)
     /// The only command of ``FeatureLevel/test``, which the meta leader writes once at that level.
     case markTestLevel
 
@@ -90,6 +92,7 @@ public enum MetaCommand: Equatable, Sendable {
         case recovered = 40
         case lostTopic = 41
         case storeAccount = 50
+        case note = 51
         case markTestLevel = 255
     }
 
@@ -122,8 +125,7 @@ public enum MetaCommand: Equatable, Sendable {
             bytes.appendInteger(move.rawValue)
             Self.encode(members, into: &bytes)
         case .drain(let node, let isDrained):
-            bytes.append(Tag.drain.rawValue)
-            bytes.appendInteger(node.rawValue)
+            Self.encode(.drain, id: node.rawValue, into: &bytes)
             bytes.append(isDrained ? 1 : 0)
         case .addNode(let node, let replaced):
             bytes.append(Tag.addNode.rawValue)
@@ -159,6 +161,7 @@ public enum MetaCommand: Equatable, Sendable {
         case .lostTopic(let topic): bytes += [Tag.lostTopic.rawValue] + Self.encode(topic)
         case .storeAccount(let record):
             record.encode(after: Tag.storeAccount.rawValue, into: &bytes)
+        case .note(let note): note.encode(after: Tag.note.rawValue, into: &bytes)
         case .markTestLevel: bytes.append(Tag.markTestLevel.rawValue)
         }
     }
@@ -224,6 +227,7 @@ public enum MetaCommand: Equatable, Sendable {
         case .recovered: return .recovered(from: try UniqueID.decode(&reader))
         case .lostTopic: return .lostTopic(try decodeTopic(&reader))
         case .storeAccount: return .storeAccount(try AccountRecord.decode(&reader))
+        case .note: return .note(try DoctorNote.decode(&reader))
         case .markTestLevel: return .markTestLevel
         case .restored: return .restored(try reader.identifier())
         case .abandonRestore: return .abandonRestore(try reader.identifier())

@@ -2,11 +2,13 @@ public import WiberBase
 
 /// Plans the moves and leader changes of `wiber cluster balance`.
 ///
-/// Each move either adds missing replicas or makes the nodes' replica counts more even, so repeating
-/// ``nextMove(isMovable:)`` always comes to an end.
+/// Each move adds missing replicas, takes a replica from a zone that has too many, or makes the nodes'
+/// replica counts more even without crowding a zone. Repeating ``nextMove(isMovable:)`` therefore
+/// always comes to an end.
 public struct Balancer {
     private let meta: MetaState
     private let topics: [TopicRecord]
+    private let zones: Zones
     private let defaultReplicas: Int
     /// The nodes that can take a replica, least loaded first.
     private let receivers: [NodeID]
@@ -22,6 +24,7 @@ public struct Balancer {
         }
         self.meta = meta
         self.topics = topics
+        zones = Zones(meta.nodes)
         self.defaultReplicas = defaultReplicas
         self.load = load
         receivers = meta.nodes.filter { $0.canHold && isAvailable($0.id) }.map(\.id)
@@ -37,6 +40,16 @@ public struct Balancer {
         for topic in resting {
             if let target = filled(topic) { return .move(topic.group, to: target) }
         }
+        for topic in resting {
+            let nodes = topic.replicas.map(\.node)
+            let fitting = receivers.lazy.filter { [meta] in
+                topic.configuration.placement.allows(meta.node($0)?.tags ?? [])
+            }
+            guard zones.criticalZone(of: nodes) != nil,
+                let target = zones.improved(nodes, from: Array(fitting)), canHold(target, topic)
+            else { continue }
+            return .move(topic.group, to: target)
+        }
         for from in receivers.reversed() {
             for to in receivers where (load[from] ?? 0) - (load[to] ?? 0) > 1 {
                 // The newest topics tend to be the smallest.
@@ -44,6 +57,12 @@ public struct Balancer {
                     let nodes = topic.replicas.map(\.node)
                     guard nodes.contains(from), !nodes.contains(to) else { continue }
                     let target = (nodes.filter { $0 != from } + [to]).sorted()
+                    let neighbors = zones.count(of: target, besides: to)
+                    // A move within a zone leaves the spread as it is.
+                    guard
+                        neighbors == 1 || 2 * neighbors < target.count
+                            || neighbors == zones.count(of: nodes, besides: to)
+                    else { continue }
                     if canHold(target, topic) { return .move(topic.group, to: target) }
                 }
             }
@@ -81,7 +100,13 @@ public struct Balancer {
         let wanted = wanted(topic)
         guard wanted > topic.replicas.count else { return nil }
         var nodes = topic.replicas.map(\.node)
-        for node in receivers where nodes.count < wanted && !nodes.contains(node) {
+        let share = max(1, (wanted - 1) / 2)
+        let others = zones.spread(
+            receivers.filter { !nodes.contains($0) },
+            besides: nodes,
+            share: share
+        )
+        for node in others where nodes.count < wanted {
             if canHold(nodes + [node], topic) { nodes.append(node) }
         }
         // An even count tolerates no more failures than the odd count below it.

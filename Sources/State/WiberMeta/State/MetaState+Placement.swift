@@ -5,8 +5,9 @@ extension MetaState {
     /// Chooses the nodes for a topic's replicas.
     ///
     /// A node is eligible if it can hold replicas and matches `placement`. Nodes in `kept` come
-    /// first, and within both groups the nodes in `avoided` come last. Ties go to the node with the
-    /// fewest replicas, then to the lowest number.
+    /// first, and within both groups the nodes in `avoided` come last. No zone gets half of the
+    /// replicas if that can be helped. Ties go to the node with the fewest replicas, then to the
+    /// lowest number.
     ///
     /// - Returns: `replicas` nodes in ascending order, or fewer if too few are eligible.
     public func place(
@@ -22,7 +23,14 @@ extension MetaState {
         }
         let most = min(max(1, replicas), TopicRecord.replicasMax)
         // Taking the best node for each spread value never reduces the number of nodes found.
-        return Self.spread(order, placement).prefix(most).map(\.id).sorted()
+        let eligible = Self.spread(order, placement).map(\.id)
+        let (zones, share) = (Zones(able), max(1, (most - 1) / 2))
+        var chosen: [NodeID] = []
+        for preference in 0...3 where chosen.count < most {
+            let equals = eligible.filter { rank($0, kept, avoided).0 == preference }
+            chosen += zones.spread(equals, besides: chosen, share: share)
+        }
+        return chosen.prefix(most).sorted()
     }
 
     private func rank(_ node: NodeID, _ kept: [NodeID], _ avoided: [NodeID]) -> (Int, Int, NodeID) {

@@ -9,6 +9,7 @@ extension MetaState {
             nil
         case .recovered, .lostTopic: nil
         case .storeAccount(let record): accounts.refusal(of: record)
+        case .note(let note): notes.refusal(of: note)
         case .createTopic(let topic, _): refusal(ofNew: topic)
         case .deleteTopic(let group), .claimTopic(let group, _), .expireTopic(let group, _):
             refusal(ofUnknown: group)

@@ -64,6 +64,8 @@ public struct MetaState: Equatable, Sendable {
     public internal(set) var isTestLevelMarked = false
     /// The account JWTs that were pushed to the cluster.
     public internal(set) var accounts = AccountRecords()
+    /// The silences, and the times of backups.
+    public internal(set) var notes = DoctorNotes()
     private var topics: [GroupID: TopicRecord] = [:]
     private var groupOfName: [TopicName: GroupID] = [:]
     private var subjects: [AccountName: SubjectIndex] = [:]
@@ -158,6 +160,7 @@ public struct MetaState: Equatable, Sendable {
         case .recovered(let former): recovered(from: former)
         case .lostTopic(let topic): insert(topic, [], at: index)
         case .storeAccount(let record): accounts.store(record) ? [.accountStored(record)] : []
+        case .note(let note): store(note)
         }
     }
 
@@ -170,11 +173,6 @@ public struct MetaState: Equatable, Sendable {
         let changes = apply(command, at: index)
         for case .topicCreated(let group) in changes { topics[group]?.created = time }
         return changes
-    }
-
-    private mutating func recovered(from former: UniqueID) -> [MetaChange] {
-        if former != .zero, former != clusterID { formerClusters.append(former) }
-        return []
     }
 
     private mutating func form(_ cluster: UniqueID, _ nodes: [NodeRecord]) -> [MetaChange] {
@@ -440,14 +438,6 @@ public struct MetaState: Equatable, Sendable {
         guard !placement.isAnywhere else { return }
         placed.insert(group)
         if !fits(record.move?.target ?? record.replicas, placement) { misplaced.insert(group) }
-    }
-
-    private mutating func drain(_ id: NodeID, _ isDrained: Bool) -> [MetaChange] {
-        guard let nodeIndex = nodes.firstIndex(where: { $0.id == id }),
-            nodes[nodeIndex].isDrained != isDrained, !nodes[nodeIndex].isLeaving
-        else { return [] }
-        nodes[nodeIndex].isDrained = isDrained
-        return [.drained(id)]
     }
 
     /// Whether `replicas` is a valid list of distinct node numbers, as opposed to member IDs.

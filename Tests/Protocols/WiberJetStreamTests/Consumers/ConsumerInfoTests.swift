@@ -112,10 +112,6 @@ struct ConsumerInfoTests {
                 #""paused":true,"pause_until":"1970-01-01T00:00:12Z""#
             ),
             (
-                .leaderElected(node: "n1"), "LEADER_ELECTED", "consumer_leader_elected",
-                #""leader":"n1","replicas":null"#
-            ),
-            (
                 .exhausted(sequence, deliveries: 5), "MAX_DELIVERIES", "max_deliver",
                 #""stream_seq":2,"deliveries":5"#
             ),

@@ -71,6 +71,47 @@ struct SecurityOptionsTests {
         #expect(port?.certificateFile == "c" && port?.requiresVersion13 == true)
     }
 
+    @Test(arguments: [
+        "", "http_port: 8", "authorization { token: t }", "operator: o.jwt, resolver: MEMORY",
+    ])
+    func `without users, verify_and_map only requires a certificate`(more: String) throws {
+        let mapped = try read("tls { \(Self.files), verify_and_map: true }\n" + more)
+        let verified = try read("tls { \(Self.files), verify: true }\n" + more)
+        #expect(mapped.tls.clients?.requiresCertificate == true && mapped.access == verified.access)
+        #expect(mapped.warnings.contains { $0.contains("only requires a valid certificate") })
+    }
+
+    @Test func `a subject in another order selects a user, unless several fit`() throws {
+        let names = ["CN=api,O=shop", "CN=a,OU=b,O=c", "O=c,OU=b,CN=a"]
+        let users = names.map { "{ user: '\($0)' }" }.joined(separator: ", ")
+        let tls = "tls { \(Self.files), verify_and_map: true }\n"
+        let policy = try read(tls + "authorization { users: [\(users)] }").access
+        func user(_ subject: String) -> String? {
+            CertificateName(subject).flatMap { policy.user(withCertificate: $0) }?.name.text
+        }
+        #expect(user("O=shop,CN=api") == "CN=api,O=shop")
+        for name in names { #expect(user(name) == name) }
+        let others = [
+            "OU=b,CN=a,O=c", "CN=api", "O=api,CN=shop", "O=shop+CN=api", "O=shop,CN=api,CN=api",
+        ]
+        for subject in others { #expect(user(subject) == nil, "\(subject)") }
+
+        let exact = try #require(CertificateName("CN=api,O=shop"))
+        let reversed = try #require(CertificateName("O=shop,CN=api"))
+        let strict = AccessPolicy(users: [User(name: "api", proof: .certificate(exact))])
+        #expect(strict.user(withCertificate: reversed) == nil)
+    }
+
+    @Test func `trusted_keys turns operator mode on, in place of an operator`() throws {
+        let key = "OCBFJQZJVEUFB5WVHHOTO32IC3XCOZCRPWS6AI2VCSXUGMLEJAGXUIDP"
+        let policy = try read("trusted_keys: [\(key)], resolver: MEMORY").access
+        #expect(policy.isEnabled && policy.tokens.operatorMode?.trustedKeys == [key])
+        #expect(try read("trusted_keys: [\(key)]").access.isEnabled)
+        #expect(throws: OptionError.self) {
+            try read("trusted: \(key), operator: o.jwt, resolver: MEMORY")
+        }
+    }
+
     @Test func `the keys of the tls block are read`() throws {
         let cluster = try read(
             """
@@ -111,7 +152,7 @@ struct SecurityOptionsTests {
         ("--pass hunter2", "needs either"), ("--user a hunter2", "argument number 3"),
         ("--auth=", "non-empty"), ("--tls", "--tlscert"), ("tls {}", "`cert_file`"),
         ("--tlsverify --tlscert c --tlskey k", "--tlscacert"), ("-ms 8", "needs TLS"),
-        ("-m 7 -ms 8", "not both"), ("tls { \(files), verify_and_map: true }", "needs `users`"),
+        ("-m 7 -ms 8", "not both"), ("trusted_keys: [hunter2]", "operator's public key"),
     ])
     func `nothing is ignored, and no error shows a secret`(options: String, words: String) {
         let text = #expect(throws: OptionError.self) { try read(options) }?.description ?? ""

@@ -131,6 +131,17 @@ struct ServerOptionsTests {
         #expect(try options(file: "jetstream { max_file: -1 }").diskQuota == nil)
     }
 
+    @Test func `monitoring is public unless a key or a flag turns that off`() throws {
+        let open = try options(flags: "-m 8 --auth t").configuration()
+        #expect(open.http.hasPublicMonitoring)
+        #expect(open.warnings.contains { $0.contains("public_monitoring: false") })
+        let byKey = try options(file: "public_monitoring: false").configuration()
+        let byFlag = try options(flags: "--public_monitoring=false").configuration()
+        #expect(!byKey.http.hasPublicMonitoring && !byFlag.http.hasPublicMonitoring)
+        let key = "public_monitoring"
+        #expect(open.startupSettings[key] != byKey.startupSettings[key])
+    }
+
     @Test func `a flag without effect is noted`() throws {
         #expect(try options(flags: "--profile 1 -s").configuration().warnings.count == 2)
     }

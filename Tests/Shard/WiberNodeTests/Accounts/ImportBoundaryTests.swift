@@ -75,7 +75,7 @@ struct ImportBoundaryTests {
         let harness = NodeHarness.tenants(nodes: 1)
         harness.handle(0, .diskFull(.flush, path: "topics/7-secret/1.segment"))
         let core = try #require(harness.machines[0].core)
-        #expect(core.readiness()?.contains("secret") == true)
+        #expect(core.cluster.readiness.writeProblem()?.contains("secret") == true)
         #expect(!core.cluster.commands.metaTimeoutText.contains("secret"))
     }
 

@@ -19,6 +19,17 @@ struct ImportTests {
         accounts["B"]?.imports.append(Import(kind, subject, from: .tenant("A"), as: local))
     }
 
+    @Test func `an account that imports JetStream finds no responder on the other subjects`() {
+        let harness = NodeHarness.tenants(nodes: 1) {
+            $0["B"]?.jetStream = nil
+            Self.share(.service, "$JS.API.INFO", in: &$0)
+        }
+        let client = harness.tenant("B")
+        #expect(harness.tenantRequest(client, "$JS.API.INFO").contains(#""streams":0"#))
+        let lookup = harness.tenantRequest(client, "$JS.API.CONSUMER.INFO.S.C")
+        #expect(lookup.contains("NATS/1.0 503"), "\(lookup)")
+    }
+
     @Test func `a flood of requests to a service is spread over turns`() {
         let harness = NodeHarness.tenants(nodes: 1) { Self.share(.service, "svc", in: &$0) }
         let (service, client) = (harness.tenant("A", subscribing: "svc"), harness.tenant("B"))

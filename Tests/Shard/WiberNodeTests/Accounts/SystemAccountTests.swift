@@ -230,10 +230,37 @@ struct SystemAccountTests {
                 "10005"
             )
         )
-        #expect(harness.tenantRequest(system, stepDown).contains(#""success":true"#))
+        let (other, own) = (
+            #"{"placement":{"cluster":"x"}}"#, #"{"placement":{"cluster":"lab"}}"#
+        )
+        #expect(harness.tenantRequest(system, stepDown, other).contains("10005"))
+        #expect(harness.tenantRequest(system, stepDown, own).contains(#""success":true"#))
         harness.run(for: .seconds(2))
         #expect(leader() != nil && leader() != before)
         #expect(harness.tenantRequest(system, "$JS.API.SERVER.REMOVE").contains(#""error""#))
+    }
+
+    @Test func `only the system account removes a node`() {
+        let harness = Self.cluster(nodes: 4)
+        let system = harness.tenant("$SYS")
+        func remove(_ name: String, as client: TestClient) -> String {
+            harness.tenantRequest(client, "$JS.API.SERVER.REMOVE", #"{"peer":"\#(name)"}"#)
+        }
+        #expect(remove("n4", as: harness.tenant("A")).number(of: "err_code") == 10_003)
+        #expect(remove("n9", as: system).number(of: "err_code") == 10_044)
+        #expect(remove("n4", as: system).contains(#""success":true"#))
+        #expect(remove("n4", as: system).contains(#""error""#))
+    }
+
+    @Test func `a client learns after its first PONG that it is in the system account`() {
+        let harness = Self.cluster(nodes: 1)
+        for user in ["$SYS", "A"] {
+            let client = harness.connect(to: 0)
+            harness.say(client, #"CONNECT {"protocol":1,"user":"\#(user)","pass":"pw"}"#)
+            harness.say(client, "PING")
+            let isTold = client.notices.contains { $0.contains(#""acc_is_sys":true"#) }
+            #expect(isTold == (user == "$SYS"))
+        }
     }
 
     @Test func `events reach the system account from every node, and no other account`() {

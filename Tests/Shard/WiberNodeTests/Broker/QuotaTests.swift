@@ -135,9 +135,7 @@ struct QuotaTests {
         harness.run(for: .seconds(5))
         #expect(harness.machines[0].core?.budget("disk_quota", "exhausted") == 1)
         #expect(fileBytes(harness, 0) > quota / 2 && fileBytes(harness, 0) <= quota)
-        #expect(
-            harness.machines[0].core?.readiness()?.contains("the disk quota is reached") == true
-        )
+        #expect(harness.machines[0].core?.readiness() == nil, "Workers must reach a full node.")
         #expect(harness.ask(node: 0, "HISTORY news 1 1").first?.contains("xxx") == true)
         #expect(harness.administer(at: 0, .keep(topic: "news", newest: 20)) == .done)
         #expect(harness.run { harness.machines[0].core?.fullDisk == nil })

@@ -25,14 +25,14 @@ struct ConsumerBackupTests {
         #expect(harness.administer(at: 0, .remove(topic: "news", Sequence(20))) == .done)
         let follower = (try #require(harness.leader("news")) + 1) % 3
         let (session, first) = try #require(harness.beginBackup("news", at: follower))
-        let before = fixture.state(on: follower)?.checkpoint
+        let before = fixture.state(on: follower)?.portableCheckpoint
         for subject in fixture.pull(2) { fixture.acknowledge(subject) }
         fixture.create("later")
         let blocks = [first] + harness.readBackup(session, at: follower)
         try NodeHarness.check(blocks)
         #expect(try kinds(blocks) == [.topic, .messages, .consumers, .end])
         try harness.restore(blocks, as: "copy", at: 0)
-        #expect(fixture.state(of: "copy", on: 0)?.checkpoint == before)
+        #expect(fixture.state(of: "copy", on: 0)?.portableCheckpoint == before)
         fixture.expectKept("copy")
         fixture.restart(awaiting: "copy")
         fixture.expectKept("copy")
@@ -75,7 +75,8 @@ struct ConsumerBackupTests {
         #expect(harness.administer(at: 1, .finishRestore(topic: "copy")) == .done)
         fixture.expectKept("copy")
         let isSame =
-            fixture.state(of: "copy", on: 0)?.checkpoint == fixture.state(on: 0)?.checkpoint
+            fixture.state(of: "copy", on: 0)?.portableCheckpoint
+            == fixture.state(on: 0)?.portableCheckpoint
         #expect(isSame)
     }
 

@@ -46,17 +46,33 @@ struct StuckConsumerTests {
         worker.send("SUB out g 2\r\n")
         harness.addConsumer(
             more: #""deliver_subject":"out","deliver_group":"g","max_ack_pending":1,"#
-                + #""ack_wait":3600000000000"#
+                + #""ack_wait":60000000000"#
         )
         harness.add(4)
         #expect(worker.waitForMessages(1))
         worker.reply("+ACK")
         #expect(worker.waitForMessages(2))
         #expect(try harness.explained().condition == .workerBusy)
-        harness.run(for: .seconds(31))
+        harness.run(for: .seconds(61))
         let info = try harness.explained()
         #expect(info.condition == .ackPendingFull && info.activity?.isStuck == true)
-        #expect(info.explanation.hasPrefix("Message 2 was delivered once"))
+        #expect(info.explanation.hasPrefix("Message 2 was delivered 2 times"))
+    }
+
+    @Test(arguments: [1, 1_000])
+    func `a job within a long ack wait is not stuck, whether or not it blocks others`(
+        ackPendingMax: Int
+    ) throws {
+        let harness = NodeHarness.stream()
+        harness.addConsumer(more: #""ack_wait":300000000000,"max_ack_pending":\#(ackPendingMax)"#)
+        harness.add(2)
+        Worker(harness, on: 0).take()
+        harness.run(for: .seconds(290))
+        let info = try harness.explained()
+        #expect(info.condition == (ackPendingMax == 1 ? .ackPendingFull : .workerBusy))
+        #expect(info.activity?.isStuck == false)
+        harness.run(for: .seconds(15))
+        #expect(try harness.explained().activity?.isStuck == true)
     }
 
     @Test func `an idle or paused consumer is not stuck, even after a new message`() throws {
@@ -215,24 +231,24 @@ struct StuckConsumerTests {
 
 extension Worker {
     /// Pulls one message.
-    fileprivate func take() {
+    func take() {
         let count = ackSubjects.count
         pull("1")
         #expect(waitForMessages(count + 1))
     }
 
     /// Answers the last delivery.
-    fileprivate func reply(_ verdict: String) {
+    func reply(_ verdict: String) {
         send("PUB \(ackSubjects.last ?? "none") \(verdict.utf8.count)\r\n\(verdict)\r\n")
     }
 }
 
 extension NodeHarness {
-    fileprivate func add(_ count: Int) {
+    func add(_ count: Int) {
         for _ in 0..<count { #expect(publish(node: 0, "s.a", "x") != nil) }
     }
 
-    fileprivate func explained(at nodeIndex: Int = 0) throws -> ConsumerInfo {
+    func explained(at nodeIndex: Int = 0) throws -> ConsumerInfo {
         let json = consumerAPI("INFO.S.C", #"{"wiber_explain":true}"#, at: nodeIndex)
         return try ConsumerInfo(json: Array(json.utf8))
     }

@@ -14,6 +14,6 @@ struct LoadReaderTests {
         #expect(first.loads.count <= 512 && second.next == nil)
         let loads = first.loads + second.loads
         #expect(loads.count == 601 && Set(loads.map { $0.consumer?.name }).count == 601)
-        #expect(loads[0].count == 3 && loads.allSatisfy { $0.levels?.0 == 3 })
+        #expect(loads[0].counts == [3, 0] && loads.allSatisfy { $0.levels?.0 == 3 })
     }
 }

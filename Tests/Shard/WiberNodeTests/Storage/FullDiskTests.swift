@@ -48,7 +48,7 @@ struct FullDiskTests {
         }
         #expect(replies.last?.contains("\"first\"") == true)
         #expect(harness.run { metric(harness, 0) == 1 })
-        #expect(harness.machines[0].core?.readiness()?.contains("the disk is full") == true)
+        #expect(harness.machines[0].core?.readiness() == nil)
         harness.machines[0].disk.setFull(false)
         #expect(harness.run { harness.machines[0].core?.fullDisk == nil })
         #expect(harness.publish(node: 0, "news", "yes") != nil)
@@ -127,7 +127,7 @@ struct FullDiskTests {
         setFree(harness, low, reserve - 1)
         #expect(harness.run { harness.leader("news").map { $0 != low } ?? false })
         #expect(harness.publish(node: low, "news", "third") == 3)
-        #expect(harness.machines[low].core?.readiness()?.contains("nearly full") == true)
+        #expect(harness.machines[low].core?.readiness() == nil)
         for nodeIndex in 0..<3 { setFree(harness, nodeIndex, reserve - 1) }
         harness.run(for: .seconds(3))
         let leader = try #require(harness.leader("news"))

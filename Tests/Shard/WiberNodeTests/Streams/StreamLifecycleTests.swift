@@ -22,12 +22,59 @@ struct StreamLifecycleTests {
         let cluster = NodeHarness.stream(nodes: 3)
         for node in 0..<3 {
             let created = cluster.streams("CREATE.T\(node)", #"{"name":"T\#(node)"}"#, at: node)
-            #expect(created.contains(#/"cluster":\{"name":"\w+","leader":"n/#), "\(created)")
+            #expect(created.contains(#""leader":"n"#), "\(created)")
             #expect(!created.contains(#""replicas":["#), "\(created)")
         }
         let single = NodeHarness.stream()
         #expect(!single.streams("CREATE.T", #"{"name":"T"}"#).contains(#""cluster""#))
         #expect(single.streams("INFO.T").contains(#""cluster":{"leader":"n1"}"#))
+    }
+
+    @Test func `a new stream with several replicas names its leader and its group`() {
+        let harness = NodeHarness.stream(nodes: 4)
+        for number in 0..<12 {
+            let config = #"{"name":"T\#(number)","num_replicas":3}"#
+            let created = harness.streams("CREATE.T\(number)", config, at: number % 4)
+            #expect(created.contains(#""leader":"n"#), "\(created)")
+            #expect(created.contains(#""raft_group":"T\#(number)""#), "\(created)")
+        }
+        #expect(harness.streams("INFO.T0").contains(#""leader_since":""#))
+    }
+
+    @Test func `a placement may name the own cluster, and no other`() throws {
+        let harness = NodeHarness.stream(nodes: 3, replicas: 3, #""placement":{"cluster":"lab"}"#)
+        let elsewhere = #""placement":{"cluster":"x"}"#
+        #expect(harness.configure("UPDATE", elsewhere).number(of: "err_code") == 10_005)
+        let refused = harness.streams("LEADER.STEPDOWN.S", "{\(elsewhere)}")
+        #expect(refused.number(of: "err_code") == 10_005)
+        // A balancer sends its requests without a pause.
+        for _ in 0..<3 {
+            let wanted = (try #require(harness.leader("S")) + 1) % 3
+            let request = #"{"placement":{"cluster":"lab","preferred":"n\#(wanted + 1)"}}"#
+            #expect(harness.streams("LEADER.STEPDOWN.S", request).contains(#""success":true"#))
+            #expect(harness.leads("S", wanted))
+        }
+    }
+
+    @Test func `an election is announced for the stream and its consumers`() throws {
+        let harness = NodeHarness.stream(nodes: 3, replicas: 3)
+        let client = harness.natsClient(0)
+        harness.say(client, "SUB _INBOX.> 2\r\nSUB $JS.EVENT.ADVISORY.*.LEADER_ELECTED.> 3")
+        let consumer = #"{"stream_name":"S","config":{"durable_name":"C"}}"#
+        #expect(harness.call(client, "CONSUMER.CREATE.S.C", consumer).contains(#""raft_group""#))
+        let wanted = (try #require(harness.leader("S")) + 1) % 3
+        let request = #"{"placement":{"cluster":"lab","preferred":"n\#(wanted + 1)"}}"#
+        // The second request finds the consumer on that node already.
+        for _ in 0..<2 {
+            let response = harness.call(client, "CONSUMER.LEADER.STEPDOWN.S.C", request)
+            #expect(response.contains(#""success":true"#), "\(response)")
+        }
+        for kind in ["stream", "consumer"] {
+            let heard = client.replies.filter { $0.contains("v1.\(kind)_leader_elected") }
+            let advisory = try #require(heard.last)
+            #expect(heard.count == 1 && advisory.contains(#""leader":"n\#(wanted + 1)""#))
+            #expect(advisory.ranges(of: #""peer":"#).count == 2)
+        }
     }
 
     @Test func `conflicts with the cluster have nats-server's codes`() {

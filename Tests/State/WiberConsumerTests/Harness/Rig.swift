@@ -18,6 +18,7 @@ final class FakeHost: DispatchHost {
     var messages: [UInt64: Stored] = [:]
     var nextSequence = Sequence(1)
     var logTime = Timestamp.zero
+    var deletions = DeletionHistory()
     var messageSize = 100
     /// The subjects that are not reachable; all others are.
     var reaches: [String: Reach] = [:]

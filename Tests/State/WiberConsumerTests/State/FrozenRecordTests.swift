@@ -58,6 +58,10 @@ struct FrozenRecordTests {
         var counts = DeadLetterCounts()
         (counts.copied, counts.lost) = (2, 3)
         let position = CopyPosition(origin: Timestamp(2), next: Sequence(3), lastTime: Timestamp(4))
+        var outcomes = OutcomeCounts()
+        (outcomes.outcomes.acknowledged, outcomes.outcomes.terminated) = (1, 2)
+        (outcomes.outcomes.givenUp, outcomes.outcomes.deleted, outcomes.excluded) = (3, 4, 7)
+        (outcomes.lastGivenUp, outcomes.lastExpired) = (Timestamp(5), Timestamp(6))
         let closed = [ProgressRun.Kind.done, .exhausted].map {
             ProgressRun($0, first: Sequence(2), end: Sequence(5))
         }
@@ -71,6 +75,7 @@ struct FrozenRecordTests {
             .deadLetterCounts(id: 1, counts),
             .activity(id: 1, ConsumerActivity(lastDelivery: Timestamp(2), lastAck: Timestamp(3))),
             .position(key: 1, position, awaitsChunk: true), .define(forLeaves),
+            .outcomes(id: 1, outcomes),
         ]
     }
 

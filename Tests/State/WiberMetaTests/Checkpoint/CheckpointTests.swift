@@ -72,6 +72,9 @@ struct CheckpointTests {
             .storeAccount(AccountRecord(name: .system, issuedAt: 5, token: "jwt")),
             .storeAccount(AccountRecord(name: .global, issuedAt: 5, token: "")),
             .claimTopic(claimed, TopicClaim(term: Term(3), round: 2)),
+            .note(.backup(nil, at: Timestamp(3))), .note(.backup(.system, at: Timestamp(4))),
+            .note(.silence(Silence(.init(kind: "a"), created: Timestamp(5), until: Timestamp(9)))),
+            .note(.silence(Silence(.init(kind: "b"), created: Timestamp(1), until: Timestamp(2)))),
         ]
         for command in commands {
             let before = log.state

@@ -30,7 +30,8 @@ struct MetaCommandTests {
         .claimTopic(GroupID(9), TopicClaim(term: Term(3), round: 2)),
         .expireTopic(GroupID(9), TopicClaim(term: Term(.max), round: .max)),
         .resize(GroupID(9), to: [NodeID(1), NodeID(4)]),
-        .promote([GroupID(9), GroupID(11)]),
+        .promote([GroupID(9), GroupID(11)]), .note(.backup(nil, at: Timestamp(3))),
+        .note(.silence(Silence(.init(kind: "a"), created: Timestamp(5), until: Timestamp(9)))),
     ]
 
     /// A topic with a placement and a quota.

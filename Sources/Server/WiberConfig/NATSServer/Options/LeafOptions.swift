@@ -148,11 +148,12 @@ struct LeafOptions: Equatable, Sendable {
         single.account = settings.account ?? .global
         var claims = UserClaims()
         let own = try (hasSingle ? [single] : users).map { entry throws(OptionError) in
-            let user = User(
+            var user = User(
                 name: entry.name ?? entry.nkey ?? "",
                 proof: try entry.proof(mapsCertificates: tls.mapsUsers && !hasSingle),
                 account: entry.account
             )
+            if case .certificate = user.proof { user.acceptsReorderedSubject = true }
             if let problem = claims.add(user) {
                 throw OptionError("`leafnodes.authorization`: \(problem).")
             }

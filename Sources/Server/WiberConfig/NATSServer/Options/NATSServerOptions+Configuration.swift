@@ -24,13 +24,16 @@ extension NATSServerOptions {
         cluster.startupSettings = startupSettings
         cluster.http.treatsVarzAsProbe = true
         cluster.http.isMonitoringOnlyWithoutUsers = !opensHTTPAPI
+        cluster.http.hasPublicMonitoring = hasPublicMonitoring
         cluster.tls = try tls.settings()
-        // A user that a certificate selects has no password, so every port needs the certificate.
-        let mapsCertificates = tls.mapsUsers || webSocket.mapsUsers
         var authorization = authorization
-        authorization.mappedPorts =
-            (mqtt.mapsUsers ? [.mqtt] : []) + (leaves.mapsUsers ? [.leaf] : [])
         try authorization.readUserFiles()
+        // A user that a certificate selects has no password, so every port needs the certificate.
+        let mapsCertificates = authorization.hasUsers && (tls.mapsUsers || webSocket.mapsUsers)
+        if authorization.hasUsers {
+            authorization.mappedPorts =
+                (mqtt.mapsUsers ? [.mqtt] : []) + (leaves.mapsUsers ? [.leaf] : [])
+        }
         cluster.access = try authorization.policy(mapsCertificates: mapsCertificates)
         authorization.standardPolicy = cluster.access
         if !cluster.access.protectsData, cluster.tls.clients?.requiresCertificate == true,
@@ -46,7 +49,7 @@ extension NATSServerOptions {
             cluster.access.protectsData = true
         }
         try webSocket.apply(to: &cluster, authorization, mapsCertificates: mapsCertificates)
-        cluster.warnings = screen.notes + adjustments
+        cluster.warnings = screen.notes + adjustments + mappingWarnings(authorization)
         try mqtt.apply(
             to: &cluster,
             authorization,
@@ -57,15 +60,30 @@ extension NATSServerOptions {
         if cluster.access.usersOfAllPorts.contains(where: Self.hasPlainPassword) {
             cluster.warnings.append("A password is plain text. Use the hash from `wiber passwd`.")
         }
-        if cluster.access.protectsData, httpPort != nil {
-            cluster.warnings.append(
-                "The monitoring port needs a login, except for /healthz. Give tools such as the"
-                    + " Prometheus exporter a URL of the form http://USER:PASSWORD@HOST:PORT."
-            )
-        }
+        if cluster.access.protectsData, httpPort != nil { cluster.warnings.append(monitoringNote) }
         try self.cluster.apply(to: &cluster, serverName: serverName)
         try readFiles(into: &cluster)
         return cluster
+    }
+
+    /// The warning about the monitoring port of a server with users.
+    private var monitoringNote: String {
+        guard hasPublicMonitoring else {
+            return "The monitoring port needs a login, except for /healthz. Give tools such as the"
+                + " Prometheus exporter a URL of the form http://USER:PASSWORD@HOST:PORT."
+        }
+        return "The monitoring port shows statistics and the names of accounts, streams and"
+            + " consumers without a login. To require one, set `public_monitoring: false`."
+    }
+
+    /// Without a list of users, `verify_and_map` means `verify`, as on nats-server.
+    private func mappingWarnings(_ authorization: AuthorizationOptions) -> [String] {
+        let isAsked = tls.mapsUsers || webSocket.mapsUsers || mqtt.mapsUsers || leaves.mapsUsers
+        guard isAsked, !authorization.hasUsers else { return [] }
+        return [
+            "Without `users`, `verify_and_map` only requires a valid certificate on its port. Add"
+                + " `users`, or write `verify`."
+        ]
     }
 
     /// Adds the settings that are in YAML files, because nats-server has no syntax for them.

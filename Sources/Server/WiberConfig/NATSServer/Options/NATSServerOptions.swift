@@ -16,6 +16,8 @@ package struct NATSServerOptions: Equatable, Sendable {
     package var httpPort: Int?
     /// Whether the HTTP port serves the whole API without users, which nats-server has no key for.
     var opensHTTPAPI = false
+    /// Whether a part of the monitoring pages needs no login, which nats-server has no key for.
+    var hasPublicMonitoring = true
     /// The YAML file with the `remotes`, which nats-server has no key for.
     var remotesFile: String?
     /// The YAML file with the `archive`, which nats-server has no key for.
@@ -68,6 +70,7 @@ package struct NATSServerOptions: Equatable, Sendable {
                 throw OptionError("expected HOST or HOST:PORT")
             }
         case "http_api": opensHTTPAPI = try value.flag()
+        case "public_monitoring": hasPublicMonitoring = try value.flag()
         case "remotes_file": remotesFile = try value.optionalString()
         case "archive_file": archiveFile = try value.optionalString()
         case "server_name": serverName = try value.optionalString()
@@ -165,6 +168,7 @@ package struct NATSServerOptions: Equatable, Sendable {
         [
             "listen": "\(host):\(port)", "http": "\(httpHost ?? ""):\(httpPort ?? 0)",
             "http_api": "\(opensHTTPAPI)", "websocket": webSocket.startupText,
+            "public_monitoring": "\(hasPublicMonitoring)",
             "server_name": serverName ?? "", "server_tags": "\(tags)",
             "client_advertise": advertised ?? "",
             "jetstream": "\(hasJetStream) \(domain) \(uniqueTag ?? "") \(diskQuota ?? 0)",

@@ -22,6 +22,7 @@ package struct ServerArguments: Sendable {
           -m, --http_port <port>     Serve read-only monitoring on this port.
           -ms, --https_port <port>   Serve it over TLS instead.
           --http_api                 Let anyone read, change and delete streams on that port.
+          --public_monitoring=false  With users, require a login for all monitoring pages.
           -n, --name, --server_name <name>
                                      Report this server name to clients.
           -js, --jetstream           Enable JetStream.
@@ -79,6 +80,7 @@ package struct ServerArguments: Sendable {
         "js": "jetstream", "jetstream": "jetstream", "D": "debug", "debug": "debug",
         "DV": "debug", "DVV": "debug", "V": "trace", "VV": "trace", "trace": "trace",
         "tls": "tls", "tlsverify": "verify", "http_api": "http_api",
+        "public_monitoring": "public_monitoring",
         "T": "logtime", "logtime": "logtime", "logtime_utc": "logtime_utc", "s": "syslog",
         "syslog": "syslog", "no_advertise": "cluster.no_advertise",
     ]

@@ -52,7 +52,8 @@ struct AuthorizationOptions: Equatable, Sendable {
 
     /// Checks the users, and returns those that may connect to `port`.
     ///
-    /// With `mapsCertificates`, their names are names in certificates.
+    /// With `mapsCertificates`, their names are names in certificates. That and ``mappedPorts``
+    /// require ``hasUsers``.
     func policy(
         mapsCertificates: Bool,
         on port: ClientPort = .standard
@@ -73,7 +74,7 @@ struct AuthorizationOptions: Equatable, Sendable {
             return policy
         }
         guard !hasUsers, accounts.isEmpty, single == UserOptions(), token == nil,
-            anonymousUser == nil, callout == nil, !mapsCertificates, mappedPorts.isEmpty
+            anonymousUser == nil, callout == nil
         else {
             throw OptionError(
                 "With `operator`, all accounts, users and auth callouts come from JWTs. Remove them"
@@ -147,11 +148,6 @@ struct AuthorizationOptions: Equatable, Sendable {
 
     /// The users of the `authorization` block and of the flags.
     private func ownUsers(mapsCertificates: Bool) throws(OptionError) -> [User] {
-        guard !mapsCertificates && mappedPorts.isEmpty || hasUsers else {
-            throw OptionError(
-                "`verify_and_map` needs `users`, in `authorization` or in an account."
-            )
-        }
         // Beside `users`, a password without a user is usually a variable named PASS.
         let hasSingle = hasUsers ? single.name != nil : single != UserOptions()
         let kinds = [hasSingle, token != nil, entries != nil].count(where: { $0 })
@@ -185,12 +181,14 @@ struct AuthorizationOptions: Equatable, Sendable {
         let isUnrestricted = entry.permissions == nil && proof != .password(Secret(""))
         let role: Role =
             accounts.hasTenants && entry.account != accounts.system ? .operator : .admin
-        return User(
+        var made = User(
             name: entry.name ?? entry.nkey ?? "",
             proof: proof,
             role: isUnrestricted && !entry.isFromFile ? role : nil,
             permissions: entry.permissions,
             account: entry.account
         )
+        if case .certificate = proof { made.acceptsReorderedSubject = true }
+        return made
     }
 }

@@ -1,5 +1,6 @@
 import WiberAuth
 import WiberBase
+import WiberNATSProtocol
 
 /// The keys of operator mode.
 struct OperatorOptions: Equatable, Sendable {
@@ -10,6 +11,14 @@ struct OperatorOptions: Equatable, Sendable {
     mutating func set(_ key: String, to value: SettingValue) throws(OptionError) -> Bool {
         switch key {
         case "operator": for item in value.items { settings.operators.append(try item.token()) }
+        case "trusted":
+            for item in value.items {
+                let text = try item.string()
+                guard NKeyText.operatorKey.decode(text) != nil else {
+                    throw OptionError("expected an operator's public key, which starts with O")
+                }
+                settings.trustedKeys.append(text)
+            }
         case "resolver": try setResolver(value)
         case "resolver_preload":
             guard case .map(let entries) = value else {
@@ -34,12 +43,16 @@ struct OperatorOptions: Equatable, Sendable {
     /// Checks the keys, and returns the settings; `nil` without an operator.
     func settings(system: AccountName) throws(OptionError) -> OperatorSettings? {
         guard self != OperatorOptions() else { return nil }
-        guard !settings.operators.isEmpty else {
+        guard settings.operators.isEmpty || settings.trustedKeys.isEmpty else {
+            throw OptionError("`operator` and `trusted_keys` exclude each other. Remove one.")
+        }
+        guard !settings.operators.isEmpty || !settings.trustedKeys.isEmpty else {
             throw OptionError(
                 "A resolver and `default_sentinel` need an `operator`. Add it, or remove them."
             )
         }
-        guard hasResolver else {
+        // As in nats-server, trusted keys alone admit nobody, because no account is known.
+        guard hasResolver || settings.operators.isEmpty else {
             throw OptionError("`operator` needs a `resolver`. Add `resolver: MEMORY`, or a block.")
         }
         var settings = settings

@@ -14,6 +14,11 @@ extension OptionBlock {
         .honored("https", "As `http`, with the certificate of the `tls` block."),
         .honored("https_port", "As `http_port`, with the certificate of the `tls` block."),
         .honored("http_api", "Serve the whole HTTP API without users. Only Wiber has this key."),
+        .honored(
+            "public_monitoring",
+            "Serve a part of the monitoring pages without a login. On by default. Only Wiber has"
+                + " this key."
+        ),
         .honored("remotes_file", "A YAML file with `remotes`. Only Wiber has this key."),
         .honored("archive_file", "A YAML file with `archive`. Only Wiber has this key."),
         .ignored("http_base_path", "The monitoring pages are always directly below `/`."),
@@ -69,7 +74,10 @@ extension OptionBlock {
             "operator operators root roots root_operator root_operators",
             "The JWT of an [operator](../how-to/use-operator-mode.md), or its file."
         ),
-        .refused("trusted trusted_keys", "Give the operator's JWT in `operator` instead."),
+        .honored(
+            "trusted trusted_keys",
+            "The public keys that may sign accounts, in place of `operator`."
+        ),
         .honored(
             "resolver account_resolver accounts_resolver",
             "`MEMORY` or a block. Wiber has no `URL` resolver.",

@@ -132,6 +132,12 @@ final class ConsumerChecker {
             topic.consumers[plan.name] = LoggedConsumer(stored, plan, topic.messages)
         }
         topic.consumers[plan.name]?.advance(to: stored, topic.messages, world.checker)
+        let isLimited = world.settings.keysPolicy == .limits || plan.topic != RemovalChecker.topic
+        topic.consumers[plan.name]?.checkOutcomes(
+            isLimited: isLimited,
+            topic.messages,
+            world.checker
+        )
         let label = stored.definition.configuration.description.text
         if labels.committed.insert(label).inserted { checkRefusal(label, world) }
     }

@@ -13,6 +13,7 @@ final class LoggedConsumer {
     /// The sequence up to which ``unfinished`` is known.
     private(set) var examined: UInt64
     private var lateness: EventTimeModel?
+    private var outcomes: OutcomeChecker
 
     init(_ stored: StoredConsumer, _ plan: PlannedConsumer, _ messages: MessageLedger) {
         self.stored = stored
@@ -20,6 +21,7 @@ final class LoggedConsumer {
         leases = LeaseChecker(plan)
         let definition = stored.definition
         examined = definition.start.rawValue
+        outcomes = OutcomeChecker(start: definition.start)
         var wanted = plan.subjects.certain
         for sequence in messages.existing(0..<definition.latestBefore.rawValue).reversed()
         where wanted.contains(messages[sequence].subject) {
@@ -70,6 +72,14 @@ final class LoggedConsumer {
         (unfinished + messages.existing(examined..<UInt64.max)).count {
             messages[$0].isLive && mustDeliver($0, messages)
         }
+    }
+
+    /// Checks the counts of outcomes; a topic `isLimited` unless it deletes finished messages.
+    func checkOutcomes(isLimited: Bool, _ messages: MessageLedger, _ checker: SafetyChecker) {
+        guard checker.violation == nil else { return }
+        var outcomes = self.outcomes
+        outcomes.check(self, seesAllDeletions: isLimited && !plan.hadFilters, messages, checker)
+        self.outcomes = outcomes
     }
 
     /// Checks and takes over the consumer's state after a state entry.

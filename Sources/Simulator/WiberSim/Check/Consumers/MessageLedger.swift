@@ -24,6 +24,8 @@ struct MessageLedger {
     struct Row {
         let subject: SubjectSet
         let addedAt: LogIndex
+        /// Whether the server has added the message, which may then be meant for one consumer.
+        let isInternal: Bool
         var deletedAt = LogIndex(.max)
 
         var isLive: Bool { deletedAt == LogIndex(.max) }
@@ -32,6 +34,7 @@ struct MessageLedger {
     /// The messages, from sequence 1.
     private var rows: [Row] = []
     private var first: UInt64 = 1
+    private(set) var deletedCount: UInt64 = 0
     /// The last committed entry.
     private(set) var lastEntry = EntryID.zero
 
@@ -46,7 +49,8 @@ struct MessageLedger {
         lastEntry = chunk.id
         chunk.forEachMessage { message in
             let subject = message.body.subject.map(SubjectSet.init) ?? SubjectSet(subject: [])
-            rows.append(Row(subject: subject, addedAt: index))
+            let isInternal = message.body.internalID != nil
+            rows.append(Row(subject: subject, addedAt: index, isInternal: isInternal))
             return true
         }
         let head = first..<max(first, chunk.header.firstSequence.rawValue)
@@ -54,6 +58,7 @@ struct MessageLedger {
         for range in [head] + chunk.removals.map({ $0.first.rawValue..<$0.end.rawValue }) {
             for sequence in existing(range) where self[sequence].isLive {
                 rows[Int(sequence) - 1].deletedAt = index
+                deletedCount += 1
             }
         }
     }

@@ -1,0 +1,78 @@
+import WiberBase
+import WiberCluster
+import WiberMeta
+import WiberPeerProtocol
+import WiberReplica
+import WiberTopic
+import WiberTransport
+
+/// Describes the topics for one ``HealthSnapshot``.
+struct TopicHealth {
+    let zones: Zones
+    private let groups: GroupTable
+    private let peers: PeerTable
+    private let reports: TopicReports
+    private let meta: MetaStore
+
+    init(_ lower: NodeDependencies) {
+        groups = lower.replicas.groups
+        peers = lower.transport.peers
+        reports = lower.cluster.reports
+        meta = lower.cluster.meta
+        zones = Zones(meta.state.nodes.filter { !$0.isLeaving })
+    }
+
+    func describe(
+        _ slot: GroupSlot,
+        _ availability: HealthSnapshot.Availability
+    ) -> HealthSnapshot.Topic {
+        let group = groups[slot]
+        let settings = group.configuration
+        var topic = HealthSnapshot.Topic(group.qualifiedName, availability)
+        topic.messages =
+            group.memberID != nil ? group.topic.liveMessages : reports.received(slot)?.messages ?? 0
+        topic.consumers = reports.consumerCount(slot)
+        (topic.isInternal, topic.isLedHere) = (settings.isInternal, group.isLeader)
+        topic.standby = standbyRole(of: settings)
+        topic.awaitsAcknowledgements = settings.stream.retentionPolicy != .limits
+        if let record = meta.state.topic(group.id) {
+            (topic.created, topic.criticalZone) = (record.created, criticalZone(of: record))
+        }
+        if availability != .healthy {
+            let members = group.members
+            topic.replicas = members.count
+            topic.downNodes = members.filter { !peers.isUp($0) }.map { peers.name(of: $0) }
+        }
+        guard availability != .leaderless, availability != .lost else { return topic }
+        topic.trouble = reports.trouble(slot)
+        if settings.stream.copying.hasOrigins {
+            topic.isMirror = settings.isMirror
+            topic.origins = OriginStatus.list(
+                settings.stream.copying.origins,
+                reports.current(slot)?.origins ?? []
+            ).map { origin, status in
+                (origin.remote.isEmpty ? origin.name : "\(origin.name) at \(origin.remote)", status)
+            }
+        }
+        if reports.isArchiveBehind(slot) { topic.lateArchive = reports.current(slot)?.archive }
+        return topic
+    }
+
+    private func standbyRole(of settings: TopicConfiguration) -> HealthSnapshot.StandbyRole {
+        if settings.primary != nil { return .supervisor }
+        guard settings.isSupervised, let supervisor = settings.standby?.supervisor else {
+            return .none
+        }
+        return meta.state.topic(supervisor) == nil ? .orphan : .follower
+    }
+
+    private func criticalZone(of record: TopicRecord) -> String? {
+        guard zones.names.count > 2, record.move == nil,
+            let zone = zones.criticalZone(of: record.replicas)
+        else { return nil }
+        let placement = record.configuration.placement
+        let eligible = meta.state.nodes.filter { $0.canHold && placement.allows($0.tags) }
+        let better = zones.improved(record.replicas.map(\.node), from: eligible.map(\.id))
+        return better.map { meta.state.fits($0, placement) } == true ? zone : nil
+    }
+}

@@ -1,0 +1,221 @@
+import Testing
+import WiberAdminClient
+import WiberAuth
+import WiberBase
+import WiberClientProtocols
+import WiberJetStream
+import WiberMeta
+import WiberNode
+import WiberPeerProtocol
+import WiberShardContext
+import WiberTime
+
+@testable import WiberHTTP
+
+@Suite("Each kind of finding, its consequences and its silence")
+struct FindingKindTests {
+    private static let second: UInt64 = 1_000_000_000
+    private static let now = Timestamp(1_000_000 * second)
+
+    /// A healthy cluster with the topic `orders`, for a test to break.
+    private struct Situation {
+        let make = DoctorTests()
+        var state: HealthSnapshot
+        var scan = ConsumerScan()
+        var usage: [String: UsageReport?] = [:]
+        var backupAgeMax: UInt64?
+
+        init() {
+            state = make.snapshot([make.topic("orders")])
+            state.clusterTime = FindingKindTests.now
+        }
+
+        var orders: HealthSnapshot.Topic {
+            get { state.topics[0] }
+            set { state.topics[0] = newValue }
+        }
+
+        var diagnosis: Diagnosis {
+            Diagnosis(state, .init(scan: scan), .known(usage), backupAgeMax: backupAgeMax)
+        }
+
+        var kinds: [String] { make.kinds(diagnosis) }
+
+        mutating func addConsumer(_ activity: String, _ more: String = "") {
+            let rest = #""config":{"durable_name":"c","metadata":{"wiber.dlq":"orders"}}"# + more
+            scan.add([make.consumer(activity, rest)], of: "orders")
+        }
+
+        mutating func report(disk: String = "", _ more: String = #""hubs_disconnected":0"#) throws {
+            usage["n1"] = try UsageReport(
+                json: """
+                    {"node":"n1","disk":{\(disk)"data_bytes":1},"budgets":[],\(more),
+                    "corruption":{"found":0,"repairing":0,"impaired_replicas":0,"diverged_replicas":0}}
+                    """
+            )
+        }
+
+        mutating func follow(lag: UInt64, problem: String = "") {
+            var status = StandbyStatus()
+            (status.now, status.problem) = (FindingKindTests.now, problem)
+            status.completeUntil = Timestamp(FindingKindTests.now.rawValue - lag * second)
+            (orders.standby, scan.standbys[.global]) = (.supervisor, status)
+        }
+
+        mutating func copy(_ change: (inout OriginStatus) -> Void) {
+            var origin = OriginStatus(key: 1)
+            change(&origin)
+            orders.origins = [("east", origin)]
+        }
+
+        mutating func silence(_ kind: ByteString, node: ByteString = "", seconds: UInt64) {
+            var scope = Silence.Scope(kind: kind)
+            scope.node = node
+            let until = Timestamp(FindingKindTests.now.rawValue + seconds * second)
+            var meta = MetaState()
+            _ = meta.apply(.note(.silence(Silence(scope, created: .zero, until: until))), at: .zero)
+            state.notes = meta.notes
+        }
+
+        /// The switch is exhaustive, so a new kind needs a case here.
+        mutating func cause(_ kind: Finding.Kind) throws {
+            switch kind {
+            case .noQuorum: state.quorum = .electing
+            case .nodeDown: state.cluster.nodes[2].state = "dead"
+            case .diskHung: state.cluster.nodes[0].exhaustedBudgets = BudgetSet(.diskResponse)
+            case .diskFull: state.cluster.nodes[0].exhaustedBudgets = BudgetSet(.diskSpace)
+            case .budgetExhausted: state.cluster.nodes[0].exhaustedBudgets = BudgetSet(.topics)
+            case .corruption: usage["n1"] = try make.usage("ttl_memory", percent: 0, impaired: 1)
+            case .topicLost: orders.availability = .lost
+            case .topicLeaderless: orders.availability = .leaderless
+            case .topicUnderReplicated: orders.availability = .lagging
+            case .topicRefusing: orders.trouble.refusal = .init(.accountFull, at: state.clusterTime)
+            case .archiveUnreadable: orders.trouble.archiveProblem = "It is gone. Look for it."
+            case .certificateExpired, .certificateExpiring:
+                let expiry = CertificateExpiry(seconds: 86_400, kind: .own, ports: [])
+                state.cluster.nodes[0].certificate =
+                    (expiry, kind == .certificateExpired ? .expired : .expiring)
+            case .standbyStopped: follow(lag: 20, problem: "The primary does not answer. Promote.")
+            case .standbyLagging: follow(lag: 90)
+            case .standbyOrphaned: orders.standby = .orphan
+            case .copyStopped: copy { $0.problem = .missing }
+            case .copyLagging: copy { $0.lag = 20_000 }
+            case .messagesExpired:
+                addConsumer(#""outcomes":{"deleted":7},"last_expired_ms":5"#)
+            case .messagesGivenUp: addConsumer(#""outcomes":{"given_up":7},"last_given_up_ms":5"#)
+            case .jobsUnmatched: orders.trouble.unmatched = 3
+            case .deadLettersBlocked: addConsumer("", #","wiber_condition":"dead_letters_blocked""#)
+            case .deadLetters: addConsumer("", #","wiber_dead_letters":{"copied":3}"#)
+            case .consumerStuck: addConsumer(#""is_stuck":true"#)
+            case .backlogGrowing: addConsumer(#""trend":"growing","ack_rate":5.000"#)
+            case .backlogSlow: addConsumer(#""trend":"shrinking","ack_rate":1.000"#)
+            case .zoneMajority: (state.criticalZone, state.zoneCount) = ("a", 3)
+            case .backupOld: backupAgeMax = second
+            case .archiveBehind:
+                orders.lateArchive = ArchiveStatus(objects: 0, bytes: 0, end: .zero)
+            case .hubDisconnected: try report(#""hubs_disconnected":1"#)
+            case .topicsAhead: try report(#""hubs_disconnected":0,"topics_ahead":1"#)
+            case .clockWrong: state.cluster.nodes[1].clock = .outlier
+            case .diskSlow: try report(disk: #""sync_ms":700,"#)
+            case .diskLow: usage["n1"] = try make.usage("disk_reserve", percent: 95)
+            case .budgetLow: usage["n1"] = try make.usage("ttl_memory", percent: 95)
+            case .consumersUnchecked: scan.add(nil, of: "orders")
+            case .nodeUnchecked: usage.updateValue(nil, forKey: "n2")
+            }
+        }
+    }
+
+    private func level(of kind: Finding.Kind, in diagnosis: Diagnosis) -> Double? {
+        diagnosis.metrics.first {
+            $0.name == "wiber_finding_severity" && $0.labels[0].1 == kind.rawValue
+        }?.value
+    }
+
+    @Test(arguments: Finding.Kind.allCases)
+    func `a fault raises its finding and its metric, and nothing else`(kind: Finding.Kind) throws {
+        var situation = Situation()
+        #expect(situation.kinds.isEmpty && level(of: kind, in: situation.diagnosis) == 0)
+        try situation.cause(kind)
+        let diagnosis = situation.diagnosis
+        #expect(diagnosis.findings.map(\.kind) == [kind])
+        #expect(level(of: kind, in: diagnosis) ?? 0 > 0)
+        let text = try #require(diagnosis.findings.first).text()
+        #expect(
+            !text.title.hasSuffix(".") && text.cause.hasSuffix(".") && text.remedy.hasSuffix(".")
+        )
+    }
+
+    @Test func `a dead node is one finding, whose silence leaves an outage in the list`() throws {
+        var situation = Situation()
+        try situation.cause(.nodeDown)
+        situation.state.topics.append(situation.make.topic("single", .leaderless))
+        situation.orders.availability = .lagging
+        for index in 0..<2 { situation.state.topics[index].downNodes = ["n3"] }
+        #expect(situation.kinds == ["critical node_down"])
+        let json = String(decoding: situation.diagnosis.json, as: UTF8.self)
+        #expect(
+            json.contains("1 topic without a leader (single), 1 topic under-replicated (orders).")
+        )
+        situation.silence("node_down", node: "n2", seconds: 60)
+        #expect(situation.kinds == ["critical node_down"])
+        situation.silence("node_down", node: "n3", seconds: 60)
+        #expect(situation.kinds == ["critical topic_leaderless"])
+        #expect(level(of: .nodeDown, in: situation.diagnosis) == 0)
+        #expect(situation.diagnosis.summary.hasSuffix("1 silenced finding."))
+        situation.silence("node_down", node: "n3", seconds: 0)
+        #expect(situation.kinds == ["critical node_down"])
+    }
+
+    @Test func `a silence does not make a cluster healthy`() throws {
+        var situation = Situation()
+        try situation.cause(.consumerStuck)
+        situation.silence("consumer_stuck", seconds: 60)
+        #expect(situation.kinds.isEmpty && situation.diagnosis.status == "degraded")
+    }
+
+    @Test func `the workers are not blamed for a lost object`() throws {
+        var situation = Situation()
+        for kind in [Finding.Kind.consumerStuck, .archiveUnreadable] { try situation.cause(kind) }
+        #expect(situation.kinds == ["critical archive_unreadable"])
+    }
+
+    @Test(arguments: [(60, "warning"), (3_600, "notice"), (90_000, nil)] as [(Int, String?)])
+    func `a loss fades, unless the jobs still wait in their queue`(age: Int, severity: String?) {
+        var situation = Situation()
+        situation.addConsumer(
+            #""outcomes":{"given_up":7},"given_up_kept":7,"last_given_up_ms":\#(age * 1_000)"#
+        )
+        #expect(situation.kinds.first == severity.map { "\($0) messages_given_up" })
+        situation.orders.awaitsAcknowledgements = true
+        #expect(situation.kinds == ["warning messages_given_up"])
+    }
+
+    @Test func `a few bad publishes are no warning`() throws {
+        var situation = Situation()
+        situation.orders.trouble.refusal = .init(.wrongTopic, at: Self.now)
+        #expect(situation.kinds.isEmpty)
+        situation.orders.trouble.refusal = .init(.overSizeLimit, at: Self.now)
+        #expect(situation.kinds == ["notice topic_refusing"])
+        situation.orders.trouble.refusal?.streak = 10
+        #expect(situation.kinds == ["warning topic_refusing"])
+    }
+
+    @Test(arguments: [
+        (#""outcomes":{"terminated":50},"ack_rate":0.000,"done_rate":2.000"#, "messages_given_up"),
+        (#""trend":"growing","oldest_unacked":{"age_ms":130000}"#, "backlog_growing"),
+    ])
+    func `workers that finish nothing are reported`(activity: String, kind: String) {
+        var situation = Situation()
+        situation.addConsumer(activity)
+        #expect(situation.kinds == ["warning \(kind)"])
+    }
+
+    @Test func `a backup of the account or of all accounts ends the finding`() {
+        for account in [AccountName.global, .system, nil] {
+            var (situation, meta) = (Situation(), MetaState())
+            _ = meta.apply(.note(.backup(account, at: Self.now)), at: .zero)
+            (situation.state.notes, situation.backupAgeMax) = (meta.notes, Self.second)
+            #expect(situation.kinds == (account == .system ? ["warning backup_old"] : []))
+        }
+    }
+}

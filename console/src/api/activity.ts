@@ -29,4 +29,7 @@ export interface Activity {
   drain_ms: number | null;
   oldest_unacked?: UnackedMessage;
   is_stuck: boolean;
+  last_given_up_ms?: number | null;
+  /** Absent while the leader runs release 0.1. */
+  outcomes?: { acknowledged: number; terminated: number; given_up: number; deleted: number };
 }

@@ -3,7 +3,7 @@ export interface Finding {
   severity: "critical" | "warning" | "notice";
   kind: string;
   node?: string;
-  /** The account of `topic`. Absent for the global account. */
+  /** The account of `topic`, or the one that the finding is about. Absent for the global account. */
   account?: string;
   topic?: string;
   consumer?: string;
@@ -20,6 +20,8 @@ export interface Diagnosis {
   consumers_age_ms: number | null;
   findings: Finding[];
   omitted: number;
+  /** The findings that `wiber silence` keeps out of `findings`. */
+  silenced: Finding[];
 }
 
 export interface Budget {

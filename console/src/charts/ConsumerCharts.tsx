@@ -5,7 +5,11 @@ import { useHistory } from "./series";
 
 const charts: ChartSpec[] = [
   { title: "Backlog", lines: { pending: "Pending", ack_pending: "Ack pending" }, format: formatCompact },
-  { title: "Ack rate", hint: "Messages acknowledged per second", lines: { ack_rate: "Rate" }, format: formatRate },
+  {
+    title: "Ack rate", format: formatRate,
+    hint: "Messages per second. Unprocessed ones were terminated, given up or deleted.",
+    lines: { ack_rate: "Acknowledged", unprocessed_rate: "Unprocessed" },
+  },
 ];
 
 export function ConsumerCharts({ consumer }: { consumer: Consumer }) {

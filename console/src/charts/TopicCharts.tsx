@@ -6,7 +6,10 @@ import { useHistory } from "./series";
 const charts: ChartSpec[] = [
   { title: "Stored messages", lines: { messages: "Count" }, format: formatCompact },
   { title: "Stored data", lines: { bytes: "Bytes" }, format: formatBytes },
-  { title: "Publishes", hint: "Messages stored per second", lines: { publish_rate: "Rate" }, format: formatRate },
+  {
+    title: "Publishes", hint: "Messages per second", format: formatRate,
+    lines: { publish_rate: "Stored", refusal_rate: "Refused" },
+  },
 ];
 
 export function TopicCharts({ topic }: { topic: Topic }) {

@@ -1,5 +1,5 @@
 import { Activity } from "../api/activity";
-import { formatMs, formatRate, missing } from "../components/format";
+import { formatCount, formatMs, formatRate, missing } from "../components/format";
 import { Fact } from "../components/Layout";
 import { Badge } from "../components/Status";
 
@@ -38,5 +38,10 @@ export function activityFacts(activity: Activity, isPush: boolean): Fact[] {
     ["Arrival rate", formatRate(activity.arrival_rate)],
     ["Ack rate", formatRate(activity.ack_rate)],
   ];
+  if (activity.outcomes) {
+    const { acknowledged, terminated, given_up, deleted } = activity.outcomes;
+    facts.push(["Acknowledged", formatCount(acknowledged)], ["Terminated", formatCount(terminated)],
+      ["Given up", formatCount(given_up)], ["Deleted unprocessed", formatCount(deleted)]);
+  }
   return isPush ? facts : [...facts, ["Last pull request", pull === null ? missing : `${formatSpan(pull)} ago`]];
 }

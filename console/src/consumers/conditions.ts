@@ -18,9 +18,17 @@ const conditions: Record<string, Condition | undefined> = {
   flow_control_stalled: { tone: "warn", label: "Stalled" },
   congested: { tone: "warn", label: "Congested" },
   dead_letters_blocked: { tone: "bad", label: "Dead letters blocked" },
+  archive_unreadable: { tone: "bad", label: "Archive unreadable" },
   memory_full: { tone: "bad", label: "Out of memory" },
 };
 
-export function consumerCondition({ wiber_condition: word }: Consumer): Condition {
-  return conditions[word] ?? { tone: "neutral", label: word };
+/** The time for which a loss counts as going on, as on the server. */
+const recentMs = 15 * 60_000;
+
+export function consumerCondition({ wiber_condition: word, wiber_activity: activity, config }: Consumer): Condition {
+  const condition = conditions[word] ?? { tone: "neutral", label: word };
+  // A consumer that gives up on its messages has no backlog, and has not caught up either.
+  const isGivingUp = (activity?.last_given_up_ms ?? recentMs) < recentMs && !config.metadata?.["wiber.dlq"];
+  return isGivingUp && (condition.tone === "ok" || condition.tone === "accent")
+    ? { tone: "warn", label: "Giving up" } : condition;
 }

@@ -24,10 +24,12 @@ export function Attention({ only }: { only?: (finding: Finding) => boolean }) {
   const { data, error } = useSession().doctor;
   const [isUnfolded, setIsUnfolded] = useState(false);
   const findings = data?.findings.filter(only ?? (() => true)) ?? [];
-  if (!data || findings.length === 0) return null;
+  const silenced = only ? [] : data?.silenced ?? [];
+  if (!data || findings.length + silenced.length === 0) return null;
   const age = data.consumers_age_ms ?? 0;
   const notes = only ? [] : [
     data.omitted > 0 && `${plural(data.omitted, "more finding is", "more findings are")} of the same kinds.`,
+    silenced.length > 0 && `Silenced: ${silenced.slice(0, foldedCount).map(({ title }) => title).join("; ")}.`,
     age >= notableAgeMs && `The consumers were checked ${formatMs(Math.round(age / 1000) * 1000)} ago.`,
   ].filter(Boolean);
   const canFold = findings.length > foldedCount;
@@ -74,11 +76,17 @@ function Item({ finding }: { finding: Finding }) {
   );
 }
 
+const pagesOfKinds: Record<string, string | undefined> = {
+  clock_wrong: "time", topics_ahead: "time", hub_disconnected: "edge",
+  standby_stopped: "topics", standby_lagging: "topics", standby_orphaned: "topics",
+};
+
 /** The page on which the user sees the details, and can act. */
 function pageOf({ kind, topic, consumer }: Finding): string[] {
-  if (topic === undefined) return [kind === "clock_wrong" ? "time" : kind === "hub_disconnected" ? "edge" : "cluster"];
+  if (topic === undefined) return [pagesOfKinds[kind] ?? "cluster"];
   if (consumer !== undefined) return ["consumers", topic, consumer];
-  if (kind === "archive_behind") return ["topics", topic, "archive"];
-  if (kind === "consumers_unchecked") return ["topics", topic, "consumers"];
-  return kind.startsWith("topic_") ? ["topics", topic, "replicas"] : ["topics", topic];
+  if (kind.startsWith("archive_")) return ["topics", topic, "archive"];
+  if (kind === "consumers_unchecked" || kind === "jobs_unmatched") return ["topics", topic, "consumers"];
+  const isAboutReplicas = kind === "zone_majority" || kind.startsWith("topic_") && kind !== "topic_refusing";
+  return isAboutReplicas ? ["topics", topic, "replicas"] : ["topics", topic];
 }

@@ -16,7 +16,7 @@ export function replicaCondition(replica: Replica, topic: Topic, nodes: NodeView
   return replica.current ? { tone: "ok", label: "In sync" } : { tone: "warn", label: "Behind" };
 }
 
-/** The last entry that a majority has in the leader's report. `topic.commit_index` can be newer than that report. */
+/** The last entry that a majority has in the leader's report. Unlike `commit_index`, every node knows it. */
 export function reportedCommitIndex({ leader, replicas }: Topic): number | null {
   const matches = replicas.filter(({ role }) => role !== "learner").map(({ match_index }) => match_index ?? 0);
   return (leader && matches.sort((a, b) => b - a)[Math.floor(matches.length / 2)]) || null;

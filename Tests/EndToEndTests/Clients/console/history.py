@@ -65,7 +65,7 @@ def test_a_topic_and_a_consumer_have_charts(cluster, page):
 
     page.goto(cluster.console + "/#/consumers/orders/billing")
     expect(newest(page, "Backlog", "Pending")).to_have_text("7")
-    expect(newest(page, "Ack rate", "Rate")).to_have_text(re.compile("/s$"))
+    expect(newest(page, "Ack rate", "Acknowledged")).to_have_text(re.compile("/s$"))
     page.set_viewport_size(PHONE)
     until(lambda: page.locator(".chart canvas").first.bounding_box()["width"] < 375, "the layout")
     assert_no_horizontal_overflow(page)

@@ -25,13 +25,14 @@ def unacked(cluster):
 
 
 def prepare(cluster):
-    """Makes the first of three messages fail once, and leaves it with a worker that hangs."""
+    """Makes the first of three messages fail twice, and leaves it with a worker that hangs."""
     for line in [
         "topic add orders",
         "topic add failed",
         "consumer add orders billing --max-ack-pending 1 --ack-wait 1h --dead-letters failed",
         "pub orders.eu poison",
         "pub orders.us good --count 2",
+        "consumer next orders billing --nak --timeout 45s",
         "consumer next orders billing --nak --timeout 45s",
         "consumer next orders billing --no-ack --timeout 45s",
     ]:

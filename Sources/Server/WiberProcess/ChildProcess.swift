@@ -75,7 +75,9 @@ package struct ChildProcess: Sendable {
         let program = URL(filePath: "/proc/self/exe").resolvingSymlinksInPath().path
         // A program that is called `nats-server` would take the arguments for those of that server.
         let words = (["wiber"] + arguments).map { strdup($0) } + [nil]
-        let variables = environment.map { strdup("\($0.key)=\($0.value)") } + [nil]
+        // Only the main process of a service may report its state to systemd.
+        let inherited = environment.filter { $0.key != "NOTIFY_SOCKET" }
+        let variables = inherited.map { strdup("\($0.key)=\($0.value)") } + [nil]
         defer { for text in words + variables { free(text) } }
         var id: Int32 = 0
         let code = posix_spawn(&id, program, &actions, &attributes, words, variables)

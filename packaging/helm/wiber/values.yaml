@@ -29,7 +29,8 @@ clusterDomain: cluster.local
 # Labels for all resources.
 commonLabels: {}
 
-# The volume of each pod. Kubernetes does not allow changes to these settings after the installation.
+# The volume of each pod. The chart refuses a change after the installation, because Kubernetes cannot
+# apply it. The error and the section "Grow the volumes" of the guide have the steps for a larger size.
 persistence:
   size: 20Gi
   # The default storage class applies if this is empty.
@@ -52,7 +53,7 @@ logFormat: text
 # The time in which a stopping pod moves its clients to the other pods.
 lameDuckSeconds: 30
 
-# More ports, on the pods and the Service. 0 turns a port off.
+# More ports, on the pods and the Service for clients. 0 turns a port off.
 ports:
   websocket: 0
   mqtt: 0
@@ -70,7 +71,7 @@ tls:
     # its Secrets. Anyone who can get a wiber:// URI from it controls the cluster.
     issuerRef: {}
     duration: 2160h
-    # Less than `duration`, and more than the 30 days at which WiberCertificateExpiring fires.
+    # Less than `duration`, and more than the 30 days at which the doctor reports an expiry.
     renewBefore: 1080h
     # More names under which clients reach the cluster.
     extraDNSNames: []
@@ -101,18 +102,27 @@ auth:
   #   - { user: alice, passwordKey: alice, role: admin }
   #   - { user: shop, nkey: UA6U..., permissions: { publish: "orders.>" } }
 
+# The Service for clients, NAME.
 service:
   type: ClusterIP
   annotations: {}
-  # Whether the Service also has the HTTP port.
-  http: true
+  # Whether it also has the management port, which a `wiber` command that connects through this Service
+  # needs. The type must then be ClusterIP.
+  http: false
+# The Service for the management port, NAME-http, with the console, the HTTP API and the metrics. Set
+# `auth` and `tls` before you choose another type, and add the public name to config.http.allowed_hosts.
+httpService:
+  type: ClusterIP
+  annotations: {}
 
 # Only the nodes can reach the peer port. This needs a network plugin that enforces policies.
 networkPolicy:
   enabled: true
-  # The sources that may use the other ports. The default is every pod in the release's namespace.
+  # The sources that may use the client ports. The default is every pod in the release's namespace.
   clientsFrom:
     - podSelector: {}
+  # The sources that may use the HTTP port. If this is empty, clientsFrom applies.
+  httpFrom: []
   # More sources that may use the HTTP port, if podMonitor is enabled.
   prometheusFrom:
     - namespaceSelector:
@@ -122,6 +132,29 @@ networkPolicy:
 # that a lower `replicas` leaves out, and refuses the upgrade if a restart would not be safe.
 upgradeHook:
   enabled: true
+
+# A CronJob that backs up all topics of all accounts. It needs either existingClaim or s3URL.
+backup:
+  enabled: false
+  schedule: "0 3 * * *"
+  timeZone: Etc/UTC
+  # A PersistentVolumeClaim with space for `keep` backups and one more. Each is a directory NAME/TIME.
+  existingClaim: ""
+  # The number of backups to keep on the claim. Older ones are deleted after a new one is complete.
+  keep: 7
+  # A location such as s3://backups/wiber. Nothing is deleted there, so give the bucket a lifecycle rule.
+  s3URL: ""
+  # The doctor and the alerts warn if the last complete backup is older. Keep it above the schedule's
+  # interval plus the time that a backup takes. "" turns the warning off. A change restarts the pods.
+  maxAge: 26h
+  # The time after which a backup is stopped, including its two retries.
+  timeoutSeconds: 43200
+  # More options for `wiber backup`, such as --key-file=/keys/backup.keys.
+  extraArgs: []
+  # Variables that only the backups get, such as the credentials for S3.
+  extraEnv: []
+  resources:
+    requests: { cpu: 100m, memory: 256Mi }
 
 podDisruptionBudget:
   enabled: true
@@ -148,8 +181,9 @@ resources:
 startupProbe: { periodSeconds: 5, timeoutSeconds: 30, failureThreshold: 120000 }
 livenessProbe: { periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6 }
 readinessProbe: { periodSeconds: 5, timeoutSeconds: 5, failureThreshold: 3 }
-# With /healthz?js-server-only=true, a pod stays in the Service while its disk is full or it has no
-# leader. The disruption budget then counts such a pod as available.
+# A pod whose disk is full stays ready while it can serve reads, so that workers can drain the queues.
+# With /healthz?js-server-only=true, a pod also stays in the Services while it has no leader. The
+# disruption budget then counts such a pod as available.
 readinessPath: /readyz
 # The time for which a pod must be ready before the next one restarts.
 minReadySeconds: 10
@@ -175,7 +209,7 @@ serviceAccount:
 
 podAnnotations: {}
 podLabels: {}
-# The upgrade hook also gets extraEnv, and the volumes that are Secrets or ConfigMaps.
+# The upgrade hook and the backups also get extraEnv, and the volumes that are Secrets or ConfigMaps.
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []

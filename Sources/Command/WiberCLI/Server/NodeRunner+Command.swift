@@ -10,6 +10,7 @@ extension NodeRunner {
         limits = cluster.limits
         remotes = cluster.remotes
         healthFile = ProcessInfo.processInfo.environment["WIBER_HEALTH_FILE"]
+        manager = ServiceManager(environment: ProcessInfo.processInfo.environment)
         startupSettings = cluster.startupSettings
         console = { [access = cluster.http.console] router, isMonitoringOnly in
             ConsoleRoutes(mode: .node, access: access, isMonitoringOnly: isMonitoringOnly)

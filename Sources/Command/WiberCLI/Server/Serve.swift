@@ -23,6 +23,9 @@ struct Serve: AsyncParsableCommand {
             first enters lame duck mode and asks its clients to reconnect elsewhere. SIGHUP \
             reloads the limits, the users and the certificates, and SIGUSR1 reopens the log file.
 
+            Under systemd with Type=notify, the node reports when it listens, which needs no \
+            quorum. An error in the configuration then gives exit status 78 in place of 1.
+
             If a configured node is not on a loopback address, the nodes need TLS between them. \
             On a trusted network, WIBER_INSECURE_PEERS=1 lifts that rule.
 
@@ -87,11 +90,13 @@ struct Serve: AsyncParsableCommand {
             Self.end(with: parent)
         }
         let watcher = FileWatch(paths: watch)
-        let cluster = try addingAddresses(to: load())
+        let manager = ServiceManager(environment: ProcessInfo.processInfo.environment)
+        let invalid = ExitCode(manager.configurationErrorStatus)
+        let cluster = try addingAddresses(to: load(failingWith: invalid))
         let name = try chosenNode(cluster)
         let folder = data ?? cluster.dataDirectory
         try check(folder)
-        try requireProtectedPeers(cluster)
+        do { try requireProtectedPeers(cluster) } catch { throw invalid }
         let directory = folder + "/" + name
         let tags = try addingTags(to: cluster.tags[name] ?? [])
         do {
@@ -115,6 +120,7 @@ struct Serve: AsyncParsableCommand {
         } catch {
             ExitDeadline.set(seconds: 2)
             Terminal.printError("wiber: \(error)")
+            if error is UnknownNode || error is ClockOffset.Invalid { throw invalid }
             throw ExitCode(1)
         }
     }
@@ -130,12 +136,12 @@ struct Serve: AsyncParsableCommand {
         }
     }
 
-    private func load() throws -> ClusterConfiguration {
+    private func load(failingWith invalid: ExitCode) throws -> ClusterConfiguration {
         if let config {
             if port != nil {
                 throw ValidationError("Pass --port or --config, not both. The file sets the ports.")
             }
-            return try readConfiguration(config)
+            do { return try readConfiguration(config) } catch { throw invalid }
         }
         if join {
             throw ValidationError("--join requires --config, which lists the nodes to contact.")

@@ -64,6 +64,8 @@ package struct NodeRunner: Sendable {
     package var healthFile: String?
     /// The deployment's instructions for a node that is refused.
     package var advice = Advice()
+    /// The program that supervises the process, such as systemd.
+    package var manager = ServiceManager()
 
     /// The time limit for an orderly stop, which takes under a second unless the disk hangs.
     static let stopTime = Duration.seconds(10)
@@ -153,6 +155,7 @@ package struct NodeRunner: Sendable {
         // JSON logs are often aggregated from many nodes.
         if format == .json { logger[metadataKey: "node_id"] = "\(configuration.nodeName)" }
         logStart(logger)
+        manager.report(.starting, logger)
         do {
             let audit = try AuditLog(directory: directory + "/logs")
             defer { audit.flush() }
@@ -183,7 +186,10 @@ package struct NodeRunner: Sendable {
             let ports = try await node.start()
             started.continuation.yield()
             do { try ready(ports) } catch { logger.error("\(error)") }
-            try await node.serve(until: stops, healthFile: healthFile) { await reloader.reload() }
+            manager.report(.ready, logger)
+            try await node.serve(until: stops, healthFile: healthFile, manager: manager) {
+                await reloader.reload()
+            }
         } catch {
             isDiskHung = error is StopError
             // The command prints the error to standard error.

@@ -94,6 +94,7 @@ struct RunningNode: Sendable {
     func serve(
         until stops: AsyncStream<StopRequest>,
         healthFile: String? = nil,
+        manager: ServiceManager = ServiceManager(),
         reload: @escaping HostQueryService.Reload = {
             "An embedded node has no configuration file to reload."
         }
@@ -112,7 +113,7 @@ struct RunningNode: Sendable {
             Task { await HealthFile(path: path, host: host, logger: logger).run() }
         }
         defer { reporting?.cancel() }
-        try await waitForEnd(stops)
+        try await waitForEnd(stops, manager)
         // Closing would wait for the hung thread.
         guard Health(of: host).storageProblem == nil else { throw StopError() }
         // An answer, a sample and a report need the event loop, which closing stops.
@@ -246,7 +247,10 @@ struct RunningNode: Sendable {
         )
     }
 
-    private func waitForEnd(_ stops: AsyncStream<StopRequest>) async throws {
+    private func waitForEnd(
+        _ stops: AsyncStream<StopRequest>,
+        _ manager: ServiceManager
+    ) async throws {
         let waiting = Task {
             for await request in stops { events.continuation.yield(.stopAsked(request)) }
         }
@@ -257,7 +261,9 @@ struct RunningNode: Sendable {
             switch event {
             case .stopped, .failed: return
             case .overdue: throw StopError()
-            case .stopAsked(.lameDuck): host.leave()
+            case .stopAsked(.lameDuck):
+                host.leave()
+                manager.report(.lameDuck, logger)
             case .stopAsked(.now):
                 guard deadline == nil else { continue }
                 host.stop()
@@ -265,6 +271,7 @@ struct RunningNode: Sendable {
                     try await Task.sleep(for: NodeRunner.stopTime)
                     events.continuation.yield(.overdue)
                 }
+                manager.report(.stopping, logger)
             }
         }
     }

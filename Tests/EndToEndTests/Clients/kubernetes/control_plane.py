@@ -196,6 +196,9 @@ class Cluster:
                 case ["delete", "pvc", claim, "--wait=false"]:
                     with self.lock:
                         self.doomed.add(claim)
+                case ["delete", "statefulset/wiber", "configmap/wiber-volumes", "--cascade=orphan", _]:
+                    # The pods keep running, and the next upgrade adopts them.
+                    del self.resources["ConfigMap", "wiber-volumes"]
                 case ["delete", "pod", *names]:
                     pods = [self.pods[x] for x in names]
                     for pod in pods:

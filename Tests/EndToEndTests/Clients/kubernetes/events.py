@@ -191,6 +191,28 @@ def renew(cluster, load):
     assert get(*request, {}, name)[0] == 401
 
 
+def back_up(cluster, load):
+    """Runs the CronJob's pod, and verifies what it has written."""
+    template = cluster.resources["CronJob", "wiber-backup"]["spec"]["jobTemplate"]["spec"]["template"]
+    pod = Pod(cluster, "wiber-backup", template)
+    pod.start()
+    pod.join(300)
+    assert pod.exits == [0], pod.log()
+    [backup] = (cluster.folder / "backups-wiber-backup/wiber").iterdir()
+    assert "orders: " in run(sys.argv[1], "backup", "--verify", backup)
+
+
+def grow_volumes(cluster, load):
+    """Follows the instructions with which the hook refuses a larger size."""
+    larger, old = {"size": "40Gi"}, dict(cluster.pods)
+    refusal = cluster.run_hook(render({**cluster.values, "persistence": larger}))
+    assert "from [size 20Gi" in refusal, refusal
+    cluster.kubectl(re.search("kubectl .* delete .*", refusal)[0])
+    cluster.upgrade(persistence=larger)
+    cluster.expect_refusal("from [size 40Gi", persistence={"size": "20Gi"})
+    assert cluster.pods == old
+
+
 def lose_one_volume(cluster, load):
     """Loses the volume of the first pod while the others are down."""
     wiber(cluster, "topic move single wiber-1")
@@ -248,14 +270,15 @@ def secured(cluster):
     users = [{"user": x, "passwordKey": x} for x in ("shop", "guest")]
     topics = TOPICS + [{"name": "single", "replicas": 1}]
     values = {**QUICK, "tls": {"certManager": {"enabled": True}}, "config": {"topics": topics},
-              "auth": {"existingSecret": "users", "users": users}, "podMonitor": {"enabled": True}}
+              "auth": {"existingSecret": "users", "users": users}, "podMonitor": {"enabled": True},
+              "backup": {"enabled": True, "existingClaim": "backups"}}
     # Argo CD also runs the hook before the first installation.
     assert cluster.run_hook(render(values)) is None
     cluster.install(**values)
     cluster.wait_for_rollout()
     identity = status(cluster)["cluster_id"]
     load = Load(cluster, cluster.secrets["wiber-ca"]["tls.crt"], {"user": "shop", "pass": "s"})
-    for event in (restart, renew, lose_one_volume, scale_up, scale_down, reuse_a_volume):
+    for event in (restart, renew, back_up, grow_volumes, lose_one_volume, scale_up, scale_down, reuse_a_volume):
         start = time.monotonic()
         load.wait_for_progress()
         event(cluster, load)

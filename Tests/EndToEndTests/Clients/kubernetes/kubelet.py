@@ -104,7 +104,8 @@ class Pod(threading.Thread):
     def files(self, source):
         """Returns the files of a volume or of a projection, or None if a required one is missing."""
         if "configMap" in source:
-            return self.cluster.resources["ConfigMap", source["configMap"]["name"]]["data"]
+            found = self.cluster.resources.get(("ConfigMap", source["configMap"]["name"]))
+            return found["data"] if found else {} if source["configMap"].get("optional") else None
         if "downwardAPI" in source:
             return {x["path"]: self.field(x["fieldRef"]) for x in source["downwardAPI"]["items"]}
         if "projected" in source:
@@ -118,7 +119,7 @@ class Pod(threading.Thread):
 
     def write_volumes(self):
         """Updates each volume by replacing its link `..data`, and returns whether all are complete."""
-        for volume in self.spec["volumes"]:
+        for volume in (x for x in self.spec["volumes"] if "persistentVolumeClaim" not in x):
             files, folder = self.files(volume), self.folder / volume["name"]
             if files is None:
                 return False

@@ -3,6 +3,7 @@
 Usage: manifests.py BINARY EMPTY_FOLDER
 """
 import json
+import os
 import re
 import subprocess
 import sys
@@ -10,6 +11,7 @@ from pathlib import Path
 
 import yaml
 
+import api_server
 from helm import CHART, PROJECT, helm, render
 
 BINARY, FOLDER = sys.argv[1], Path(sys.argv[2])
@@ -23,16 +25,19 @@ EVERYTHING = {
                "websocket": {"same_origin": True}, "tls": {"websocket": {"verify": True}},
                "jetstream": {"domain": "hub"}, "topics": [{"name": "orders", "placement": {"spread": "zone"}}]},
     "nodeSettings": {"wiber-0": {"tags": ["zone:a"], "advertise": "a.example.com:4222"}},
-    "podMonitor": {"enabled": True}, "prometheusRule": {"enabled": True, "disabled": ["WiberFsyncSlow"]},
+    "podMonitor": {"enabled": True}, "prometheusRule": {"enabled": True, "disabled": ["WiberNotice"]},
     "grafanaDashboard": {"enabled": True}, "commonLabels": {"team": "shop"}, "podAnnotations": {"a": "b"},
     "persistence": {"storageClassName": "fast", "annotations": {"a": "b"}}, "pausedPods": ["wiber-1"],
     "nodeSelector": {"disk": "ssd"}, "tolerations": [{"operator": "Exists"}], "priorityClassName": "high",
     "imagePullSecrets": [{"name": "registry"}], "extraEnv": [{"name": "AWS_REGION", "value": "eu-west-1"}],
     "extraVolumes": [{"name": "keys", "secret": {"secretName": "keys"}}, {"name": "scratch", "emptyDir": {}}],
     "extraVolumeMounts": [{"name": "keys", "mountPath": "/keys"}, {"name": "scratch", "mountPath": "/scratch"}],
+    "service": {"type": "LoadBalancer"}, "networkPolicy": {"httpFrom": [{"ipBlock": {"cidr": "10.1.0.0/16"}}]},
+    "backup": {"enabled": True, "existingClaim": "backups", "keep": 2, "extraArgs": ["--key-file=/keys/backup"]},
 }
 VALID = [
     {}, {"replicas": 1}, {"replicas": 15}, EVERYTHING,
+    {"backup": {"enabled": True, "s3URL": "s3://backups/wiber", "maxAge": ""}, "service": {"http": True}},
     {"tls": {"existingSecret": "nodes", "clients": {"enabled": False}, "http": {"enabled": False}},
      "podMonitor": {"enabled": True}, "networkPolicy": {"enabled": False}, "upgradeHook": {"enabled": False},
      "serviceAccount": {"create": False}, "antiAffinity": "none", "zoneSpread": "none"},
@@ -52,6 +57,12 @@ INVALID = [
     ("ConfigMap", {"config": {"leafnodes": {"remotes": [{"urls": ["tls://a:b@hub"]}]}}}),
     ("config.nodes", {"config": {"nodes": []}}), ("config.tls.peers", {"config": {"tls": {"peers": False}}}),
     ("not a pod", {"pausedPods": ["n1"]}), ("mqtt", {"ports": {"mqtt": 4222}}),
+    ("httpService.type", {"service": {"type": "LoadBalancer", "http": True}}),
+    ("httpService.type", {"service": {"type": "NodePort", "http": True}}),
+    ("one destination", {"backup": {"enabled": True}}),
+    ("one destination", {"backup": {"enabled": True, "existingClaim": "a", "s3URL": "s3://b"}}),
+    ("backup.maxAge", {"backup": {"enabled": True, "existingClaim": "a"}, "config": {"backup_max_age": "1h"}}),
+    ("keep", {"backup": {"keep": 0}}), ("schedule", {"backup": {"schedule": "daily"}}),
 ]
 
 
@@ -74,12 +85,13 @@ def check_valid(values):
     run(BINARY, "config", "check", FOLDER / "wiber.yaml")
     selector = resources["Service", "wiber"]["spec"]["selector"]
     for (kind, _), resource in resources.items():
-        if kind not in ("StatefulSet", "Job"):
+        if kind not in ("StatefulSet", "Job", "CronJob"):
             continue
-        pod = resource["spec"]["template"]
+        pod = resource["spec"].get("jobTemplate", resource)["spec"]["template"]
         assert (selector.items() <= pod["metadata"]["labels"].items()) == (kind == "StatefulSet")
-        volumes = pod["spec"]["volumes"] + [x["metadata"] for x in resource["spec"].get("volumeClaimTemplates", [])]
-        assert {x["name"] for x in volumes} == {x["name"] for x in pod["spec"]["containers"][0]["volumeMounts"]}
+        claims = [x["metadata"] for x in resource["spec"].get("volumeClaimTemplates", [])]
+        mounts = pod["spec"]["containers"][0]["volumeMounts"] or []
+        assert {x["name"] for x in (pod["spec"]["volumes"] or []) + claims} == {x["name"] for x in mounts}
 
 
 def check_restarts():
@@ -90,6 +102,78 @@ def check_restarts():
     assert template({**EVERYTHING, "nodeSettings": {}}) != usual
 
 
+def settings(resources):
+    return yaml.safe_load(resources["ConfigMap", "wiber"]["data"]["wiber.yaml"])
+
+
+def check_services():
+    """A load balancer for clients does not publish the management port."""
+    resources = render(EVERYTHING)
+    services = {name: x["spec"] for (kind, name), x in resources.items() if kind == "Service"}
+    assert services["wiber"]["type"] == "LoadBalancer" and services["wiber-http"]["type"] == "ClusterIP"
+    assert {name for name, x in services.items() if 8222 in (y["port"] for y in x["ports"])} == {
+        "wiber-http", "wiber-nodes"}
+    for host in ("wiber-http", "wiber-http.shop.svc", "wiber.shop.svc"):
+        assert host in settings(resources)["http"]["allowed_hosts"]
+        assert host in resources["Certificate", "wiber-0"]["spec"]["dnsNames"]
+    rules = resources["NetworkPolicy", "wiber"]["spec"]["ingress"]
+    sources = [x["from"] for x in rules if {"port": 8222} in x["ports"]]
+    assert EVERYTHING["networkPolicy"]["httpFrom"] in sources and [{"podSelector": {}}] not in sources
+
+
+def check_volumes():
+    """Helm refuses to change the claim template of an existing StatefulSet."""
+    objects, options = api_server.start(FOLDER)
+
+    def attempt(**persistence):
+        return helm("template", "wiber", *options, "--take-ownership", values={"persistence": persistence})
+
+    existing = objects[api_server.STATEFUL_SET] = render({})["StatefulSet", "wiber"]
+    for change in ({"size": "40Gi"}, {"size": "20G"}, {"storageClassName": "fast"}, {"annotations": {"a": "b"}}):
+        result = attempt(**change)
+        assert result.returncode != 0 and "--cascade=orphan" in result.stderr, f"{change}: {result.stderr}"
+    # The API server stores a quantity in its canonical form.
+    for size, stored in (("20Gi", "20Gi"), ("1.5Ti", "1536Gi"), ("2000M", "2G"), ("0.1Gi", "107374182400m")):
+        existing["spec"]["volumeClaimTemplates"][0]["spec"]["resources"]["requests"]["storage"] = stored
+        assert (result := attempt(size=size)).returncode == 0, result.stderr
+    del objects[api_server.STATEFUL_SET]
+    assert (result := attempt(size="40Gi")).returncode == 0, result.stderr
+
+
+def check_backups():
+    """Runs the CronJob's script with BusyBox, and with a `wiber` that can fail halfway."""
+    assert ("CronJob", "wiber-backup") not in render({}) and "backup_max_age" not in settings(render({}))
+    resources = render(EVERYTHING)
+    assert settings(resources)["backup_max_age"] == "26h"
+    job = resources["CronJob", "wiber-backup"]["spec"]["jobTemplate"]["spec"]
+    [container] = job["template"]["spec"]["containers"]
+    variables = {x["name"]: x.get("value", "") for x in container["env"]}
+    assert {"WIBER_TOKEN", "WIBER_CA", "WIBER_HTTP_CA"} <= variables.keys()
+    tools, backups = FOLDER / "tools", FOLDER / "backups"
+    tools.mkdir()
+    run("busybox", "--install", "-s", tools)
+    (tools / "wiber").write_text("""#!/bin/sh
+        if [ "$1" = cluster ]; then echo "$4" | grep -q //wiber-1; exit; fi
+        echo "$WIBER_SERVER $*" >"$5/call" && exit "$STATUS"
+        """)
+    (tools / "wiber").chmod(0o755)
+    kept = ["2001-01-01T030000Z", "2001-01-02T030000Z", "other"]
+    for name in [*kept, "partial-killed"]:
+        (backups / name).mkdir(parents=True)
+
+    def back_up(status):
+        environment = {**variables, "PATH": str(tools), "DESTINATION": str(backups), "STATUS": str(status)}
+        result = subprocess.run(container["command"] + container["args"], env=environment, capture_output=True)
+        assert result.returncode == status, result
+        return sorted(os.listdir(backups))
+
+    assert back_up(1) == kept
+    older, new, other = back_up(0)
+    assert [older, other] == kept[1:]
+    call = (backups / new / "call").read_text()
+    assert re.fullmatch(r"tls://wiber-1[^,]* backup --all --all-accounts --to \S+ --key-file=\S+\n", call), call
+
+
 def check_monitoring():
     resources = render(EVERYTHING)
     spec = resources["PrometheusRule", "wiber"]["spec"]
@@ -97,7 +181,7 @@ def check_monitoring():
     run(PROJECT / ".build/clients/promtool", "check", "rules", FOLDER / "rules.yml")
     rules = {rule["alert"]: rule["expr"] for group in spec["groups"] for rule in group["rules"]}
     alerts = set(re.findall(r"alert: (\w+)", (CHART / "files/alerts.yml").read_text()))
-    assert alerts - rules.keys() == {"WiberFsyncSlow"}
+    assert alerts - rules.keys() == {"WiberNotice"}
     job = resources["PodMonitor", "wiber"]["spec"]["podMetricsEndpoints"][0]["relabelings"][0]["replacement"]
     for expression in rules.values():
         assert len(re.findall(r"\bwiber_|^up\b", expression)) == expression.count(f'{{job="{job}"') > 0, expression
@@ -107,8 +191,8 @@ def check_monitoring():
 
 def check_names():
     """The longest name of a release still gives valid names and labels."""
-    for (_, name) in render({**EVERYTHING, "nodeSettings": {}, "pausedPods": []}, release="x" * 53):
-        assert len(name) <= 63, name
+    for (kind, name) in render({**EVERYTHING, "nodeSettings": {}, "pausedPods": []}, release="x" * 53):
+        assert len(name) <= (52 if kind == "CronJob" else 63), name
     chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
     assert chart["version"] == chart["appVersion"] == run(BINARY, "--version").strip()
 
@@ -122,6 +206,9 @@ if __name__ == "__main__":
         result = helm("template", "wiber", values=values)
         assert result.returncode != 0 and expected in result.stderr, f"{values}: {result.stderr}"
     check_restarts()
+    check_services()
+    check_volumes()
+    check_backups()
     check_monitoring()
     check_names()
     notes = helm("install", "--dry-run=client", "wiber", values={})

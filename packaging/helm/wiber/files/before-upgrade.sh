@@ -1,5 +1,10 @@
 # The arguments are the pods after the upgrade. The last one restarts first.
 for last; do :; done
+if old=$(cat /etc/wiber/volumes/settings 2>/dev/null) && [ "$old" != "$VOLUME_SETTINGS" ]; then
+    echo "The value \`persistence\` has changed from [$old] to [$VOLUME_SETTINGS]." >&2
+    echo "$VOLUME_ADVICE" >&2
+    exit 1
+fi
 if ! wiber cluster status; then
     for host in $HOSTS; do
         nc -z -w 5 "$host" 4222 2>/dev/null || continue

@@ -23,6 +23,17 @@
 {{- if or (regexMatch `(?m)^[ -]*(password|token):` $config) (regexMatch `://[^/\s]+@` $config) -}}
   {{- fail "config has a password or a token, which would end up in a ConfigMap. Use creds_file or nkey_file with extraVolumes." -}}
 {{- end -}}
+{{- if and $values.service.http (ne $values.service.type "ClusterIP") -}}
+  {{- fail (printf "service.http would publish the management port through a %s. Set it to false. To publish that port on purpose, set httpService.type." $values.service.type) -}}
+{{- end -}}
+{{- if $values.backup.enabled -}}
+  {{- if eq (empty $values.backup.existingClaim) (empty $values.backup.s3URL) -}}
+    {{- fail "Backups need one destination. Set either backup.existingClaim or backup.s3URL." -}}
+  {{- end -}}
+  {{- if hasKey $values.config "backup_max_age" -}}
+    {{- fail "Use the value backup.maxAge in place of config.backup_max_age." -}}
+  {{- end -}}
+{{- end -}}
 {{- range list "nodes" "data_dir" "lame_duck" -}}
   {{- if hasKey $values.config . }}{{ fail (printf "The chart sets config.%s. Remove it." .) }}{{ end -}}
 {{- end -}}
@@ -49,6 +60,9 @@
 ) (deepCopy $values.config) -}}
 {{- $hosts := concat (include "wiber.serviceHosts" . | splitList " ") ($config.http.allowed_hosts | default list) -}}
 {{- $_ := set $config.http "allowed_hosts" $hosts -}}
+{{- if and $values.backup.enabled $values.backup.maxAge -}}
+  {{- $_ := set $config "backup_max_age" $values.backup.maxAge -}}
+{{- end -}}
 
 {{- if include "wiber.hasTLS" . -}}
   {{- $clients := dict "verify" $values.tls.clients.verify -}}

@@ -14,11 +14,26 @@
 {{- range until (int .Values.replicas) }}{{ if . }} {{ end }}{{ include "wiber.name" $ }}-{{ . }}{{ end -}}
 {{- end -}}
 
-{{/* The names of the Service for clients, separated by spaces. */}}
+{{/* The names of the Services for clients and for HTTP, separated by spaces. */}}
 {{- define "wiber.serviceHosts" -}}
-{{- $name := include "wiber.name" . -}}
-{{- $scoped := printf "%s.%s" $name .Release.Namespace -}}
-{{ $name }} {{ $scoped }} {{ $scoped }}.svc {{ $scoped }}.svc.{{ .Values.clusterDomain }}
+{{- $hosts := list -}}
+{{- range $name := list (include "wiber.name" .) (print (include "wiber.name" .) "-http") -}}
+  {{- $full := printf "%s.%s.svc" $name $.Release.Namespace -}}
+  {{- $hosts = concat $hosts (list $name (trimSuffix ".svc" $full) $full (print $full "." $.Values.clusterDomain)) -}}
+{{- end -}}
+{{- join " " $hosts -}}
+{{- end -}}
+
+{{/* The URLs of the pods' client ports, separated by commas. */}}
+{{- define "wiber.servers" -}}
+{{- range $index, $pod := include "wiber.pods" . | splitList " " -}}
+  {{- if $index }},{{ end }}{{ include "wiber.scheme" $ }}://{{ $pod }}.{{ include "wiber.domain" $ }}:4222
+{{- end -}}
+{{- end -}}
+
+{{/* The name of the CronJob, for which Kubernetes allows 52 characters. */}}
+{{- define "wiber.backupName" -}}
+{{ include "wiber.name" . | trunc 45 | trimSuffix "-" }}-backup
 {{- end -}}
 
 {{- define "wiber.selector" -}}
@@ -27,7 +42,7 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/component: node
 {{- end -}}
 
-{{/* The metadata of a resource. Takes `root`, and optionally `suffix`, `labels` and `annotations`. */}}
+{{/* The metadata of a resource. Takes `root`, and optionally `name`, `suffix`, `labels` and `annotations`. */}}
 {{- define "wiber.metadata" -}}
 {{- $root := .root -}}
 {{- $own := dict
@@ -37,7 +52,7 @@ app.kubernetes.io/component: node
   "app.kubernetes.io/managed-by" $root.Release.Service
   "helm.sh/chart" (printf "%s-%s" $root.Chart.Name $root.Chart.Version | replace "+" "_") -}}
 metadata:
-  name: {{ include "wiber.name" $root }}{{ .suffix }}
+  name: {{ .name | default (include "wiber.name" $root) }}{{ .suffix }}
   namespace: {{ $root.Release.Namespace | quote }}
   labels: {{- merge $own (.labels | default dict) $root.Values.commonLabels | toYaml | nindent 4 }}
   {{- with .annotations }}

@@ -1,13 +1,13 @@
 {{/*
-The parts that the nodes and the upgrade hook share. Each takes `root` and `isHook`. The hook's Secrets
-are optional, because it runs before the resources of the release exist or change.
+The parts that the nodes, the upgrade hook and the backups share. Each takes `root` and `isJob`. A Job's
+Secrets are optional, because the hook runs before the resources of the release exist or change.
 */}}
 
 {{/* The credentials of the `wiber` command. */}}
 {{- define "wiber.clientEnv" -}}
 {{- $root := .root -}}
 {{- $tls := $root.Values.tls -}}
-{{- $pod := ternary (printf "%s-0" (include "wiber.name" $root)) "$(POD_NAME)" .isHook -}}
+{{- $pod := ternary (printf "%s-0" (include "wiber.name" $root)) "$(POD_NAME)" .isJob -}}
 {{- if include "wiber.hasClientTLS" $root }}
 - name: WIBER_CA
   value: {{ if $tls.clients.existingSecret }}/etc/wiber/client-tls/ca.crt{{ else }}/etc/wiber/tls/ca.pem{{ end }}
@@ -25,7 +25,7 @@ are optional, because it runs before the resources of the release exist or chang
     secretKeyRef:
       name: {{ $root.Values.auth.existingSecret | quote }}
       key: {{ $root.Values.auth.adminTokenKey | quote }}
-      optional: {{ .isHook }}
+      optional: {{ .isJob }}
 {{- end }}
 {{- with $root.Values.extraEnv }}
 {{ toYaml . }}
@@ -39,7 +39,7 @@ are optional, because it runs before the resources of the release exist or chang
 {{- $secrets := dict "tls" $values.tls.existingSecret "client-tls" $values.tls.clients.existingSecret "users" $values.auth.existingSecret -}}
 {{- range $directory, $secret := $secrets }}{{ if $secret }}
 {{ $directory }}:
-  secret: { secretName: {{ quote $secret }}, defaultMode: 288, optional: {{ $.isHook }} }
+  secret: { secretName: {{ quote $secret }}, defaultMode: 288, optional: {{ $.isJob }} }
 {{- end }}{{ end }}
 {{- if $values.tls.certManager.enabled }}
 tls:
@@ -50,7 +50,7 @@ tls:
       {{- range until 15 }}
       - secret:
           name: {{ $name }}-{{ . }}-tls
-          optional: {{ or $.isHook (gt . 0) }}
+          optional: {{ or $.isJob (gt . 0) }}
           items:
             - { key: tls.crt, path: {{ $name }}-{{ . }}.pem }
             - { key: tls.key, path: {{ $name }}-{{ . }}.key }
@@ -72,6 +72,13 @@ tls:
 {{- range $name, $_ := include "wiber.secrets" . | fromYaml }}
 - { name: {{ $name }}, mountPath: /etc/wiber/{{ $name }}, readOnly: true }
 {{- end }}
+{{- end -}}
+
+{{/* The extra volumes that a Job also gets, as a mapping from name to volume. Takes the root. */}}
+{{- define "wiber.jobFiles" -}}
+{{- $files := dict -}}
+{{- range .Values.extraVolumes }}{{ if or .secret .configMap }}{{ $_ := set $files .name . }}{{ end }}{{ end -}}
+{{- toYaml $files -}}
 {{- end -}}
 
 {{- define "wiber.podSettings" -}}

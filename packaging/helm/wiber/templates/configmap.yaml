@@ -1,4 +1,5 @@
 {{- include "wiber.validate" . -}}
+{{- include "wiber.validateVolumes" . -}}
 apiVersion: v1
 kind: ConfigMap
 {{ include "wiber.metadata" (dict "root" .) }}
@@ -8,3 +9,10 @@ data:
   pods: {{ include "wiber.pods" . | replace " " "\n" | quote }}
   paused: {{ join "\n" .Values.pausedPods | quote }}
   allow-new-cluster: {{ quote .Values.allowNewCluster }}
+---
+apiVersion: v1
+kind: ConfigMap
+{{ include "wiber.metadata" (dict "root" . "suffix" "-volumes") }}
+data:
+  # The upgrade hook cannot read the StatefulSet, so it compares the new values with this record.
+  settings: {{ include "wiber.volumeSettings" .Values.persistence | quote }}

@@ -29,7 +29,7 @@ spec:
     matchLabels: {{- toYaml $selector | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
-    # The nodes and the upgrade hook.
+    # The nodes, the upgrade hook and the backups.
     - from:
         - podSelector:
             matchLabels: {{- omit $selector "app.kubernetes.io/component" | toYaml | nindent 14 }}
@@ -40,7 +40,10 @@ spec:
         {{- range include "wiber.clientPorts" $ | fromYaml }}
         - port: {{ . }}
         {{- end }}
-        - port: 8222
+    {{- end }}
+    {{- with .Values.networkPolicy.httpFrom | default .Values.networkPolicy.clientsFrom }}
+    - from: {{- toYaml . | nindent 8 }}
+      ports: [{ port: 8222 }]
     {{- end }}
     {{- if and .Values.podMonitor.enabled .Values.networkPolicy.prometheusFrom }}
     - from: {{- toYaml .Values.networkPolicy.prometheusFrom | nindent 8 }}

@@ -1,3 +1,4 @@
+{{- $http := dict "name" "http" "port" 8222 "targetPort" "http" "appProtocol" (ternary "https" "http" (eq (include "wiber.hasHTTPS" .) "true")) -}}
 apiVersion: v1
 kind: Service
 {{ include "wiber.metadata" (dict "root" . "annotations" .Values.service.annotations) }}
@@ -9,8 +10,17 @@ spec:
     - { name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }}, appProtocol: tcp }
     {{- end }}
     {{- if .Values.service.http }}
-    - { name: http, port: 8222, targetPort: http, appProtocol: {{ if include "wiber.hasHTTPS" . }}https{{ else }}http{{ end }} }
+    - {{ toJson $http }}
     {{- end }}
+---
+apiVersion: v1
+kind: Service
+{{ include "wiber.metadata" (dict "root" . "suffix" "-http" "annotations" .Values.httpService.annotations) }}
+spec:
+  type: {{ .Values.httpService.type }}
+  selector: {{- include "wiber.selector" . | nindent 4 }}
+  ports:
+    - {{ toJson $http }}
 ---
 apiVersion: v1
 kind: Service

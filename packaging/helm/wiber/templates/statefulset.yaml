@@ -1,5 +1,5 @@
 {{- $name := include "wiber.name" . -}}
-{{- $context := dict "root" . "isHook" false -}}
+{{- $context := dict "root" . "isJob" false -}}
 {{- $selector := include "wiber.selector" . | fromYaml -}}
 {{- $scheme := ternary "HTTPS" "HTTP" (eq (include "wiber.hasHTTPS" .) "true") -}}
 {{- $checksum := print (include "wiber.settings" .) (toYaml .Values.nodeSettings) | sha256sum -}}

@@ -1,17 +1,12 @@
 {{- if .Values.upgradeHook.enabled -}}
-{{- $context := dict "root" . "isHook" true -}}
+{{- $context := dict "root" . "isJob" true -}}
 {{- $pods := include "wiber.pods" . | splitList " " -}}
-{{- $servers := list -}}
-{{- range $pods -}}
-  {{- $servers = append $servers (printf "%s://%s.%s:4222" (include "wiber.scheme" $) . (include "wiber.domain" $)) -}}
-{{- end -}}
 {{- /* The pods, and the first one that a lower `replicas` would leave out. */ -}}
 {{- $hosts := list -}}
 {{- range append $pods (printf "%s-%d" (include "wiber.name" .) (int .Values.replicas)) -}}
   {{- $hosts = append $hosts (printf "%s.%s" . (include "wiber.domain" $)) -}}
 {{- end -}}
-{{- $files := dict -}}
-{{- range .Values.extraVolumes }}{{ if or .secret .configMap }}{{ $_ := set $files .name . }}{{ end }}{{ end -}}
+{{- $files := include "wiber.jobFiles" . | fromYaml -}}
 {{- $hook := dict "helm.sh/hook" "pre-upgrade,pre-rollback" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" -}}
 {{- $labels := include "wiber.selector" . | fromYaml | merge (dict "app.kubernetes.io/component" "upgrade") -}}
 apiVersion: batch/v1
@@ -40,9 +35,11 @@ spec:
             - before-upgrade
           args: {{ toJson $pods }}
           env:
-            - { name: WIBER_SERVER, value: {{ join "," $servers | quote }} }
+            - { name: WIBER_SERVER, value: {{ include "wiber.servers" . | quote }} }
             - { name: HOSTS, value: {{ join " " $hosts | quote }} }
             - { name: ALLOW_SCALE_DOWN, value: {{ .Values.allowScaleDown | quote }} }
+            - { name: VOLUME_SETTINGS, value: {{ include "wiber.volumeSettings" .Values.persistence | replace "$" "$$" | quote }} }
+            - { name: VOLUME_ADVICE, value: {{ include "wiber.volumeAdvice" . | quote }} }
             {{- include "wiber.clientEnv" $context | trim | nindent 12 }}
           terminationMessagePolicy: FallbackToLogsOnError
           resources:
@@ -50,6 +47,7 @@ spec:
           securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
           volumeMounts:
             - { name: config, mountPath: /etc/wiber/new, readOnly: true }
+            - { name: volume-record, mountPath: /etc/wiber/volumes, readOnly: true }
             {{- include "wiber.secretMounts" $context | trim | nindent 12 }}
             {{- range .Values.extraVolumeMounts }}{{ if hasKey $files .name }}
             - {{ toJson . }}
@@ -60,6 +58,8 @@ spec:
             items:
               - path: wiber.yaml
                 fieldRef: { fieldPath: "metadata.annotations['wiber.yaml']" }
+        - name: volume-record
+          configMap: { name: {{ include "wiber.name" . }}-volumes, optional: true }
         {{- include "wiber.secretVolumes" $context | trim | nindent 8 }}
         {{- range $files }}
         - {{ toJson . }}

@@ -113,6 +113,8 @@ final class ExternalCopier: Job, OriginCopier {
 
     private var route: OriginRoute { OriginRoute(to: target.origin, in: owner, shard) }
 
+    private var isOriginLocal: Bool { shard.localName(of: target.origin, in: owner) != nil }
+
     private var isPassive: Bool {
         shard.remotes.isPassive(target.origin, isMirror: target.isMirror, in: owner)
     }
@@ -122,7 +124,7 @@ final class ExternalCopier: Job, OriginCopier {
     private func begin() {
         guard isConfirmed else { return confirm() }
         let (route, groups) = (route, context.lower.replicas.groups)
-        isMisplaced = shard.localName(of: target.origin, in: owner) != nil
+        isMisplaced = isOriginLocal
         // A topic that copied from itself would never stop growing.
         let isSelf = route.isOwn && groups[target.slot].configuration.name == target.origin.name
         guard !isMisplaced, !isSelf else {
@@ -162,6 +164,8 @@ final class ExternalCopier: Job, OriginCopier {
         if attempt.isPolling, !plan.asksForConsumer, polling.end <= shard.now {
             ending = ending ?? .changed
         }
+        // No answer will come if an import has made the origin a topic of this cluster meanwhile.
+        if attempt.trouble == .unreachable, isOriginLocal { ending = ending ?? .changed }
         if let ending { return end(attempt, ending) }
         if let problem = refusal?.problem ?? attempt.trouble {
             target.report(problem)

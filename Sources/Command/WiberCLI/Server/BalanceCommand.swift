@@ -33,13 +33,24 @@ extension ClusterCommand {
         }
 
         /// Returns when the cluster is balanced.
-        static func run(_ line: LineClient, leadersOnly: Bool, output: OutputFormat) async throws {
+        ///
+        /// If topics still lack replicas and the caller `willRetry`, it prints no result, and returns
+        /// `false`.
+        @discardableResult
+        static func run(
+            _ line: LineClient,
+            leadersOnly: Bool,
+            output: OutputFormat,
+            willRetry: Bool = false
+        ) async throws -> Bool {
             let body = leadersOnly ? ["leaders_only": true] : [:]
             while true {
                 let json = try await line.post("/api/cluster/balance", body)
                 let reply = try Progress(json: json)
                 guard let moving = reply.topicsMoving else {
-                    return output == .text ? report(reply, leadersOnly) : Terminal.say(json)
+                    if willRetry, reply.topicsMissingReplicas != nil { return false }
+                    if output == .text { report(reply, leadersOnly) } else { Terminal.say(json) }
+                    return true
                 }
                 if output == .text {
                     Terminal.say("Moving the replicas of \(Plural.of(max(1, moving), "topic")).")

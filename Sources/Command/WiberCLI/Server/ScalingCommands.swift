@@ -35,10 +35,10 @@ extension ClusterCommand {
                 throw client.output.failure("\(config) has no node \(node). Add it to `nodes`.")
             }
             var stage = Stage.checking
-            var failures = 0
+            var (failures, balances) = (0, 0)
             while stage != .done {
                 do {
-                    try await advance(&stage, in: cluster)
+                    try await advance(&stage, &balances, in: cluster)
                 } catch {
                     failures += 1
                     // The first attempts usually fail because the node is still starting.
@@ -51,7 +51,11 @@ extension ClusterCommand {
             if client.output == .json { Terminal.printJSON(["node": node, "done": true]) }
         }
 
-        private func advance(_ stage: inout Stage, in cluster: ClusterConfiguration) async throws {
+        private func advance(
+            _ stage: inout Stage,
+            _ balances: inout Int,
+            in cluster: ClusterConfiguration
+        ) async throws {
             guard let own = cluster.nodes.first(where: { $0.name == node }) else { return }
             let local = try connect(to: own.host, own.port)
             let report = try await ClusterReport(json: local.read("/api/cluster"))
@@ -62,8 +66,15 @@ extension ClusterCommand {
                 guard stage == .balancing, cluster.nodes.map(\.name).allSatisfy(isUp) else {
                     return
                 }
-                try await Balance.run(local, leadersOnly: false, output: client.output)
-                stage = .done
+                // A node that is up may be about to restart, and then takes no replicas for a while.
+                balances += 1
+                let isDone = try await Balance.run(
+                    local,
+                    leadersOnly: false,
+                    output: client.output,
+                    willRetry: balances < 45
+                )
+                if isDone { stage = .done }
                 return
             }
             for other in cluster.nodes where other.name != node {

@@ -18,7 +18,7 @@ from pathlib import Path
 
 from control_plane import Cluster
 from helm import NAMESPACE, PROJECT, render
-from kubelet import get
+from kubelet import Pod, get
 from container import Image, eventually, run
 
 SERVICE = f"wiber.{NAMESPACE}.svc"

@@ -241,8 +241,15 @@ class Cluster(contextlib.AbstractContextManager):
         return self.port if self.nodes == 1 else self.ports[self.stream_info(stream)["cluster"]["leader"]]
 
     def follower_port(self, stream):
-        leader = self.leader_port(stream)
-        return next(port for port in self.ports.values() if port != leader)
+        """The port of a follower that has caught up. One that lags may not know a new stream yet."""
+
+        def current_follower():
+            for replica in self.stream_info(stream)["cluster"].get("replicas", []):
+                if replica["current"] and not replica.get("lag"):
+                    return self.ports[replica["name"]]
+            raise Failure(f"no follower of {stream} has caught up")
+
+        return retry(current_follower)
 
     def cpu_seconds(self):
         """The user and system time of all nodes together."""

@@ -7,7 +7,7 @@ const charts: ChartSpec[] = [
   { title: "Backlog", lines: { pending: "Pending", ack_pending: "Ack pending" }, format: formatCompact },
   {
     title: "Ack rate", format: formatRate,
-    hint: "Messages per second. Unprocessed ones were terminated, given up or deleted.",
+    hint: "Messages per second",
     lines: { ack_rate: "Acknowledged", unprocessed_rate: "Unprocessed" },
   },
 ];

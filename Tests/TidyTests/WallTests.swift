@@ -27,7 +27,9 @@ struct WallTests {
 
     @Test func `a type with an array by slot is a TopicComponent, so that it is reset`() throws {
         // These are part of WiberReplica, which fills them before it tells the components.
-        let exceptions = ["GroupTable.swift", "RaftDriver.swift", "CommitLatency.swift"]
+        let exceptions = [
+            "GroupTable.swift", "SweepSchedule.swift", "RaftDriver.swift", "CommitLatency.swift",
+        ]
         for file in try Project.swiftFiles(under: "Sources/Shard")
         where file.text.contains("TypedArray<GroupSlot") && !exceptions.contains(file.name) {
             #expect(file.text.contains("TopicComponent"), "\(file)")

@@ -43,4 +43,6 @@ void wiber_keep_buffers(int bytes) {
     mallopt(M_TRIM_THRESHOLD, bytes);
 }
 
+void wiber_name_thread(const char *name) { prctl(PR_SET_NAME, name); }
+
 int wiber_signal_on_parent_death(int signal) { return prctl(PR_SET_PDEATHSIG, signal); }

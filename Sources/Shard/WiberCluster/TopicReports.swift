@@ -15,6 +15,8 @@ package final class TopicReports: TopicComponent {
     private let leadership: Leadership
     package let troubles: TopicTroubles
 
+    private static let idleInterval = Instant.Span.seconds(10)
+
     /// Returns the progress of the mirror or the sources of the topic in a slot that this node leads.
     package var describeOrigins: (GroupSlot) -> [OriginStatus] = { _ in [] }
     /// Returns the state of the archive of the topic in a slot that this node leads.
@@ -53,11 +55,15 @@ package final class TopicReports: TopicComponent {
     /// seconds.
     package func sweep(_ slot: GroupSlot) {
         guard groups[slot].isLeader, groups[slot].id != .meta, peers.count > 1 else { return }
-        let interval = groups.isActive(slot) ? Instant.Span.milliseconds(500) : .seconds(10)
+        defer {
+            let next = (states[slot].sent?.at ?? .zero) + Self.idleInterval
+            groups.requestSweep(of: slot, after: next.since(shard.now))
+        }
+        let interval = groups.isActive(slot) ? Instant.Span.milliseconds(500) : Self.idleInterval
         if let last = states[slot].sent?.at, shard.now.since(last) < interval { return }
         let report = report(slot)
         if let last = states[slot].sent, last.report == report,
-            shard.now.since(last.at) < .seconds(10)
+            shard.now.since(last.at) < Self.idleInterval
         {
             return
         }
@@ -88,7 +94,10 @@ package final class TopicReports: TopicComponent {
     }
 
     /// Sends all reports again soon, for a peer that has just connected.
-    package func resendAll() { for state in states { state.sent = nil } }
+    package func resendAll() {
+        for state in states { state.sent = nil }
+        groups.requestSweepOfAll()
+    }
 
     /// The last report that this node has sent as the leader.
     package func lastSent(_ slot: GroupSlot) -> TopicReport? { states[slot].sent?.report }
@@ -99,6 +108,7 @@ package final class TopicReports: TopicComponent {
         // Report the change without delay, also if the topic is quiescent.
         if let sent = states[slot].sent, sent.report.consumers != states[slot].consumerCount {
             states[slot].sent?.at = .zero
+            groups.requestSweep(of: slot)
         }
     }
 

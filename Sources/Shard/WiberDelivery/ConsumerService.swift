@@ -139,8 +139,11 @@ package final class ConsumerService: InterestOracle, TopicComponent {
 
     /// Continues the background work of a topic.
     package func sweep(_ slot: GroupSlot) {
-        guard let topic = topics[slot] else { return endTurn(of: slot) }
-        topic.sweep()
+        if let topic = topics[slot] { return topic.sweep() }
+        endTurn(of: slot)
+        if topics[slot] == nil, slot != .meta, groups[slot].isLeader {
+            groups.requestSweep(of: slot)
+        }
     }
 
     /// Clears the state of a slot that now holds another group, or none.

@@ -126,6 +126,14 @@ package final class Frontend {
         return true
     }
 
+    /// Returns the length of the large message that `bytes` begin or continue, if there is one.
+    package func lengthOfLargeMessage(
+        in bytes: UnsafeRawBufferPointer,
+        on connection: ConnectionID
+    ) -> Int? {
+        router.hub.clients[connection].flatMap { nats.lengthOfLargeMessage(in: bytes, from: $0) }
+    }
+
     /// Pauses or resumes delivery when a client's socket becomes full or writable again.
     package func writable(_ connection: ConnectionID, _ isWritable: Bool) {
         guard let session = sessions[connection] else { return }
@@ -211,7 +219,10 @@ package final class Frontend {
         if outlet.sendPostponed() { consumers.connectionBecameWritable() }
         router.deliverWaiting()
         sessions.adapters.leaf?.resume()
-        if router.hub.hasStale { shard.work.perform(.cleanup) { router.hub.removeStale() } }
+        if router.hub.hasStale {
+            shard.work.perform(.cleanup) { router.hub.removeStale() }
+            sessions.clientMemory.peerSubscriptionBytes = router.hub.peerBytes
+        }
         sessions.adapters.text?.resume()
         sessions.input.resumeWaiting { session in
             if sessions[session.connection] != nil { flush(session) }
@@ -266,6 +277,11 @@ package final class Frontend {
         quotas.flush()
         router.flushRoutes()
     }
+
+    /// The time of the next check of all clients, or `nil` while one is logging in.
+    ///
+    /// A login has short timeouts, and needs frequent calls of ``sweepSessions()``.
+    package var nextSessionSweep: Instant? { gate.isEmpty ? nextSweep : nil }
 
     /// Checks all clients for timeouts, about once a second.
     package func sweepSessions() {

@@ -155,6 +155,9 @@ package final class ShardContext {
     /// Whether any effect is waiting for the end of the turn.
     package var hasEffects: Bool { !pendingEffects.isEmpty }
 
+    /// The number of effects that are waiting for the end of the turn.
+    package var effectCount: Int { pendingEffects.count }
+
     /// Queues an effect, which the host performs after the turn.
     package func emit(_ effect: ShardEffect) { pendingEffects.append(effect) }
 

@@ -14,7 +14,10 @@ package protocol TopicComponent: AnyObject {
     func stopLeading(_ slot: GroupSlot)
     /// Forgets what belonged to the local replica, which is no longer active.
     func didRetire(_ slot: GroupSlot)
-    /// Continues background work, ten times a second for an active topic, and once for an idle one.
+    /// Continues background work, ten times a second for an active topic.
+    ///
+    /// An idle topic then sleeps for up to a minute. A component whose work can become due without
+    /// any event must ask for the next visit with `GroupTable.requestSweep(of:after:)`.
     func sweep(_ slot: GroupSlot)
 }
 

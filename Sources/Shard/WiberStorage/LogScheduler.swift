@@ -3,6 +3,8 @@ package import WiberLog
 package import WiberShardContext
 
 /// Owns the node's ``LogStore``, and hands its jobs to the host's disk threads.
+///
+/// The numbers and flags that every turn uses skip the dynamic exclusivity check (decision 100).
 package final class LogScheduler {
     private let shard: ShardContext
     /// Reads from disk on the calling thread.
@@ -17,13 +19,13 @@ package final class LogScheduler {
     package let segments: SegmentWriter
     /// The time at which the next closing batch or durable mark is due, as of the end of the last
     /// turn.
-    package private(set) var closingBatchAt = Instant.distantFuture
+    @exclusivity(unchecked) package private(set) var closingBatchAt = Instant.distantFuture
     /// Whether the log thread is writing a batch.
-    package private(set) var hasLogJob = false
+    @exclusivity(unchecked) package private(set) var hasLogJob = false
     /// Whether the flush thread is writing segments.
-    package private(set) var hasFlushJob = false
+    @exclusivity(unchecked) package private(set) var hasFlushJob = false
     /// The time at which the last log job started or finished.
-    package private(set) var logJobSince = Instant.zero
+    @exclusivity(unchecked) package private(set) var logJobSince = Instant.zero
     /// The time to write and sync one batch of the write-ahead log.
     package private(set) var syncLatency = LatencyHistogram()
     package private(set) var recentSyncs = RecentSyncs()
@@ -101,10 +103,11 @@ package final class LogScheduler {
         return store.complete(job)
     }
 
-    /// Records a finished flush to segments.
-    package func complete(_ job: FlushJob) {
+    /// Records a finished flush to segments, and returns the groups of which it has closed one.
+    package func complete(_ job: FlushJob) -> [GroupID] {
         hasFlushJob = false
         store.complete(job)
+        return store.groupsWithNewSegments(after: job)
     }
 
     /// Records a finished write of the durable mark.

@@ -155,7 +155,7 @@ final class LineFrontend {
         switch request {
         case .authenticate, .ping, .help, .connect: return false
         case .publish: return isHeld(connection)
-        case .subscribe, .unsubscribe, .history, .topics, .stats:
+        case .subscribe, .unsubscribe, .history, .topics, .stats, .statsOfMapped:
             return hasUnanswered(connection) || isHeld(connection)
         case .quit: return hasUnanswered(connection)
         }

@@ -82,6 +82,9 @@ final class LineRequests {
             handleHistory(topic, from, limit, connection)
         case .topics: listTopics(connection)
         case .stats(let topic): handleStats(topic, connection)
+        case .statsOfMapped(let subject):
+            let mapped = routing.destinations(of: Array(subject), in: session.account).first
+            (mapped ?? Array(subject)).withUnsafeBytes { handleStats($0, connection) }
         case .help:
             var text: [UInt8] = []
             LineWriter.help(into: &text)

@@ -117,6 +117,7 @@ extension Mutant {
             .recreatedOriginByTime, .standbyConsumes:
             "invariant: Copies between clusters"
         case .standbyAppliesAtOnce, .standbyLagTooLow: "invariant: A standby"
+        case .expiryNotScheduled: "invariant: Idle topics"
         case .leafAcksNotAnnounced: "invariant: Acknowledgements from leaf nodes"
         }
     }

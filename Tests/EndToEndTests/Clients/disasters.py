@@ -70,8 +70,11 @@ class Shop:
         await until("more load", lambda: asyncio.sleep(0, self.count >= goal))
 
     async def stop(self):
-        for task in self.tasks:
-            task.cancel()
+        # A task can miss its cancellation if a reply or a failed write ends its wait at the same time.
+        while running := [task for task in self.tasks if not task.done()]:
+            for task in running:
+                task.cancel()
+            await asyncio.wait(running, timeout=0.1)
         await asyncio.gather(*self.tasks, return_exceptions=True)
 
     async def resume(self, site, safe):

@@ -20,7 +20,7 @@ from tokens import expect
 
 # A machine that runs other tests at the same time can cause these for real.
 OF_THE_MACHINE = set("""no_quorum node_down topic_leaderless topic_under_replicated disk_slow disk_low clock_wrong
-    consumers_unchecked node_unchecked""".split()) if not os.environ.get("WIBER_STRICT") else {"disk_low"}
+    loop_busy consumers_unchecked node_unchecked""".split()) if not os.environ.get("WIBER_STRICT") else {"disk_low"}
 
 
 async def get(node, path, user="ops"):

@@ -64,6 +64,10 @@ struct ConfigurationErrorTests {
             "`ttl_memory` must be at least 1MiB"
         ),
         (
+            "io_threads: many\nnodes: [{id: a, host: h, port: 1}]",
+            "`io_threads` must be auto, or a number from 0 to 64"
+        ),
+        (
             "disk_quota: 1MiB\nnodes: [{id: a, host: h, port: 1}]",
             "`disk_quota` must be at least 512MiB"
         ),

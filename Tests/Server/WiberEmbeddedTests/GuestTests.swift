@@ -75,7 +75,9 @@ private enum ProcessState {
         return all
     }
 
-    static func isThread(_ name: String) -> Bool { name.hasPrefix("NIO-") || name.hasPrefix("TP-") }
+    static func isThread(_ name: String) -> Bool {
+        ["wiber-", "NIO-", "TP-"].contains(where: name.hasPrefix)
+    }
 
     private static func read(_ name: String) throws -> String {
         try String(contentsOfFile: "/proc/self/" + name, encoding: .utf8)

@@ -117,6 +117,7 @@ struct FindingKindTests {
             case .topicsAhead: try report(#""hubs_disconnected":0,"topics_ahead":1"#)
             case .clockWrong: state.cluster.nodes[1].clock = .outlier
             case .diskSlow: try report(disk: #""sync_ms":700,"#)
+            case .loopBusy: try report(#""hubs_disconnected":0,"loop_busy_percent":70"#)
             case .diskLow: usage["n1"] = try make.usage("disk_reserve", percent: 95)
             case .budgetLow: usage["n1"] = try make.usage("ttl_memory", percent: 95)
             case .consumersUnchecked: scan.add(nil, of: "orders")

@@ -37,6 +37,9 @@ void wiber_trim_heap(void);
 /// Makes `malloc` keep freed allocations of up to `bytes` for reuse.
 void wiber_keep_buffers(int bytes);
 
+/// Names the calling thread. The kernel keeps the first 15 bytes.
+void wiber_name_thread(const char *name);
+
 /// Requests `signal` for this process when its parent dies. Returns 0, or -1 with errno.
 int wiber_signal_on_parent_death(int signal);
 

@@ -390,6 +390,11 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// A standby counts a topic as current before its mirror has the messages.
     case standbyLagTooLow
 
+    // MARK: Idle topics
+
+    /// An idle topic sleeps although messages or IDs are about to expire.
+    case expiryNotScheduled
+
     #if Mutants
     /// The active mutant, which is set once at startup.
     ///

@@ -58,19 +58,28 @@ public struct Chunk: Sendable {
 
     /// Joins the parts of a chunk, and fills in its length and checksum.
     static func finish(_ header: ChunkHeader, checked: [UInt8], bodies: [UInt8]) -> Chunk {
-        let length = ChunkHeader.size + checked.count + bodies.count
+        var (header, bytes) = (header, [UInt8]())
+        bytes.reserveCapacity(ChunkHeader.size + checked.count + bodies.count)
+        encodeHead(&header, checked: checked, bodyCount: bodies.count, into: &bytes)
+        bytes += bodies
+        return Chunk(header: header, bytes: bytes)
+    }
+
+    /// Fills in a header's length and checksum, and writes all but the bodies to an empty array.
+    static func encodeHead(
+        _ header: inout ChunkHeader,
+        checked: [UInt8],
+        bodyCount: Int,
+        into bytes: inout [UInt8]
+    ) {
+        let length = ChunkHeader.size + checked.count + bodyCount
         invariant(length <= ChunkHeader.lengthMax, "a chunk of \(length) bytes")
-        var header = header
         header.length = UInt32(length)
         header.storedLength = header.length
-        var bytes: [UInt8] = []
-        bytes.reserveCapacity(length)
         header.encode(into: &bytes)
         bytes += checked
         header.checksum = CRC32C.checksum(bytes, in: 8..<bytes.count)
         bytes.setInteger(header.checksum, at: 4)
-        bytes += bodies
-        return Chunk(header: header, bytes: bytes)
     }
 
     /// Verifies and copies the chunk that starts at `offset`.

@@ -1,7 +1,13 @@
 /// Collects messages into a chunk, which is finished at the end of an event-loop iteration.
 public struct ChunkBuilder: Sendable {
+    /// The size of the bodies from which their buffer becomes the chunk, instead of being copied.
+    private static let inPlaceMin = 32 << 10
+
     private var table: [UInt8] = []
+    /// The bodies, after ``gap`` bytes of space for the header and the table.
     private var bodies: [UInt8] = []
+    /// The size of the last chunk's header and table, which the next one is likely to have too.
+    private var gap = 0
     /// The size of the last chunk's bodies, for which the next one reserves space.
     private var lastByteCount = 0
     private var baseTime = Timestamp.zero
@@ -17,13 +23,13 @@ public struct ChunkBuilder: Sendable {
     public init() {}
 
     /// The total size of the bodies, in bytes.
-    public var byteCount: Int { bodies.count }
+    public var byteCount: Int { count == 0 ? 0 : bodies.count - gap }
     /// Whether there is nothing to finish.
-    public var isEmpty: Bool { count == 0 }
+    @inlinable public var isEmpty: Bool { count == 0 }
 
     /// The number of removals that still fit into the chunk.
     public var removalsMax: Int {
-        let used = ChunkHeader.size + table.count + bodies.count
+        let used = ChunkHeader.size + table.count + byteCount
         return min(ChunkHeader.removalsMax, max(0, ChunkHeader.lengthMax - used) / Removal.size)
     }
 
@@ -31,7 +37,7 @@ public struct ChunkBuilder: Sendable {
     public func fits(length: Int, time: Timestamp) -> Bool {
         count == 0
             || (count < ChunkHeader.countMax
-                && bodies.count + length <= ChunkHeader.bodiesTarget
+                && byteCount + length <= ChunkHeader.bodiesTarget
                 && time.rawValue - baseTime.rawValue <= UInt64(UInt32.max))
     }
 
@@ -41,8 +47,7 @@ public struct ChunkBuilder: Sendable {
     ///   message's.
     @discardableResult
     public mutating func append(_ message: MessageBody, time: Timestamp) -> Int {
-        let start = bodies.count
-        if count == 0 { bodies.reserveCapacity(lastByteCount) }
+        let start = beginBody()
         message.encode(into: &bodies)
         hasIDs = hasIDs || message.hasID
         hasTimesToLive = hasTimesToLive || message.timeToLive != nil
@@ -59,11 +64,20 @@ public struct ChunkBuilder: Sendable {
         hasTimeToLive: Bool,
         time: Timestamp
     ) {
-        let start = bodies.count
+        let start = beginBody()
         bodies.append(contentsOf: body)
         hasIDs = hasIDs || hasID
         hasTimesToLive = hasTimesToLive || hasTimeToLive
         addRow(from: start, time: time)
+    }
+
+    /// Returns the offset of the next body.
+    private mutating func beginBody() -> Int {
+        if count == 0, reservedBytes > 0 {
+            bodies.reserveCapacity(gap + reservedBytes)
+            bodies.append(contentsOf: repeatElement(0, count: gap))
+        }
+        return bodies.count
     }
 
     private mutating func addRow(from start: Int, time: Timestamp) {
@@ -98,14 +112,49 @@ public struct ChunkBuilder: Sendable {
         header.hasEventTimes = hasEventTimes
         if hasEventTimes { header.awaitsTimeEntry = true }
         header.baseTime = baseTime
-        let chunk = Chunk.finish(header, checked: table, bodies: bodies)
-        table.removeAll(keepingCapacity: true)
-        lastByteCount = min(bodies.count, ChunkHeader.bodiesTarget)
-        bodies.removeAll(keepingCapacity: bodies.count < 256 << 10)
+        let chunk = join(header)
         count = 0
         hasIDs = false
         hasTimesToLive = false
         hasEventTimes = false
         return chunk
+    }
+
+    /// The space that was reserved for the bodies, with a little more for a longer table.
+    private var reservedBytes: Int {
+        lastByteCount < Self.inPlaceMin ? 0 : lastByteCount + lastByteCount / 64
+    }
+
+    /// Whether the bodies are large, and leave little of their buffer empty.
+    ///
+    /// A chunk stays in memory, and a buffer that has grown may have twice the size that it needs.
+    private var isBufferSnug: Bool {
+        guard reservedBytes > 0 else { return false }
+        // An array that must more than double grows to just the size that it needs.
+        if count == 1, byteCount > 2 * reservedBytes {
+            return gap == ChunkHeader.size + table.count
+        }
+        return (byteCount...byteCount + byteCount / 2).contains(reservedBytes)
+    }
+
+    /// Joins the header, the table and the bodies, and empties their buffers.
+    private mutating func join(_ wanted: ChunkHeader) -> Chunk {
+        let length = byteCount
+        let isInPlace = isBufferSnug
+        var (header, bytes) = (wanted, [UInt8]())
+        bytes.reserveCapacity(ChunkHeader.size + table.count + (isInPlace ? 0 : length))
+        Chunk.encodeHead(&header, checked: table, bodyCount: length, into: &bytes)
+        if isInPlace {
+            // This moves the bodies within their buffer, unless the gap has the right size.
+            bodies.replaceSubrange(..<gap, with: bytes)
+            (bytes, bodies) = (bodies, [])
+        } else {
+            bytes += bodies[gap...]
+            bodies.removeAll(keepingCapacity: length < Self.inPlaceMin && reservedBytes == 0)
+        }
+        gap = length >= Self.inPlaceMin ? ChunkHeader.size + table.count : 0
+        lastByteCount = min(length, ChunkHeader.bodiesTarget)
+        table.removeAll(keepingCapacity: true)
+        return Chunk(header: header, bytes: bytes)
     }
 }

@@ -57,8 +57,8 @@ extension TopicConfiguration {
     public var allOrigins: [Origin] { stream.copying.origins + (delayOrigin.map { [$0] } ?? []) }
 
     /// Whether ``allOrigins`` is not empty.
-    public var copiesMessages: Bool { stream.copying.hasOrigins || stream.hasDelayQueue }
+    @inlinable public var copiesMessages: Bool { stream.copying.hasOrigins || stream.hasDelayQueue }
 
     /// Whether the leader acts on the timers of messages.
-    public var firesTimers: Bool { stream.allowsSchedules || stream.isDelayQueue }
+    @inlinable public var firesTimers: Bool { stream.allowsSchedules || stream.isDelayQueue }
 }

@@ -160,7 +160,7 @@ extension TopicConfiguration {
         /// The origins that are in the same cluster and account.
         public var localOrigins: [Origin] { origins.filter { !$0.isRemote } }
         /// Whether the topic is a mirror or has sources.
-        public var hasOrigins: Bool { mirror != nil || !sources.isEmpty }
+        @inlinable public var hasOrigins: Bool { mirror != nil || !sources.isEmpty }
 
         /// The lowest feature level that can store these settings.
         public var level: FeatureLevel {
@@ -198,7 +198,7 @@ extension TopicConfiguration {
     }
 
     /// Whether the topic repeats another one, and so accepts no publishes.
-    public var isMirror: Bool { stream.copying.mirror != nil }
+    @inlinable public var isMirror: Bool { stream.copying.mirror != nil }
 
     /// Whether messages arrive with their sequences and timestamps, as in a restore or a mirror.
     public var importsMessages: Bool { isRestoring || isMirror }

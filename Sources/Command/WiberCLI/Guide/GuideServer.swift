@@ -21,10 +21,13 @@ struct GuideServer: Sendable {
     /// - Throws: ``PortInUse`` if the port cannot be used.
     func run(ready: @Sendable (Int) -> Void) async throws {
         let signals = await UnixSignalsSequence(trapping: [.sigterm, .sigint])
-        let router = Router(options: .autoGenerateHeadEndpoints)
-        router.add(middleware: RequestGuard(settings: HTTPSettings()) { [] })
-        router.add(middleware: ErrorsAsJSON())
-        ConsoleRoutes(mode: .guides, access: .enabled).add(to: router)
+        @Sendable func router() -> Router<BasicRequestContext> {
+            let router = Router(options: .autoGenerateHeadEndpoints)
+            router.add(middleware: RequestGuard(settings: HTTPSettings()) { [] })
+            router.add(middleware: ErrorsAsJSON())
+            ConsoleRoutes(mode: .guides, access: .enabled).add(to: router)
+            return router
+        }
         let server = HTTPServer()
         let address = ListenAddress(host: "127.0.0.1", port: port, purpose: .http)
         guard let bound = try? await server.start(router, at: address) else {

@@ -143,7 +143,7 @@ final class ClusterLauncher: Sendable {
         let routes = LauncherRoutes(launcher: self, configuration: configuration)
         func listen(_ port: Int) async throws -> ServerAddress {
             let address = ListenAddress(host: host, port: port, purpose: .http)
-            guard let bound = try? await server.start(routes.router, at: address) else {
+            guard let bound = try? await server.start({ routes.router }, at: address) else {
                 let text =
                     "Cannot serve the console on \(address). Choose another --console-port or"
                 throw PortInUse(lines: [text + " --console-host."])

@@ -108,7 +108,7 @@ struct Pub: AsyncParsableCommand {
             if core { return try await publishLive(body, isStorageExpected: false) }
             let line = try LineClient(servers: client.server)
             guard line.isWiber else { return try await publishLive(body, isStorageExpected: false) }
-            let found = try line.findTopic(topic.text)
+            let found = try line.findTopic(storing: topic.text)
             guard found != nil || topic.isPlainName else {
                 return try await publishLive(body, isStorageExpected: true)
             }
@@ -174,7 +174,7 @@ struct Pub: AsyncParsableCommand {
     /// NATS addresses subjects only, so a topic must capture the name that the user gave.
     private func prepareSubject(_ found: TopicReport?, on line: LineClient) async throws {
         guard let found else { return try await line.createImplicitTopic(topic.text) }
-        guard !found.captures(topic.text) else { return }
+        guard found.name.hasSameBytes(as: topic.text), !found.captures(topic.text) else { return }
         let remedy =
             found.subjects.isEmpty
             ? "Give it a subject with `wiber topic edit`."

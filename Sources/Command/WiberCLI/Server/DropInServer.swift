@@ -227,7 +227,7 @@ struct DropInServer {
             warnings: warnings + cluster.warnings + cluster.exposureWarnings,
             http: cluster.http
         )
-        runner.complete(from: cluster)
+        try runner.complete(from: cluster)
         runner.readConfiguration = { [arguments] _ in try Self.options(arguments).configuration() }
         runner.logFile = options.process.logFile
         if let size = options.process.logFileSizeMax { runner.logRotation.sizeMax = size }

@@ -1,13 +1,19 @@
 import Foundation
 import WiberConfig
 import WiberConsole
+import WiberNIO
 import WiberServer
 
 extension NodeRunner {
     /// Adds the web console, and the settings of `cluster` that the shard does not get.
-    mutating func complete(from cluster: ClusterConfiguration) {
+    mutating func complete(from cluster: ClusterConfiguration) throws(IOThreadSetting.Invalid) {
         archive = cluster.archive?.location
         limits = cluster.limits
+        var threads = cluster.ioThreads
+        if threads == nil {
+            threads = try IOThreadSetting.read(from: ProcessInfo.processInfo.environment)
+        }
+        listeners.ioThreads = threads ?? IOThreadCount.automatic
         remotes = cluster.remotes
         healthFile = ProcessInfo.processInfo.environment["WIBER_HEALTH_FILE"]
         manager = ServiceManager(environment: ProcessInfo.processInfo.environment)

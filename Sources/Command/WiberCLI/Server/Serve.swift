@@ -29,6 +29,9 @@ struct Serve: AsyncParsableCommand {
             If a configured node is not on a loopback address, the nodes need TLS between them. \
             On a trusted network, WIBER_INSECURE_PEERS=1 lifts that rule.
 
+            WIBER_IO_THREADS sets the number of threads for the sockets of clients, unless the \
+            configuration has one in io_threads.
+
             For demos and tests, the environment variable WIBER_CLOCK_OFFSET shifts the node's \
             clock by a signed duration, such as +2s or -300ms.
 
@@ -113,14 +116,18 @@ struct Serve: AsyncParsableCommand {
                 clockOffset: try ClockOffset.read(from: ProcessInfo.processInfo.environment),
                 http: cluster.http
             )
-            runner.complete(from: cluster)
+            try runner.complete(from: cluster)
             runner.finishesLameDuck = finishLameDuck
             runner.advice = Advice(environment: ProcessInfo.processInfo.environment)
             try await runner.run { _ in watcher.start() }
         } catch {
             ExitDeadline.set(seconds: 2)
             Terminal.printError("wiber: \(error)")
-            if error is UnknownNode || error is ClockOffset.Invalid { throw invalid }
+            if error is UnknownNode || error is ClockOffset.Invalid
+                || error is IOThreadSetting.Invalid
+            {
+                throw invalid
+            }
             throw ExitCode(1)
         }
     }

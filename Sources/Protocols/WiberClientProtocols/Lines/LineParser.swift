@@ -179,8 +179,9 @@ struct LineParser {
         let topic = word()
         if topic.isEmpty { return .stats(nil) }
         _ = try check(name: topic, "STATS [topic]")
+        let isMapped = take("MAPPED")
         try end("STATS [topic]")
-        return .stats(topic)
+        return isMapped ? .statsOfMapped(topic) : .stats(topic)
     }
 
     private mutating func alone(

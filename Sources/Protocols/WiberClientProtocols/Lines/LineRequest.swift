@@ -20,6 +20,8 @@ public enum LineRequest {
     case topics
     /// `STATS [topic]`
     case stats(UnsafeRawBufferPointer?)
+    /// `STATS <subject> MAPPED`
+    case statsOfMapped(UnsafeRawBufferPointer)
     /// `HELP`
     case help
     /// `QUIT`

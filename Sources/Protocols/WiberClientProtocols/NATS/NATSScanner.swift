@@ -31,6 +31,20 @@ public enum NATSScanner {
         }
     }
 
+    /// The length that the publish at the start of `bytes` claims to have, with its control line.
+    ///
+    /// It is `nil` if there is no complete control line of a publish. Nothing else is validated.
+    public static func lengthOfPublish(in bytes: UnsafeRawBufferPointer) -> Int? {
+        let line = UnsafeRawBufferPointer(rebasing: bytes.prefix(NATSLimits.controlLineMax))
+        guard line.starts(with: "PUB ".utf8) || line.starts(with: "HPUB ".utf8),
+            let end = ByteSearch.firstIndex(of: UInt8(ascii: "\r"), in: line, from: 0),
+            let space = line[..<end].lastIndex(of: UInt8(ascii: " ")),
+            let size = number(UnsafeRawBufferPointer(rebasing: line[(space + 1)..<end])),
+            size <= Int32.max
+        else { return nil }
+        return end + 2 + Int(size) + 2
+    }
+
     /// Scans the next operation of `bytes`, which must start at the first unconsumed byte.
     ///
     /// `HPUB` is accepted only with `takesHeaders`. A publish of more than `payloadMax` bytes fails

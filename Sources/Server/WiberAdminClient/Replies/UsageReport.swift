@@ -29,6 +29,8 @@ package struct UsageReport: JSONReply {
     package let disk: Disk
     package let budgets: [Budget]
     package let corruption: Corruption
+    /// The share of the last minute for which the event loop was busy; `nil` from release 0.1.
+    package let loopBusyPercent: UInt64?
     /// The local replicas with timestamps in the future; `nil` from release 0.1.
     package let topicsAhead: UInt64?
     /// The configured hubs to which the node has no connection.

@@ -1,6 +1,22 @@
 import WiberClient
 
 extension LineClient {
+    /// Returns the topic that stores a publish to a name or a subject, after any subject mapping.
+    ///
+    /// - Returns: `nil` if no topic does.
+    package func findTopic(storing nameOrSubject: String) throws -> TopicReport? {
+        do {
+            return try TopicReport(json: request("STATS \(nameOrSubject) MAPPED"))
+        } catch let error as ClientError where error.code == "NO_TOPIC" {
+            return nil
+        } catch let error as ClientError
+            where error.code == "BAD_NAME" || error.code == "BAD_ARGUMENTS"
+        {
+            // Release 0.1 does not know the keyword.
+            return try findTopic(nameOrSubject)
+        }
+    }
+
     /// Finds the topic that has a name, or that captures a subject, without creating anything.
     ///
     /// - Returns: `nil` if there is no such topic.

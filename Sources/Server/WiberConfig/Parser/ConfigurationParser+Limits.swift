@@ -15,6 +15,18 @@ extension ConfigurationParser {
         return quota
     }
 
+    /// Returns `nil` for `auto`, which is the default.
+    mutating func parseIOThreads(_ node: Node?) -> Int? {
+        guard let node, node.scalar?.string != "auto" else { return nil }
+        if let count = node.scalar.flatMap({ Int($0.string) }),
+            IOThreadSetting.range.contains(count)
+        {
+            return count
+        }
+        reader.error(node, "`io_threads` must be \(IOThreadSetting.expected).")
+        return nil
+    }
+
     /// The smallest useful memory limit, in bytes.
     private static let memoryMin: UInt64 = 1 << 20
 

@@ -30,9 +30,11 @@ struct ConfigurationParser {
             "clock", "lame_duck", "disk_reserve", "disk_quota", "feature_level_max", "archive",
             "dedup_memory", "subject_memory", "ttl_memory", "consumer_memory", "jetstream", "http",
             "topics", "tls", "insecure_peers", "websocket", "mqtt", "leafnodes", "backup_max_age",
+            "io_threads",
         ]
         let excluded =
-            isEmbedded ? ["nodes", "data_dir", "archive", "websocket", "mqtt", "leafnodes"] : []
+            isEmbedded
+            ? ["nodes", "data_dir", "archive", "websocket", "mqtt", "leafnodes", "io_threads"] : []
         let keys = known.filter { !excluded.contains($0) } + Self.reloadedKeys
         guard let fields = reader.fields(root, "the configuration", known: keys) else {
             return configuration
@@ -48,6 +50,7 @@ struct ConfigurationParser {
         configuration.diskReserve =
             isReserveOff ? 0 : reader.bytes(fields["disk_reserve"], "disk_reserve")
         configuration.diskQuota = parseDiskQuota(fields["disk_quota"])
+        configuration.ioThreads = parseIOThreads(fields["io_threads"])
         configuration.memory = parseMemory(fields)
         configuration.levelMax = parseLevel(fields["feature_level_max"])
         configuration.archive = ArchiveParser.parse(fields["archive"], &reader)

@@ -25,6 +25,8 @@ package struct ClusterConfiguration: Sendable {
     package var diskReserve: UInt64?
     /// The maximum size of each node's directory, in bytes; `nil` means unlimited.
     package var diskQuota: UInt64?
+    /// The number of threads for the sockets of each node's clients; `nil` chooses it by the cores.
+    package var ioThreads: Int?
     /// The memory limits of each node's indexes.
     package var memory = MemoryLimits()
     /// The settings of the JetStream API.

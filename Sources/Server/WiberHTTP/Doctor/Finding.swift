@@ -45,6 +45,7 @@ struct Finding: Sendable {
         case clockWrong = "clock_wrong"
         case topicsAhead = "topics_ahead"
         case diskSlow = "disk_slow"
+        case loopBusy = "loop_busy"
         case diskLow = "disk_low"
         case budgetLow = "budget_low"
         case certificateExpiring = "certificate_expiring"
@@ -158,6 +159,7 @@ extension Finding.Kind {
         case .backupOld: of("account", "without a recent backup")
         case .topicsAhead: of("node", "with timestamps in the future")
         case .diskSlow: of("slow disk")
+        case .loopBusy: of("busy node")
         case .standbyLagging: of("lagging standby")
         case .standbyOrphaned: of("account", "with topics of a former standby")
         case .budgetExhausted: of("exhausted budget")

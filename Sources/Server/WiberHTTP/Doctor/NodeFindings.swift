@@ -13,6 +13,8 @@ struct NodeFindings {
     private static let (noticePercent, warningPercent) = (90, 98)
     /// The time for a sync from which a disk counts as slow, in milliseconds.
     private static let slowSync: UInt64 = 250
+    /// The percentage of its time from which an event loop counts as busy.
+    private static let busyPercent: UInt64 = 70
     /// The time left at which an expiring certificate gets a warning, in nanoseconds.
     private static let certificateWarning: UInt64 = 3 * 86_400 * 1_000_000_000
     private static let portNames = [
@@ -184,6 +186,17 @@ struct NodeFindings {
                 "The disk of \(node.id) is slow",
                 cause: "Most of its syncs need \(time) ms or more, and each commit waits for one.",
                 remedy: "Check the disk, its I/O limits, and the other programs that use it."
+            )
+        }
+        if let percent = report.loopBusyPercent, percent >= Self.busyPercent {
+            add(
+                .warning,
+                .loopBusy,
+                "The event loop of \(node.id) is \(percent)% busy",
+                cause:
+                    "One thread handles all messages of a node, and it was busy for most of the last minute. Latency rises as it nears 100%.",
+                remedy:
+                    "With many connections or TLS, raise `io_threads`. Otherwise, spread the topics over more nodes, or partition a busy one. See docs/how-to/monitor.md#see-how-busy-a-node-is."
             )
         }
         if let count = report.topicsAhead, count > 0 {

@@ -1,8 +1,9 @@
 import Foundation
 import Glibc
+import WiberNIO
 package import WiberShardContext
 
-/// The kernel's statistics for this process, under Prometheus's standard metric names.
+/// The kernel's statistics for this process, mostly under Prometheus's standard metric names.
 package enum ProcessMetrics {
     package static var current: [Metric] {
         let fields = statistics
@@ -34,7 +35,32 @@ package enum ProcessMetrics {
             ),
             gauge("process_open_fds", "Number of open file descriptors.", openFiles),
             gauge("process_max_fds", "Maximum number of open file descriptors.", filesMax),
-        ]
+        ] + threadTimes
+    }
+
+    /// The CPU time of each thread that the node has named.
+    private static var threadTimes: [Metric] {
+        var seconds: [String: Double] = [:]
+        for id in (try? FileManager.default.contentsOfDirectory(atPath: "/proc/self/task")) ?? [] {
+            let parts = text("/proc/self/task/\(id)/stat").split { $0 == "(" || $0 == ")" }
+            guard parts.count == 3, parts[1].hasPrefix(ThreadName.prefix), id != "\(getpid())"
+            else { continue }
+            // Fields 14 and 15; the list starts with field 3.
+            let ticks = parts[2].split(separator: " ").dropFirst(11).prefix(2).compactMap {
+                Double($0)
+            }
+            seconds[String(parts[1].dropFirst(ThreadName.prefix.count)), default: 0] +=
+                ticks.reduce(0, +) / Double(max(1, sysconf(Int32(_SC_CLK_TCK))))
+        }
+        return seconds.sorted { $0.key < $1.key }.map { name, value in
+            Metric(
+                name: "wiber_thread_cpu_seconds_total",
+                help: "CPU time of the event loop, an I/O thread or a disk thread, in seconds.",
+                kind: .counter,
+                labels: [("thread", name)],
+                value: value
+            )
+        }
     }
 
     /// Resident memory in bytes, and average CPU use since the start as a percentage of one core.

@@ -3,6 +3,7 @@ import HummingbirdCore
 import Logging
 import NIOCore
 import NIOPosix
+import Synchronization
 import WiberAdminClient
 package import WiberNIO
 
@@ -20,12 +21,13 @@ package final class HTTPServer: Sendable {
 
     /// Starts listening, and returns the port once requests are answered.
     ///
+    /// The router is built for the first request, because it would take a fifth of a node's start.
     /// `host` supplies the certificates, and the limits before authentication.
     ///
     /// - Throws: ``ListenError`` if the port cannot be bound.
     @discardableResult
     package func start(
-        _ router: Router<BasicRequestContext>,
+        _ router: @escaping @Sendable () -> Router<BasicRequestContext>,
         at address: ListenAddress,
         securedBy host: ShardHost? = nil
     ) async throws -> Int {
@@ -33,7 +35,7 @@ package final class HTTPServer: Sendable {
         let started = AsyncStream<Result<Int, ListenError>>.makeStream()
         let connections = connections
         let application = Application(
-            router: router,
+            responder: LazyResponder(router),
             server: HTTPServerBuilder {
                 HTTPChannel(host: host, connections: connections, responder: $0)
             },
@@ -63,6 +65,25 @@ package final class HTTPServer: Sendable {
 
     package func stop() async {
         await running.cancel()
+    }
+}
+
+/// Builds a router when the first request arrives.
+private final class LazyResponder: HTTPResponder {
+    private let makeRouter: @Sendable () -> Router<BasicRequestContext>
+    private let responder = Mutex<RouterResponder<BasicRequestContext>?>(nil)
+
+    init(_ makeRouter: @escaping @Sendable () -> Router<BasicRequestContext>) {
+        self.makeRouter = makeRouter
+    }
+
+    func respond(to request: Request, context: BasicRequestContext) async throws -> Response {
+        let built = responder.withLock { responder in
+            let built = responder ?? makeRouter().buildResponder()
+            responder = built
+            return built
+        }
+        return try await built.respond(to: request, context: context)
     }
 }
 

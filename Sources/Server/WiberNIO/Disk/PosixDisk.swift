@@ -146,12 +146,16 @@ public final class PosixDisk: Disk {
     public func createZeroed(_ path: String, size: Int) throws(DiskError) {
         let file = try open(path, flags: O_RDWR | O_CREAT)
         if try self.size(path) ?? 0 > size { try truncate(path, to: size) }
-        let zeros = [UInt8](repeating: 0, count: min(size, 1 << 20))
+        // Larger writes would create large pages in the cache, which make each later sync slower.
+        let zeros = [UInt8](repeating: 0, count: min(size, 64 << 10))
         var offset = 0
         while offset < size {
             let count = min(zeros.count, size - offset)
-            try write(path, at: offset, Array(zeros[..<count]))
+            try write(path, at: offset, count == zeros.count ? zeros : Array(zeros[..<count]))
             offset += count
+            // Commits must not wait behind the whole file.
+            guard offset.isMultiple(of: Self.bulkPieceBytes) else { continue }
+            try writeBack((offset - Self.bulkPieceBytes)..<offset, of: file, path)
         }
         let result = calls.track(DiskCalls.sync, path) { fsync(file.descriptor) }
         guard result == 0 else { throw failure("create", path) }

@@ -8,7 +8,10 @@ struct DiskThreads: Sendable {
     let read = NIOThreadPool(numberOfThreads: 1)
 
     func start() {
-        for thread in [log, flush, mark, read] { thread.start() }
+        for (thread, role) in [(log, "log"), (flush, "flush"), (mark, "mark"), (read, "read")] {
+            thread.start()
+            thread.submit { _ in ThreadName.set(role) }
+        }
     }
 
     /// Waits for the running jobs, and ends the threads.

@@ -31,13 +31,14 @@ extension ShardHost {
     func post(_ event: ShardEvent) { loop.execute { self.handle(event) } }
 
     func authenticate(_ connection: ConnectionID, _ login: Login) {
-        let channel: (any Channel)? = connections[connection]?.channel
+        let (client, handler) = (io?.clients[connection], sockets.connections[connection])
+        let channel: (any Channel)? = client?.channel ?? handler?.channel
         let source = channel?.remoteAddress?.ipAddress ?? ""
         // A client that has only closed its own side still gets its replies.
         let isWanted: @Sendable () -> Bool = { [weak channel] in channel?.isActive == true }
         var login = login
         if authenticator.policy.tokens.isUsed {
-            login.client?.certificate = connections[connection]?.gate?.certificateText
+            login.client?.certificate = client?.certificate ?? handler?.gate?.certificateText
         }
         let check: @Sendable () -> Void = { [login] in
             self.authenticator.decide(login, from: source, isWanted: isWanted) { decision in
@@ -50,7 +51,10 @@ extension ShardHost {
     private func finishLogin(_ connection: ConnectionID, _ decision: LoginDecision) {
         switch decision {
         case .verdict(let verdict):
-            if case .accepted = verdict { connections[connection]?.gate?.release() }
+            if case .accepted = verdict {
+                io?.didLogIn(connection)
+                sockets.connections[connection]?.gate?.release()
+            }
             handle(.authenticated(connection, verdict))
         case .refused(let reason): handle(.tokens(.refused(connection, reason: reason)))
         case .callOut(let callout): handle(.tokens(.callOut(connection, callout)))

@@ -36,7 +36,7 @@ extension ShardHost {
     /// Sends the reply to a request that ``Callbacks/query`` has received.
     public func answer(_ query: HostQuery, with answer: SystemAnswer) {
         loop.execute {
-            guard !self.isEnding, self.failure == nil else { return }
+            guard !self.isEnding, !self.hasFailed else { return }
             self.core.answer(query.token, with: answer, at: self.clock.time)
             self.scheduleTurn()
         }
@@ -46,7 +46,9 @@ extension ShardHost {
         let pause = inspections.nextStart.since(SystemClock.now).nanoseconds
         loop.scheduleTask(in: .nanoseconds(Int64(clamping: pause))) {
             guard let inspection = self.inspections.waiting.first else { return }
-            let start = SystemClock.now
+            let time = self.clock.time
+            let start = time.now
+            self.core.prepareInspection(at: time)
             inspection()
             self.inspections.waiting.removeFirst()
             let end = SystemClock.now

@@ -5,7 +5,6 @@ public import WiberAuth
 public import WiberBackup
 import WiberBase
 public import WiberCredentials
-import WiberFrontend
 public import WiberLog
 public import WiberMonitoring
 public import WiberNode
@@ -15,8 +14,8 @@ public import WiberSubject
 
 // SAFETY: the shard and all variables are accessed only on `loop`. Public methods such as `start`,
 // `stop`, `close` and `inspect` hop there first. The threads use only `disk`, `callbacks`,
-// `watchdog` and `firstFailure`.
-/// Runs a shard on one event loop, with its sockets, its timer and its disk threads.
+// `watchdog`, the atomics, and the constants of `io`.
+/// Runs a shard on one event loop, with its sockets, its timer, its disk threads and its I/O threads.
 public final class ShardHost: @unchecked Sendable {
     /// Handlers for the shard's log events and lifecycle.
     public struct Callbacks: Sendable {
@@ -70,12 +69,6 @@ public final class ShardHost: @unchecked Sendable {
 
     /// The delay before a job that found the disk full is retried.
     static let fullDiskRetry = TimeAmount.seconds(1)
-    /// The time between two readings of the kernel's clock error.
-    static let clockErrorInterval = TimeAmount.seconds(1)
-    /// The write sizes that justify their own system call, and are small enough for `scratch`.
-    private static let largeWriteSizes = 8 << 10...1 << 20
-    /// The most input bytes that the shard processes before it may have to send its output.
-    static let pieceBytes = 64 << 10
     /// The shortest delay of a timer, which lets NIO poll its sockets, in nanoseconds.
     static let delayMin: UInt64 = 50_000
     /// The time that clients have at shutdown to read their last replies.
@@ -97,44 +90,58 @@ public final class ShardHost: @unchecked Sendable {
     var resolver: ResolverService?
     let threads = DiskThreads()
     let archive: ArchiveThreads?
-    var connections: [ConnectionID: ConnectionHandler] = [:]
-    let acceptor: Acceptor
+    /// The connections on the shard's own loop.
+    let sockets: SocketLoop
+    /// `nil` if the clients are on the shard's loop too.
+    let io: IOThreads?
+    let acceptor = Acceptor()
     let dialer: Dialer
     let watchdog: Watchdog
     private let firstFailure = AtomicLazyReference<ShardFailure>()
-    var nextConnection: UInt64 = 2
+    /// Whether ``firstFailure`` is set, which is much cheaper to read.
+    private let isHalted = Atomic(false)
+    let lastConnection = Atomic<UInt64>(0)
     private var effects: [ShardEffect] = []
-    private var unflushed: [ConnectionHandler] = []
-    /// A buffer that large writes reuse, so that its memory stays in the CPU cache.
-    private var scratch = ByteBuffer()
-    let buffers = SocketBuffers()
     /// Admin commands that the shard has not answered yet.
     var commands = PendingCommands()
     /// The time that the current turn has taken so far.
     var timing = TurnTiming()
     private var nextTurn = NextTurn.unscheduled
     /// Whether the effects of a turn are being performed.
-    private var isInTurn = false
+    private(set) var isInTurn = false
     /// Whether the host is closing its last connections, and runs no more turns or timers.
     private(set) var isEnding = false
-    /// The connections with more input to expand, of which one continues after each poll.
-    var expanding = RingBuffer<WebSocketHandler>()
     var inspections = InspectionQueue()
     private let timer = LoopTimer()
 
     /// Takes ownership of a shard, which does not run before ``start(client:peer:isDualStack:)``.
+    ///
+    /// `ioThreads` further threads serve the sockets of clients. With 0, the shard's loop does.
     public init(
         core: sending ShardCore,
         disk: any Disk,
         archive: (any ArchiveStore)? = nil,
         clientsMax: Int = ClientLimits.connectionsMax,
+        ioThreads: Int = 0,
         clock: SystemClock = SystemClock(),
         authenticator: Authenticator = Authenticator(),
         tls: TLSContexts = TLSContexts(),
         callbacks: Callbacks
     ) {
         loop = group.any()
-        acceptor = Acceptor(loop: loop, tls: tls, trace: callbacks.trace)
+        func makeSockets(on loop: any EventLoop, oneOf count: Int) -> SocketLoop {
+            SocketLoop(
+                loop,
+                oneOf: count,
+                authenticator: authenticator,
+                tls: tls,
+                trace: callbacks.trace
+            )
+        }
+        sockets = makeSockets(on: loop, oneOf: 1)
+        io =
+            ioThreads == 0
+            ? nil : IOThreads(count: ioThreads) { makeSockets(on: $0, oneOf: ioThreads) }
         dialer = Dialer(loop: loop, tls: tls, trace: callbacks.trace)
         self.tls = tls
         core.limitWork(by: SystemClock.coarseNanoseconds)
@@ -145,8 +152,10 @@ public final class ShardHost: @unchecked Sendable {
         self.clock = clock
         self.authenticator = authenticator
         self.callbacks = callbacks
-        watchdog = Watchdog(disk: disk as? PosixDisk, loop: loop)
+        let loops = [loop] + (io?.threads.map(\.sockets.loop) ?? [])
+        watchdog = Watchdog(disk: disk as? PosixDisk, loops: loops)
         acceptor.greeter = Greeter(self)
+        io?.connect(to: self)
     }
 
     /// Binds the ports and starts the shard.
@@ -202,8 +211,7 @@ public final class ShardHost: @unchecked Sendable {
         protocols: [ClientPort],
         isDualStack: Bool
     ) async throws(ListenError) -> Int {
-        let port = WebSocketPort(settings, protocols, tls, loop: loop, trace: callbacks.trace)
-        return try await listen(address, .client, isDualStack, webSocket: port)
+        try await listen(address, .client, isDualStack, webSocket: (settings, protocols))
     }
 
     /// Binds the port for MQTT or for leaf nodes of a shard that has started, and returns its number.
@@ -220,7 +228,7 @@ public final class ShardHost: @unchecked Sendable {
         _ address: ListenAddress,
         _ origin: ConnectionHandler.Origin,
         _ isDualStack: Bool,
-        webSocket: WebSocketPort? = nil
+        webSocket: Acceptor.WebSocket? = nil
     ) async throws(ListenError) -> Int {
         if isDualStack, address.host == "0.0.0.0", address.port != 0 {
             // This fails on a machine without IPv6.
@@ -232,9 +240,9 @@ public final class ShardHost: @unchecked Sendable {
 
     private func startTurns() {
         loop.execute {
-            self.watchClock()
+            ThreadName.set("shard")
+            Housekeeping(self).start()
             self.startWatchdog()
-            self.buffers.tidy(on: self)
             self.greeter?.start()
             self.resolver?.start()
             self.scheduleTurn()
@@ -272,11 +280,11 @@ public final class ShardHost: @unchecked Sendable {
     ///
     /// Clients get `drainTime` to read their last replies. The call waits for running jobs.
     public func close(drainTime: Duration = ShardHost.drainTime) async {
-        let channels = try? await loop.submit { self.beginClosing() }.get()
-        let closings = (channels ?? []).map(\.closeFuture)
-        let all = EventLoopFuture.andAllComplete(closings, on: loop)
-        let timeout = loop.scheduleTask(in: TimeAmount(drainTime)) {
-            for channel in channels ?? [] { channel.close(promise: nil) }
+        var channels = (try? await loop.submit { self.beginClosing() }.get()) ?? []
+        for thread in io?.threads ?? [] { channels += (try? await thread.closeAll().get()) ?? [] }
+        let all = EventLoopFuture.andAllComplete(channels.map(\.closeFuture), on: loop)
+        let timeout = loop.scheduleTask(in: TimeAmount(drainTime)) { [channels] in
+            for channel in channels { channel.close(promise: nil) }
         }
         try? await all.get()
         timeout.cancel()
@@ -284,6 +292,9 @@ public final class ShardHost: @unchecked Sendable {
         await authenticator.cancelAll()
         await greeter?.authenticator?.cancelAll()
         await threads.stop()
+        // The I/O threads post to the shard's loop until they have ended.
+        try? await io?.group.shutdownGracefully()
+        for thread in io?.threads ?? [] { thread.shard = nil }
         try? await group.shutdownGracefully()
     }
 
@@ -296,17 +307,18 @@ public final class ShardHost: @unchecked Sendable {
         inspections.waiting = []
         acceptor.stopListening(.client)
         acceptor.stopListening(.peer)
-        let handlers = Array(connections.values)
-        for handler in handlers { handler.close(CloseReason.lameDuck.rawValue) }
-        return handlers.compactMap(\.channel)
+        return sockets.closeAll()
     }
 
     /// The reason why the shard has halted, or `nil` if it has not.
     public var failure: ShardFailure? { firstFailure.load() }
 
+    var hasFailed: Bool { isHalted.load(ordering: .acquiring) }
+
     /// Halts the shard from any thread, so that it gets no more events and has no more effects.
     func fail(_ reason: String) {
         _ = firstFailure.storeIfNil(ShardFailure(reason))
+        isHalted.store(true, ordering: .releasing)
         callbacks.fatal(reason)
     }
 
@@ -314,7 +326,7 @@ public final class ShardHost: @unchecked Sendable {
 
     func handle(_ event: ShardEvent) {
         loop.preconditionInEventLoop()
-        guard failure == nil else { return abandonCommands() }
+        guard !hasFailed else { return abandonCommands() }
         let time = clock.time
         core.handle(event, at: time)
         if !isInTurn { timing.add(.event, took: SystemClock.now.since(time.now)) }
@@ -338,49 +350,42 @@ public final class ShardHost: @unchecked Sendable {
     ///
     /// A partial turn ends in the middle of a read, and its time counts for that read.
     func runTurn(isPartial: Bool = false) {
-        guard !isEnding, failure == nil else { return }
+        guard !isEnding, !hasFailed else { return }
         isInTurn = true
         defer { isInTurn = false }
         let time = clock.time
         core.endTurn(at: time, effects: &effects, isPartial: isPartial)
         let ended = SystemClock.now
-        for effect in effects where failure == nil { perform(effect) }
+        for effect in effects where !hasFailed && io?.forward(effect) != true { perform(effect) }
+        for event in io?.endTurn() ?? [] { handle(event) }
+        sockets.flush()
         effects.removeAll(keepingCapacity: true)
         for query in core.takeHostQueries() { callbacks.query(query) }
-        buffers.endTurn()
-        for handler in unflushed { handler.flush() }
-        unflushed.removeAll(keepingCapacity: true)
         guard !isPartial else { return scheduleTurn() }
-        armTimer()
+        let now = SystemClock.now
+        armTimer(at: now)
+        io?.busy.finish(at: now)
         timing.add(.end, took: ended.since(time.now))
-        timing.add(.output, took: SystemClock.now.since(ended))
+        timing.add(.output, took: now.since(ended))
         core.record(timing)
         timing = TurnTiming()
     }
 
-    /// Runs `body` now, or after the effects of the current turn.
+    /// Queues the events of an I/O thread, and handles them unless the loop must poll first.
     ///
-    /// When a write finds a connection closed, NIO reads the remaining input inside that write.
-    /// Handling it there would reorder events, and could start a nested turn.
-    func outsideTurn(_ body: @escaping () -> Void) {
-        guard isInTurn else { return body() }
-        loop.assumeIsolated().execute(body)
-    }
-
-    /// Reports the kernel's clock error to the shard, now and then once a second.
-    private func watchClock() {
-        guard !isEnding else { return }
-        handle(.clockError(SystemClock.error))
-        let interval = Self.clockErrorInterval
-        loop.scheduleRepeatedTask(initialDelay: interval, delay: interval) { task in
-            guard !self.isEnding else { return task.cancel() }
-            self.handle(.clockError(SystemClock.error))
-        }
-    }
-
-    private func armTimer() {
+    /// Input from peers is on the shard's own sockets, and must not wait for that of clients.
+    func receive(_ batch: InputBatch, fromThread index: Int) {
+        guard let io, !isEnding, !hasFailed else { return }
         let now = SystemClock.now
-        let deadline = expanding.isEmpty ? core.nextDeadline : now
+        if nextTurn == .unscheduled { io.busy.begin(at: now) }
+        for event in io.enqueue(batch, fromThread: index) { handle(event) }
+        if nextTurn != .afterPoll, !io.busy.isTooLong(at: now) { io.takeInput(for: self) }
+        if io.hasInput { scheduleTurn() }
+    }
+
+    private func armTimer(at now: Instant) {
+        let hasInput = !sockets.expanding.isEmpty || io?.hasInput == true
+        let deadline = hasInput ? now : core.nextDeadline
         // A turn's writes cause events. If each event started the next turn, a shard with leftover
         // work would never read its sockets.
         if deadline <= now {
@@ -393,22 +398,24 @@ public final class ShardHost: @unchecked Sendable {
         timer.set(deadline, after: .nanoseconds(Int64(clamping: wait)), on: loop) {
             if self.nextTurn == .afterPoll { self.nextTurn = .unscheduled }
             self.handle(.tick)
-            self.expanding.popFirst()?.continueDecoding()
+            self.sockets.expanding.popFirst()?.continueDecoding()
+            self.io?.busy.restart(at: SystemClock.now)
+            self.io?.takeInput(for: self)
         }
     }
 
     private func perform(_ effect: ShardEffect) {
         switch effect {
-        case .write(let connection, let bytes): write(bytes, to: connection)
-        case .writeShared(let connection, let payload): write(payload, to: connection)
+        case .write(let connection, let bytes): sockets.write(bytes, to: connection)
+        case .writeShared(let connection, let payload): sockets.write(payload, to: connection)
         case .close(let connection, let reason): close(connection, reason)
-        case .abort(let connection): connections[connection]?.channel?.close(promise: nil)
+        case .abort(let connection): sockets.connections[connection]?.channel?.close(promise: nil)
         case .dial(let connection, let node, let host, let port):
             dialer.dial(connection, node: node, at: host, port: port, for: self)
         case .dialHub(let connection, let remote, let url):
             dialer.dial(connection, hub: remote, at: url, for: self)
         case .setReading(let connection, let isReading):
-            connections[connection]?.setReading(isReading)
+            sockets.connections[connection]?.setReading(isReading)
         case .authenticate(let connection, let login): authenticate(connection, login)
         case .resolve(let work): resolver?.submit(work)
         case .stopListening: acceptor.stopListening(.client)
@@ -426,28 +433,5 @@ public final class ShardHost: @unchecked Sendable {
         case .fatal(let reason): fail(reason)
         case .stopped: callbacks.stopped()
         }
-    }
-
-    /// Sends a large write at once, and leaves small ones for one flush at the end of the turn.
-    private func write(_ bytes: [UInt8], to connection: ConnectionID) {
-        guard let handler = connections[connection] else { return }
-        if Self.largeWriteSizes.contains(bytes.count) {
-            return handler.writeAndFlush(bytes, by: &scratch)
-        }
-        handler.write(ByteBuffer(bytes: bytes))
-        markUnflushed(handler)
-    }
-
-    /// Writes a payload from one buffer that all its recipients share, even in their backlogs.
-    private func write(_ payload: SharedBytes, to connection: ConnectionID) {
-        guard let handler = connections[connection] else { return }
-        handler.write(buffers.buffer(of: payload))
-        markUnflushed(handler)
-    }
-
-    private func markUnflushed(_ handler: ConnectionHandler) {
-        guard !handler.isUnflushed else { return }
-        handler.isUnflushed = true
-        unflushed.append(handler)
     }
 }

@@ -26,6 +26,13 @@ public struct SystemClock: Sendable {
         return UInt64(time.tv_sec) &* 1_000_000_000 &+ UInt64(time.tv_nsec)
     }
 
+    /// The CPU time that the calling thread has used.
+    static var threadTime: Instant.Span {
+        var time = timespec()
+        clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
+        return Instant.Span(nanoseconds: UInt64(time.tv_sec) * 1_000_000_000 + UInt64(time.tv_nsec))
+    }
+
     /// The kernel's maximum error of the wall clock, or `nil` if the clock is not synchronized.
     static var error: Instant.Span? {
         let microseconds = wiber_clock_error_microseconds()

@@ -31,8 +31,8 @@ final class Watchdog: Sendable {
         var isProbing = false
         var wasHung = false
         var wasOutOfFiles = false
-        /// The age of the unanswered ping to the event loop in ticks, or `nil` if there is none.
-        var loopDelay: Int?
+        /// The age of the last ping to the event loops in ticks, and how many have not answered it.
+        var ping = (age: 0, unanswered: 0)
         /// Files that are checked in every tick, and segments that are checked round-robin.
         var essentialFiles: [String] = []
         var uncheckedSegments: [String] = []
@@ -45,19 +45,20 @@ final class Watchdog: Sendable {
     ///
     /// A repair may still have to create others.
     private let directories: [String]
-    private let loop: any EventLoop
+    /// The shard's loop, followed by those of the I/O threads.
+    private let loops: [any EventLoop]
     private let interval: DispatchTimeInterval
     private let state = Mutex(State())
     private let ticker = DispatchQueue(label: "wiber.watchdog")
     private let checker = DispatchQueue(label: "wiber.watchdog.check")
     private let prober = DispatchQueue(label: "wiber.watchdog.probe")
 
-    /// Without a `disk`, only the event loop is watched.
-    init(disk: PosixDisk?, loop: any EventLoop, interval: DispatchTimeInterval = .seconds(1)) {
+    /// Without a `disk`, only the event loops are watched.
+    init(disk: PosixDisk?, loops: [any EventLoop], interval: DispatchTimeInterval = .seconds(1)) {
         self.disk = disk
         emergency = disk.map(EmergencyFile.init)
         directories = ["wal", "meta", "topics"].filter { (try? disk?.size($0)) != nil }
-        self.loop = loop
+        self.loops = loops
         self.interval = interval
     }
 
@@ -69,7 +70,7 @@ final class Watchdog: Sendable {
 
     /// Ends the reports.
     ///
-    /// Afterwards the watchdog does not use the event loop.
+    /// Afterwards the watchdog does not use the event loops.
     func stop() { state.withLock { $0.reports = nil } }
 
     /// The reason why the storage counts as hung, or `nil` if it does not.
@@ -82,8 +83,8 @@ final class Watchdog: Sendable {
             + " returned for \(Self.hungTicks) s"
     }
 
-    /// The ticks for which the event loop has not responded.
-    var loopDelay: Int { state.withLock { $0.loopDelay ?? 0 } }
+    /// The ticks for which an event loop has not responded.
+    var loopDelay: Int { state.withLock { $0.ping.unanswered > 0 ? $0.ping.age : 0 } }
 
     private static func name(_ call: DiskCalls.Call) -> String {
         call.path.isEmpty ? "the data directory" : call.path
@@ -91,7 +92,7 @@ final class Watchdog: Sendable {
 
     private func tick() {
         guard state.withLock({ $0.reports != nil }) else { return }
-        pingLoop()
+        pingLoops()
         if let disk {
             disk.calls.tick()
             reportChanges(of: disk)
@@ -112,15 +113,18 @@ final class Watchdog: Sendable {
         }
     }
 
-    private func pingLoop() {
+    private func pingLoops() {
         state.withLock { state in
             guard let reports = state.reports else { return }
-            guard let delay = state.loopDelay else {
-                state.loopDelay = 0
-                return loop.execute { self.state.withLock { $0.loopDelay = nil } }
+            guard state.ping.unanswered > 0 else {
+                state.ping = (0, loops.count)
+                for loop in loops {
+                    loop.execute { self.state.withLock { $0.ping.unanswered -= 1 } }
+                }
+                return
             }
-            state.loopDelay = delay + 1
-            guard delay + 1 == Self.hungTicks else { return }
+            state.ping.age += 1
+            guard state.ping.age == Self.hungTicks else { return }
             reports.trace(TraceEvent(level: .error, message: "event loop stuck", metadata: []))
         }
     }
@@ -186,7 +190,7 @@ final class Watchdog: Sendable {
     private func send(_ event: ShardEvent) {
         state.withLock { state in
             guard let reports = state.reports else { return }
-            loop.execute { reports.event(event) }
+            loops[0].execute { reports.event(event) }
         }
     }
 }

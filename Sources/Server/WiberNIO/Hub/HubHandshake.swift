@@ -236,7 +236,7 @@ final class HubHandshake: ChannelInboundHandler {
             greeting.tlsVersion = ssl.map { $0.tlsVersion == .tlsv12 ? "1.2" : "1.3" }
             let rest = input
             (state, input, timer, self.info) = (.open, ByteBuffer(), nil, nil)
-            host.opened(owner, address: greeting.address, greeting: greeting)
+            host.opened(owner, greeting: greeting)
             if rest.readableBytes > 0 { owner.receive(rest) }
         }
     }

@@ -6,8 +6,9 @@ import NIOCore
 /// connections are admitted by IP address in rotation. Within an address the newest goes first,
 /// because during a flood the oldest is about to time out.
 ///
-/// Confined to the shard's event loop.
+/// Confined to one event loop.
 final class HandshakeScheduler {
+    /// The slots of all loops together.
     private static let slotsMax = 256
     /// The time for which a connection keeps its slot even if others wait.
     private static let graceTime = TimeAmount.seconds(1)
@@ -17,6 +18,7 @@ final class HandshakeScheduler {
     private static let pauses = TimeAmount.microseconds(50)...TimeAmount.milliseconds(5)
 
     private let loop: any EventLoop
+    private let slotCount: Int
     /// The connections without a slot by address, oldest first, with one key per `rotation` entry.
     private var waiting: [String: [TLSGate]] = [:]
     private var rotation = CircularBuffer<String>()
@@ -29,7 +31,10 @@ final class HandshakeScheduler {
     private var timer: (at: NIODeadline, task: Scheduled<Void>)?
     private var isRunning = false
 
-    init(loop: any EventLoop) { self.loop = loop }
+    init(loop: any EventLoop, oneOf loopCount: Int) {
+        self.loop = loop
+        slotCount = Self.slotsMax / loopCount
+    }
 
     /// Starts a connection's handshake once it gets a slot.
     func enqueue(_ gate: TLSGate) {
@@ -90,7 +95,7 @@ final class HandshakeScheduler {
             waiting[rotation.removeFirst()] = nil
         }
         guard let source = rotation.first else { return .distantFuture }
-        if holderCount >= Self.slotsMax, let (gate, since) = oldestOfBusiestAddress {
+        if holderCount >= slotCount, let (gate, since) = oldestOfBusiestAddress {
             guard since + Self.graceTime <= loop.now else { return since + Self.graceTime }
             // A reload may have made the login unnecessary.
             if gate.isOpen, gate.owner?.needsLogin != true {

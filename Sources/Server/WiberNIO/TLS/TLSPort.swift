@@ -6,7 +6,7 @@ import WiberShardContext
 
 /// The state that the TLS connections of one origin share.
 ///
-/// Confined to the shard's event loop.
+/// Confined to one event loop.
 final class TLSPort {
     /// The period in which each reason for a failure is logged once.
     private static let logPeriod = TimeAmount.seconds(10)
@@ -29,13 +29,14 @@ final class TLSPort {
         _ contexts: TLSContexts,
         timeout: Instant.Span? = nil,
         loop: any EventLoop,
+        oneOf loopCount: Int = 1,
         trace: @escaping (TraceEvent) -> Void
     ) {
         let settings = contexts.settings
         guard settings[name] != nil else { return nil }
         self.contexts = contexts
         self.trace = trace
-        handshakes = HandshakeScheduler(loop: loop)
+        handshakes = HandshakeScheduler(loop: loop, oneOf: loopCount)
         let span = timeout ?? settings.timeout
         let configured = TimeAmount.nanoseconds(Int64(clamping: span.nanoseconds))
         self.timeout = name == .peers ? max(configured, Self.peerTimeoutMin) : configured

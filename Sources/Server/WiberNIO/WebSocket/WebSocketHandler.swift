@@ -31,7 +31,9 @@ final class WebSocketHandler: ChannelDuplexHandler {
 
     private let port: WebSocketPort
     /// `nil` for a client that is being refused.
-    private let owner: ConnectionHandler?
+    let owner: ConnectionHandler?
+    /// Whether a small read can expand to much input.
+    private(set) var isCompressed = false
     private var context: ChannelHandlerContext?
     private var writer: WebSocketWriter?
     private var state = State.handshaking(searched: 0)
@@ -173,7 +175,7 @@ final class WebSocketHandler: ChannelDuplexHandler {
         handshake.response(on: context.channel).assumeIsolated().whenComplete { [self] result in
             guard case .success(let response) = result else { return refuse(.malformed) }
             timer?.cancel()
-            (timer, state) = (nil, .open)
+            (timer, state, isCompressed) = (nil, .open, handshake.compresses)
             reader = WebSocketReader(
                 allowsCompression: handshake.compresses,
                 requiresMask: handshake.requiresMask
@@ -245,11 +247,11 @@ final class WebSocketHandler: ChannelDuplexHandler {
         owner.expandLater(self)
     }
 
-    /// Expands the next part of the input that has waited.
-    func continueDecoding() {
+    /// Expands the next part of the input that has waited; `loopCount` loops share one turn's limit.
+    func continueDecoding(oneOf loopCount: Int = 1) {
         isInLine = false
         guard let context else { return }
-        decode(most: Self.expansionMax.later)
+        decode(most: Self.expansionMax.later / loopCount)
         if isReading, !isWaiting { context.read() }
     }
 

@@ -5,8 +5,8 @@ import WiberBase
 import WiberCredentials
 import WiberShardContext
 
-// SAFETY: the variables, and the TLS port, are accessed only on the host's loop.
-/// The state that all WebSocket connections share.
+// SAFETY: the variables, and the TLS port, are accessed only on `loop`.
+/// The state that the WebSocket connections of one event loop share.
 final class WebSocketPort: @unchecked Sendable {
     /// A message up to this size is not worth compressing, in bytes.
     private static let uncompressedMax = 64
@@ -39,6 +39,7 @@ final class WebSocketPort: @unchecked Sendable {
         _ protocols: [ClientPort],
         _ contexts: TLSContexts,
         loop: any EventLoop,
+        oneOf loopCount: Int = 1,
         trace: @escaping (TraceEvent) -> Void
     ) {
         self.settings = settings
@@ -46,7 +47,14 @@ final class WebSocketPort: @unchecked Sendable {
         self.loop = loop
         self.trace = trace
         let limit = settings.handshakeTimeout
-        tls = TLSPort(.webSocket, contexts, timeout: limit, loop: loop, trace: trace)
+        tls = TLSPort(
+            .webSocket,
+            contexts,
+            timeout: limit,
+            loop: loop,
+            oneOf: loopCount,
+            trace: trace
+        )
         timeout = .nanoseconds(Int64(clamping: limit.nanoseconds))
     }
 

@@ -54,7 +54,7 @@ struct WebSocketReader {
     }
 
     /// The most bytes that the output holds.
-    static let outputMax = ShardHost.pieceBytes
+    static let outputMax = 64 << 10
     /// The memory of an inflater with its window, in bytes.
     private static let inflaterBytes = 40 << 10
     /// The most compressed bytes in one step.

@@ -18,6 +18,8 @@ package struct ListenerSettings: Sendable {
     package var waitsUntilReady = false
     /// Whether a client port or a peer port on 0.0.0.0 also accepts IPv6.
     package var isDualStack = false
+    /// The number of threads for the sockets of clients; with 0, the event loop serves them.
+    package var ioThreads = 0
     /// The time that clients have at shutdown to read their last replies and disconnect.
     package var drainTime = ShardHost.drainTime
 }

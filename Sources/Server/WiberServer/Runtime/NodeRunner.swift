@@ -299,6 +299,9 @@ package struct NodeRunner: Sendable {
                 metadata: ["most": "\(clientsMax)"]
             )
         }
+        if listeners.ioThreads > 0 {
+            logger.info("I/O threads started", metadata: ["count": "\(listeners.ioThreads)"])
+        }
         let (address, checked) = resolveListenAddress(logger)
         var configuration = checked
         let resolver = try AccountResolver(configuration.access, hasMetaLog: !configuration.isMesh)
@@ -330,6 +333,7 @@ package struct NodeRunner: Sendable {
             disk: data.disk,
             archive: archive?.store,
             clientsMax: clientsMax,
+            ioThreads: listeners.ioThreads,
             clock: clock,
             authenticator: Authenticator(configuration.access, server: serverFacts),
             tls: tls,

@@ -147,7 +147,7 @@ struct RunningNode: Sendable {
         var httpAddress = httpHost.map { HostPort(host: $0, port: address.httpPort) }
         if let wanted = httpAddress {
             httpAddress?.port = try await http.start(
-                routes.router,
+                { [routes] in routes.router },
                 at: ListenAddress(host: wanted.host, port: wanted.port, purpose: .http),
                 securedBy: host
             )

@@ -83,6 +83,7 @@ package final class Archiver: TopicComponent {
             else { return reset(slot) }
             topics[slot] = ArchiveProgress(term: term)
         }
+        groups.requestSweep(of: slot)
         advance(slot)
     }
 

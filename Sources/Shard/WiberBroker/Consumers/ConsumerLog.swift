@@ -342,7 +342,10 @@ package final class ConsumerLog: TopicComponent {
 
     // MARK: - Lifecycle
 
-    package func sweep(_ slot: GroupSlot) { load(slot) }
+    package func sweep(_ slot: GroupSlot) {
+        load(slot)
+        if !isCurrent(slot), groups[slot].memberID != nil { groups.requestSweep(of: slot) }
+    }
 
     package func didRetire(_ slot: GroupSlot) { reset(slot) }
 

@@ -118,9 +118,8 @@ package final class CommitQueue: TopicComponent {
     ///
     /// Does nothing if the chunk is empty. Discards the chunk if this node is no longer the leader.
     package func finishChunk(_ slot: GroupSlot) {
-        guard !groups[slot].topic.isBuilderEmpty, let raft = groups[slot].raft else { return }
-        guard raft.role == .leader else { return topics[slot].discardBuilder() }
-        let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)
+        guard !groups[slot].topic.isBuilderEmpty, let entry = groups[slot].nextEntry else { return }
+        guard groups[slot].isLeader else { return topics[slot].discardBuilder() }
         let chunk = topics[slot].finish(
             group: groups[slot].id,
             entry: entry,

@@ -25,6 +25,7 @@ package final class TimeEntryWriter: TopicComponent {
     package func sweep(_ slot: GroupSlot) {
         guard groups[slot].raft != nil, slot != .meta else { return }
         let lead = shard.clock.lead(of: clocks.updatedClock(slot))
+        if lead != nil { groups.requestSweep(of: slot) }
         if clocks.setAlarm(lead != nil, slot), let lead {
             let seconds = lead.nanoseconds / 1_000_000_000
             shard.trace(

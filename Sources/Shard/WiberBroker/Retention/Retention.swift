@@ -94,6 +94,7 @@ package final class Retention: TopicComponent {
     /// result.
     package func sweep(_ slot: GroupSlot) {
         guard groups[slot].isLeader, groups[slot].id != .meta, !shard.isStopping else { return }
+        defer { scheduleSweep(slot) }
         guard !groups[slot].configuration.isRestoring else {
             // A tiered topic need not fit the disks, even during its restore.
             if local.canRelease(from: states[slot].replicatedTo, slot) { announceIfDue(slot) }
@@ -116,6 +117,40 @@ package final class Retention: TopicComponent {
                 == raft.lastIndex.rawValue
         else { return }
         proposeTrim(slot)
+    }
+
+    /// Asks for a sweep at the time of the next expiry or announcement.
+    private func scheduleSweep(_ slot: GroupSlot) {
+        if Mutant.expiryNotScheduled.isOn { return }
+        let topic = groups.withTopic(slot) {
+            (
+                mayTrim: $0.mayTrim, deadlineCount: $0.deadlineCount, idCount: $0.idCount,
+                newestTime: $0.newestTime
+            )
+        }
+        if topic.mayTrim, case let expiry = clocks.expiryTime(slot),
+            let (wait, isShort) = groups.withTopic(slot, { NextExpiry.ofAge(in: $0, at: expiry) })
+        {
+            if isShort {
+                groups.activate(slot, within: wait)
+            } else {
+                groups.requestSweep(of: slot, after: wait)
+            }
+        }
+        if topic.deadlineCount > 0, case let time = clocks.agingTime(of: topic.newestTime, slot),
+            let wait = groups.withTopic(slot, { NextExpiry.ofTimeToLive(in: $0, at: time) })
+        {
+            groups.activate(slot, within: wait)
+        }
+        guard !groups.isActive(slot) else { return }
+        if topic.idCount > 0, case let time = clocks.logTime(slot),
+            let wait = groups.withTopic(slot, { NextExpiry.ofIDs(in: $0, at: time) })
+        {
+            groups.requestSweep(of: slot, after: wait)
+        }
+        if groups[slot].configuration.isRestoring || isAnnouncementDue(slot) {
+            groups.requestSweep(of: slot)
+        }
     }
 
     /// Appends all queued removals to the log, without waiting for a sweep.
@@ -309,6 +344,13 @@ package final class Retention: TopicComponent {
     ///
     /// Also compacts the Raft log.
     package func deleteExpiredFiles(_ slot: GroupSlot) {
+        // Backups, flushes and the archive decide when a closed segment may go, and whether it is
+        // summarized or relocated. Few topics are large enough to have one, so they do not sleep.
+        if groups[slot].memberID != nil,
+            log.groups.closedSegment(groups[slot].id, after: .zero) != nil
+        {
+            groups.requestSweep(of: slot)
+        }
         if groups[slot].raft != nil, states[slot].replicatedTo > .zero {
             closer.syncSuccessor(slot)
             trimFiles(slot)

@@ -206,9 +206,15 @@ package final class SubjectIndexer: TopicComponent {
 
     /// Checks the next chunk that may contain an unfinished rollup, if this node is the leader.
     package func sweep(_ slot: GroupSlot) {
-        guard groups[slot].isLeader, !states[slot].isReadingRollups,
-            let next = topics[slot].rollupsNeed()
-        else { return }
+        let next =
+            groups[slot].isLeader && !states[slot].isReadingRollups
+            ? topics[slot].rollupsNeed() : nil
+        if next != nil
+            || groups.withTopic(slot, { $0.hasIndexWork }) && groups[slot].memberID != nil
+        {
+            groups.requestSweep(of: slot)
+        }
+        guard let next else { return }
         switch groups.locate(of: next, slot) {
         case .chunk(let chunk): finishRollups(in: [chunk], slot)
         case .plan(let plan):

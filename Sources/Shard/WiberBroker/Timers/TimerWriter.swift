@@ -78,6 +78,7 @@ package final class TimerWriter: TopicComponent {
     private func scheduleWake(_ slot: GroupSlot) {
         guard let next = groups.withTopic(slot, { $0.nextTimer?.time }) else { return }
         let left = Instant.Span(nanoseconds: next.rawValue - min(next, now).rawValue)
+        groups.activate(slot, within: left)
         guard left < Self.nearSpan else { return }
         // The minimum keeps a dense series of timers from causing a sweep for each.
         let time = shard.now + max(left, .milliseconds(2))

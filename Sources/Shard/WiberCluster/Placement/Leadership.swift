@@ -174,12 +174,19 @@ package final class Leadership: TopicComponent {
         let samples = states[slot].commitSamples
         let span = shard.now.since(samples.at)
         guard span >= .seconds(1), let commit = groups[slot].raft?.commitIndex else { return }
-        states[slot].commitSamples = (span < .seconds(3) ? samples.new : .zero, commit, shard.now)
+        states[slot].commitSamples = (isSampled(slot) ? samples.new : .zero, commit, shard.now)
     }
 
     /// The commit index of one or two seconds ago; `nil` if it has not been recorded.
     func recentCommit(_ slot: GroupSlot) -> LogIndex? {
         let samples = states[slot].commitSamples
-        return samples.old > .zero && shard.now.since(samples.at) < .seconds(3) ? samples.old : nil
+        // A sleeping topic is not sampled, and commits nothing.
+        let commit = shard.now.since(samples.at) < .seconds(3) ? samples.old : samples.new
+        return commit > .zero && isSampled(slot) ? commit : nil
+    }
+
+    /// Whether the commit index was sampled since this node became the leader.
+    private func isSampled(_ slot: GroupSlot) -> Bool {
+        groups[slot].electedAt.map { $0 <= states[slot].commitSamples.at } ?? false
     }
 }

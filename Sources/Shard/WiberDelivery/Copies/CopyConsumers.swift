@@ -117,7 +117,10 @@ final class CopyConsumers {
         guard !orphans(in: topic).isEmpty else { return }
         // This node may not know a new copy yet.
         lookups.lookUp { [unowned self] result in
-            guard case .current = result, consumers[slot] === topic else { return reset(slot) }
+            guard case .current = result, consumers[slot] === topic else {
+                groups.requestSweep(of: slot)
+                return reset(slot)
+            }
             for consumer in orphans(in: topic) { topic.remove(consumer) }
         }
     }

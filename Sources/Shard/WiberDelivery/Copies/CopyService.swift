@@ -42,7 +42,7 @@ package final class CopyService: TopicComponent {
 
     /// Starts copying into a topic, if this node has become ready to.
     package func endTurn(of slot: GroupSlot) {
-        guard groups[slot].configuration.copiesMessages, copiers[slot] == nil else {
+        guard groups[slot].copiesMessages, copiers[slot] == nil else {
             return
         }
         didUpdate(slot)
@@ -117,6 +117,9 @@ package final class CopyService: TopicComponent {
         let isDeleted = context.lower.cluster.meta.state.topic(groups[slot].id) == nil
         for copier in stopped { copier.close(isRemoved: isDeleted) }
     }
+
+    /// Whether this node copies messages into any topic.
+    package var isCopying: Bool { !copiers.isEmpty }
 
     /// Repeats the requests that have failed.
     package func sweep() {

@@ -88,6 +88,9 @@ final class Gatekeeper {
         callouts.finish = { [unowned self] in calloutFinished($0, $1) }
     }
 
+    /// Whether no connection waits to be admitted.
+    var isEmpty: Bool { candidates.isEmpty }
+
     /// Whether a connection has yet to authenticate.
     func holds(_ connection: ConnectionID) -> Bool {
         !candidates.isEmpty && candidates[connection] != nil

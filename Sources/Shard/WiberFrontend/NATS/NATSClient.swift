@@ -5,6 +5,8 @@ import WiberSubject
 import WiberTransport
 
 /// A client of the router, which uses the NATS protocol unless it has a ``codec``.
+///
+/// The numbers and flags that every turn uses skip the dynamic exclusivity check (decision 100).
 final class NATSClient {
     let session: Session
     let connection: ConnectionID
@@ -27,38 +29,38 @@ final class NATSClient {
     /// Output that is sent at the end of the turn, or when the socket is writable again.
     var output = NATSOutput()
     /// The capacity to reserve for a turn's output, in bytes, estimated from the last flush.
-    var outputCapacity = 0
+    @exclusivity(unchecked) var outputCapacity = 0
     /// The client's subscriptions, by the `sid` that it chose.
     var subscriptions: [[UInt8]: SubscriptionID] = [:]
     /// An estimate of the memory that the subscriptions use, in bytes.
-    var subscriptionBytes = 0
+    @exclusivity(unchecked) var subscriptionBytes = 0
 
     var acknowledgements = PendingAcknowledgements()
     /// The client's batches, while it has any.
     var batches: ClientBatches?
 
     /// When the socket's buffer became full; `nil` while the socket is writable.
-    var unwritableSince: Instant?
+    @exclusivity(unchecked) var unwritableSince: Instant?
     /// Whether processing is paused, usually because too many publishes are in flight.
-    var isHeld = false
+    @exclusivity(unchecked) var isHeld = false
     /// Whether reading is paused because a peer link is full or a subscriber is falling behind.
-    var isStalled = false
-    var isTouched = false
+    @exclusivity(unchecked) var isStalled = false
+    @exclusivity(unchecked) var isTouched = false
     /// Whether the output waits for a later turn, because too many clients have some.
-    var isOutputPostponed = false
-    var hasInputEnded = false
+    @exclusivity(unchecked) var isOutputPostponed = false
+    @exclusivity(unchecked) var hasInputEnded = false
     /// Whether the connection is closing, so that nothing more is read or delivered.
-    var isClosing = false
+    @exclusivity(unchecked) var isClosing = false
     var closeReason = CloseReason.clientClosed
 
-    var lastHeard: Instant
+    @exclusivity(unchecked) var lastHeard: Instant
     /// When output was last sent to the client.
-    var lastSent: Instant
-    var messagesIn: UInt64 = 0
-    var messagesOut: UInt64 = 0
+    @exclusivity(unchecked) var lastSent: Instant
+    @exclusivity(unchecked) var messagesIn: UInt64 = 0
+    @exclusivity(unchecked) var messagesOut: UInt64 = 0
     /// The sizes of headers and payloads, in bytes.
-    var bytesIn: UInt64 = 0
-    var bytesOut: UInt64 = 0
+    @exclusivity(unchecked) var bytesIn: UInt64 = 0
+    @exclusivity(unchecked) var bytesOut: UInt64 = 0
 
     init(_ session: Session, in space: AccountSpace, pingInterval: Instant.Span, now: Instant) {
         self.space = space

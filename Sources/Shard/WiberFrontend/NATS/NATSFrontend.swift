@@ -24,6 +24,8 @@ final class NATSFrontend {
 
     /// The bytes that are copied to complete an operation; most operations are shorter.
     private static let joinedBytesMax = 4 << 10
+    /// The length of a publish from which a copy costs more than a call of its own, in bytes.
+    private static let largeMessageMin = 16 << 10
     /// The turn's output is limited to this many budgets, because the kernel's copies are fast.
     private static let outputBudgets = 4
     /// The number of pings in one piece of input that are answered even in a turn that is full.
@@ -103,7 +105,8 @@ final class NATSFrontend {
     /// Only a prefix is copied to the inbox to complete the operation. The rest is parsed in place
     /// if possible.
     private func receiveRest(_ bytes: UnsafeRawBufferPointer, from client: NATSClient) {
-        let joined = min(bytes.count, Self.joinedBytesMax)
+        let missing = lengthOfLargeMessage(in: bytes, from: client)
+        let joined = min(bytes.count, missing ?? Self.joinedBytesMax)
         client.inbox.appendInput(UnsafeRawBufferPointer(rebasing: bytes[..<joined]))
         performInbox(client)
         let left = client.inbox.count
@@ -117,6 +120,19 @@ final class NATSFrontend {
             let used = perform(rest, client)
             if used < rest.count { client.inbox.append(contentsOf: rest[used...]) }
         }
+    }
+
+    /// Returns how many bytes the large message needs that `bytes` begin or continue, if there is one.
+    func lengthOfLargeMessage(in bytes: UnsafeRawBufferPointer, from client: NATSClient) -> Int? {
+        guard client.codec == nil else { return nil }
+        let length =
+            client.inbox.isEmpty
+            ? NATSScanner.lengthOfPublish(in: bytes)
+            : client.inbox.withUnsafeBytes(NATSScanner.lengthOfPublish)
+        guard let length, length >= Self.largeMessageMin, length > client.inbox.count else {
+            return nil
+        }
+        return length - client.inbox.count
     }
 
     private func performInbox(_ client: NATSClient) {

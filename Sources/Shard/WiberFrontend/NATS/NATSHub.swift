@@ -21,6 +21,8 @@ struct NATSHub {
     private var subscriptions: ContiguousArray<NATSSubscription?> = []
     private var freeIndices: [Int] = []
     private(set) var topicCount = 0
+    /// An estimate of the memory that the subscriptions of other nodes use, in bytes.
+    private(set) var peerBytes = 0
     /// The subscriptions with which each topic captures its subjects.
     var subscriptionsOfTopic: [GroupID: [SubscriptionID]] = [:]
     /// The numbers of subscriptions that were added and removed since the start.
@@ -168,7 +170,8 @@ struct NATSHub {
         case .leaf(let link):
             link.client.subscriptions[interest.key] = id
             link.client.subscriptionBytes += interest.memoryBytes(sid: interest.subject)
-        case .node, .link, .handler: break
+        case .node: peerBytes += interest.memoryBytes(sid: interest.subject)
+        case .link, .handler: break
         case .topic: topicCount += 1
         }
         record(subscription, change: weight)
@@ -195,7 +198,8 @@ struct NATSHub {
             let key = interest.key
             if link.client.subscriptions[key] == id { link.client.subscriptions[key] = nil }
             link.client.subscriptionBytes -= interest.memoryBytes(sid: interest.subject)
-        case .node, .link, .handler: break
+        case .node: peerBytes -= interest.memoryBytes(sid: interest.subject)
+        case .link, .handler: break
         case .topic: topicCount -= 1
         }
         if subscription.origin != nil { leafCount -= 1 }

@@ -45,6 +45,7 @@ extension NATSRouter {
     package func receiveInterest(_ changes: [InterestChange], from node: NodeID) {
         guard let peerIndex = peers.index(of: node) else { return }
         for change in changes { hub.change(change, ofPeer: peerIndex) }
+        sessions.clientMemory.peerSubscriptionBytes = hub.peerBytes
     }
 
     /// Discards the interest of a node whose link has closed.

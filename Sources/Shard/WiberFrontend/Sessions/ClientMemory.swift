@@ -8,6 +8,8 @@ import WiberShardContext
 /// message. Over the limit, the shard disconnects the clients that ``victims(among:at:)`` names.
 /// Disconnecting would not free publishes in flight or HTTP bodies, so those are throttled instead
 /// (docs/decisions/0030-clients-share-one-memory-budget.md).
+///
+/// The numbers and flags that every turn uses skip the dynamic exclusivity check (decision 100).
 package final class ClientMemory {
     /// A client is never throttled, and an HTTP body is never counted, below this many bytes.
     static let allowance = 64 << 10
@@ -17,14 +19,16 @@ package final class ClientMemory {
     private static let contendedPublishBytes = 512 << 10
 
     /// The budget, in bytes.
-    package var limit: Int
+    @exclusivity(unchecked) package var limit: Int
     /// Bytes of `MSG` lines that this turn has produced for text-protocol subscribers.
-    package var deliveredBytes = 0
+    @exclusivity(unchecked) package var deliveredBytes = 0
     /// Bytes of output that this turn has copied and then discarded, which still count for it.
-    var discardedBytes = 0
+    @exclusivity(unchecked) var discardedBytes = 0
+    /// The subscriptions that stand for the clients of other nodes, in bytes.
+    @exclusivity(unchecked) var peerSubscriptionBytes = 0
     private var ownBytes = 0
     private var historyBytes = 0
-    private(set) var publishBytes = 0
+    @exclusivity(unchecked) private(set) var publishBytes = 0
     private var httpBytes = 0
     /// Payloads that several clients wait for count once in the shard, and once in the host.
     private var sharedBytes = 0
@@ -48,9 +52,11 @@ package final class ClientMemory {
 
     /// The bytes in use.
     ///
-    /// Throttled memory counts up to half of the budget, so that it cannot displace all clients.
+    /// The memory that no disconnection would free counts up to half of the budget, so that it
+    /// cannot displace all clients.
     package var used: Int {
-        ownBytes + sharedBytes + hostSharedBytes + min(publishBytes + httpBytes, limit / 2)
+        let unsheddable = publishBytes + httpBytes + peerSubscriptionBytes
+        return ownBytes + sharedBytes + hostSharedBytes + min(unsheddable, limit / 2)
     }
 
     var isExceeded: Bool { used > limit }
@@ -268,7 +274,12 @@ package final class ClientMemory {
                 kind: .counter,
                 labels: [],
                 value: Double(shedCount)
-            )
+            ),
+            .gauge(
+                "wiber_peer_subscription_bytes",
+                "Memory used for the subscriptions of other nodes' clients, in bytes.",
+                peerSubscriptionBytes
+            ),
         ]
     }
 }

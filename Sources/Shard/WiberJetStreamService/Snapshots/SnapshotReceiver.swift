@@ -393,6 +393,7 @@ final class SnapshotReceiver: TopicComponent {
     /// The metadata here may be stale, but the command never deletes a topic that is complete.
     func sweep(_ slot: GroupSlot) {
         guard let node = groups[slot].configuration.restoringNode else { return }
+        groups.requestSweep(of: slot)
         let id = groups[slot].configuration.restoredFrom
         let isAbandoned =
             node == shard.selfID

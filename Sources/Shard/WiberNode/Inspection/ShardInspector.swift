@@ -30,8 +30,10 @@ package final class ShardInspector {
     private let copies: CopyService
     private let jetStream: JetStreamService
     private let frontend: Frontend
+    private let sweeper: Sweeper
 
-    init(_ lower: NodeDependencies) {
+    init(_ lower: NodeDependencies, _ sweeper: Sweeper) {
+        self.sweeper = sweeper
         shard = lower.shard
         storage = lower.storage
         transport = lower.transport
@@ -43,6 +45,11 @@ package final class ShardInspector {
         copies = lower.copies
         jetStream = lower.jetStream
         frontend = lower.frontend
+    }
+
+    /// Makes sweeps visit the sleeping topics too, and reports each one that had work to do.
+    package func watchSleepingTopics(_ report: @escaping (GroupID, _ component: String) -> Void) {
+        sweeper.onOversleep = report
     }
 
     // MARK: Consumers

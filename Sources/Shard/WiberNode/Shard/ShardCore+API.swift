@@ -38,6 +38,25 @@ extension ShardCore {
     /// Records how long the last turn took, for the metrics and the log.
     public func record(_ timing: TurnTiming) { status.turns.record(timing) }
 
+    /// Records the CPU time that the event loop's thread has used so far; called once a second.
+    public func recordLoop(cpuTime: Instant.Span, at now: Instant) {
+        status.turns.sample(cpuTime: cpuTime, at: now)
+    }
+
+    /// Brings the clocks up to date before the shard is read, because an idle node has few turns.
+    public func prepareInspection(at time: ShardTime) { shard.setTime(time) }
+
+    /// Returns how many of the bytes of one read the host should pass to ``receive(_:_:at:)`` at once.
+    ///
+    /// The host checks ``hasMuchToSend`` between two pieces. A large message stays in one piece,
+    /// because the parts of a split one have to be copied.
+    public func pieceLength(of bytes: UnsafeRawBufferPointer, from connection: ConnectionID) -> Int
+    {
+        let usual = 64 << 10
+        guard bytes.count > usual else { return bytes.count }
+        return min(bytes.count, frontend.lengthOfLargeMessage(in: bytes, on: connection) ?? usual)
+    }
+
     /// The JSON of `/timez`.
     public func timeJSON() -> [UInt8] { replicas.clocks.timeStatus.json }
 

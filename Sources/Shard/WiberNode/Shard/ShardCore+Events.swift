@@ -43,7 +43,11 @@ extension ShardCore {
 
     /// Reports a finished flush to segments.
     func flushCompleted(_ job: FlushJob) {
-        storage.log.complete(job)
+        for group in storage.log.complete(job) {
+            if let slot = replicas.groups.slotOfGroup[group] {
+                replicas.groups.requestSweep(of: slot)
+            }
+        }
         if !storage.log.isOutOfSpace { storage.disk.jobSucceeded(.flush) }
         repair.flushCompleted(job)
     }

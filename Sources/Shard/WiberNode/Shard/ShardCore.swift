@@ -128,7 +128,7 @@ public final class ShardCore {
         topics = TopicComponents(lower)
         sweeper = Sweeper(lower, topics, shutdown)
         status = NodeStatus(lower)
-        inspector = ShardInspector(lower)
+        inspector = ShardInspector(lower, sweeper)
         start(recovery, ids)
     }
 
@@ -138,6 +138,7 @@ public final class ShardCore {
     public func handle(_ event: ShardEvent, at time: ShardTime) {
         shard.setTime(time)
         shard.markPendingWork()
+        if !event.isPeriodic { sweeper.noteActivity() }
         switch event {
         case .identified(let connection, .node(let name)):
             transport.links.certify(connection, as: name)
@@ -201,6 +202,7 @@ public final class ShardCore {
         at time: ShardTime
     ) {
         shard.setTime(time)
+        sweeper.noteActivity()
         if shard.work.perform(.clients, { frontend.receive(bytes, on: connection) }) {
             shard.markPendingWork()
         } else {
@@ -225,7 +227,7 @@ public final class ShardCore {
     public func endTurn(at time: ShardTime, effects: inout [ShardEffect], isPartial: Bool = false) {
         shard.setTime(time)
         shard.clearPendingWork()
-        shard.work.perform(.sweep) { sweeper.runTimers() }
+        if sweeper.nextDeadline <= shard.now { shard.work.perform(.sweep) { sweeper.runTimers() } }
         if !isPartial {
             frontend.resumeLeftovers()
             jetStream.resumeLeftovers()
@@ -234,13 +236,17 @@ public final class ShardCore {
         var rounds = 0
         while hasUnfinishedTurn, rounds < Self.roundsPerTurn {
             rounds += 1
-            shard.work.perform(.topics) {
-                for slot in replicas.groups.takeDirty() { endTurn(of: slot) }
+            if replicas.groups.hasDirty {
+                shard.work.perform(.topics) {
+                    for slot in replicas.groups.takeDirty() { endTurn(of: slot) }
+                }
             }
-            shard.work.perform(.deliveries) { consumers.run() }
+            if consumers.hasWork { shard.work.perform(.deliveries) { consumers.run() } }
             broker.internalPublisher.flush()
             if let mqtt { shard.work.perform(.clients) { mqtt.run() } }
-            shard.work.perform(.clients) { frontend.flushSessions() }
+            if transport.clients.hasTouched {
+                shard.work.perform(.clients) { frontend.flushSessions() }
+            }
         }
         consumers.endTurn()
         frontend.endTurn()
@@ -250,6 +256,7 @@ public final class ShardCore {
         replicas.idUpkeep.advance()
         transport.links.flush()
         storage.log.updateClosingBatchDeadline()
+        sweeper.endTurn()
         turnCount += 1
         if !isPartial { shard.work.renew() }
         shard.takeEffects(into: &effects)
@@ -260,16 +267,8 @@ public final class ShardCore {
         guard !hasUnfinishedTurn, !frontend.hasLeftovers, !jetStream.hasLeftovers else {
             return shard.now
         }
-        let network = min(transport.detector.nextHeartbeat, transport.links.nextDial)
-        return min(
-            min(
-                network,
-                shard.nextSweep,
-                consumers.nextDeadline,
-                mqtt?.nextDeadline ?? .distantFuture
-            ),
-            min(replicas.consensus.nextDeadline, storage.log.closingBatchAt, frontend.nextDeadline)
-        )
+        let clients = min(frontend.nextDeadline, mqtt?.nextDeadline ?? .distantFuture)
+        return min(sweeper.nextDeadline, consumers.nextDeadline, clients)
     }
 
     private func start(_ recovery: Recovery, _ ids: IDDirectory) {

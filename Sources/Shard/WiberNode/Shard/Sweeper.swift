@@ -16,6 +16,11 @@ import WiberTransport
 ///
 /// The order of the calls is behaviour.
 final class Sweeper {
+    /// The time without any activity after which a node without peers sweeps only once a second.
+    private static let quietTime = Instant.Span.seconds(2)
+    /// The most idle topics that one of those rare sweeps may have to visit.
+    private static let quietTopicsMax = 200
+
     private let lower: NodeDependencies
     private let shard: ShardContext
     private let storage: Storage
@@ -30,6 +35,14 @@ final class Sweeper {
     private let text: TextService
     private let topics: TopicComponents
     private let shutdown: Shutdown
+    private let condition: NodeCondition
+    private var lastActivity: Instant
+    /// Whether the next sweep and the next round of heartbeats have been postponed.
+    private var isQuiet = false
+    /// Gets each sleeping topic that turns out to have work, and the component that has it.
+    ///
+    /// While the simulator has set this, sweeps visit the sleeping topics too.
+    var onOversleep: ((GroupID, String) -> Void)?
 
     init(_ lower: NodeDependencies, _ topics: TopicComponents, _ shutdown: Shutdown) {
         self.lower = lower
@@ -46,6 +59,31 @@ final class Sweeper {
         text = lower.text
         self.topics = topics
         self.shutdown = shutdown
+        condition = NodeCondition(lower)
+        lastActivity = lower.shard.now
+    }
+
+    /// The time at which ``runTimers()`` next has work.
+    var nextDeadline: Instant {
+        min(
+            min(transport.detector.nextHeartbeat, transport.links.nextDial, shard.nextSweep),
+            min(replicas.consensus.nextDeadline, storage.log.closingBatchAt)
+        )
+    }
+
+    /// Resumes the frequent sweeps, after input that may have started a timeout or a retry.
+    func noteActivity() {
+        lastActivity = shard.now
+        guard isQuiet else { return }
+        isQuiet = false
+        replicas.groups.setSweepsRotate(true)
+        transport.detector.requestRound()
+        shard.requestSweep(by: shard.now + .milliseconds(20))
+    }
+
+    /// Notes any work that timers have caused in this turn.
+    func endTurn() {
+        if isQuiet, shard.hasEffects || replicas.groups.hasActive || hasWork { noteActivity() }
     }
 
     /// Runs everything that is due, at the end of a turn.
@@ -61,11 +99,29 @@ final class Sweeper {
             shard.scheduleSweep(after: .milliseconds(hasWork ? 20 : 100))
             transport.links.dialPeers()
             sweep()
+            slowDownIfQuiet()
         } else if transport.links.nextDial <= now {
             transport.links.dialPeers()
         }
         storage.log.writeClosingBatchIfDue()
         if replicas.consensus.nextDeadline <= now { replicas.consensus.runDeadlines() }
+    }
+
+    /// Postpones the next sweep until the clients are checked, if nothing else can need it earlier.
+    ///
+    /// A node with peers wakes up for its heartbeats anyway.
+    private func slowDownIfQuiet() {
+        let (now, groups) = (shard.now, replicas.groups)
+        guard transport.peers.count == 1, now.since(lastActivity) > Self.quietTime else { return }
+        // A component that has asked for an earlier sweep has work.
+        guard shard.nextSweep >= now + .milliseconds(100), !groups.hasActive, !copies.isCopying,
+            !shard.isLameDuck, !storage.log.hasLogJob, !storage.log.hasFlushJob,
+            let next = frontend.nextSessionSweep, groups.dueCount(by: next) <= Self.quietTopicsMax
+        else { return noteActivity() }
+        isQuiet = true
+        groups.setSweepsRotate(false)
+        shard.scheduleSweep(after: max(next.since(now), .milliseconds(100)))
+        transport.detector.postponeRound(until: shard.nextSweep)
     }
 
     /// Whether a retry or a timeout is pending, which shortens the interval between sweeps.
@@ -116,7 +172,9 @@ final class Sweeper {
         replicas.lifecycle.sweepRemovals()
         replicas.ids.removeFiles()
         cluster.checkpoints.sweep()
+        if !condition.checkIsSteady() { replicas.groups.requestSweepOfAll() }
         replicas.groups.forEachDue(sweepTopic)
+        if let onOversleep { checkSleepingTopics(onOversleep) }
         cluster.reassigner.sweepMembers()
         cluster.controller.sweepTags()
         frontend.sweepSessions()
@@ -132,6 +190,20 @@ final class Sweeper {
     private func sweepTopic(_ slot: GroupSlot) {
         topics.sweep(slot)
         if isBusy(slot) { replicas.groups.markActive(slot) }
+        if slot == .meta { replicas.groups.requestSweep(of: slot) }
+    }
+
+    private func checkSleepingTopics(_ report: (GroupID, String) -> Void) {
+        let groups = replicas.groups
+        for slot in groups.sleepingSlots where !groups.isDue(slot) {
+            let count = shard.effectCount
+            let component = topics.findWork(in: slot) {
+                groups.isDue(slot) || shard.effectCount > count
+            }
+            if let name = component ?? (isBusy(slot) ? "Sweeper" : nil) {
+                report(groups[slot].id, name)
+            }
+        }
     }
 
     /// Whether a topic must stay active, because it has work at every sweep even without traffic.
@@ -140,7 +212,6 @@ final class Sweeper {
             broker.hasWaitingRequests(slot) || replicas.readIndex.hasReads(slot)
             || repair.eraser.isErasing(slot)
         return isAwaited || replicas.groups[slot].configuration.deleteAfterIdle != nil
-
             || replicas.groups[slot].isLeader
                 && replicas.groups.withTopic(slot) { $0.isBusy || $0.tail.awaitsTimeEntry }
     }

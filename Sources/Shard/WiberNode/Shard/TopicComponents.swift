@@ -41,6 +41,15 @@ struct TopicComponents {
 
     func sweep(_ slot: GroupSlot) { for component in all { component.sweep(slot) } }
 
+    /// Sweeps a topic until a component has work, and returns the name of that component.
+    func findWork(in slot: GroupSlot, hasWorked: () -> Bool) -> String? {
+        for component in all {
+            component.sweep(slot)
+            if hasWorked() { return "\(type(of: component))" }
+        }
+        return nil
+    }
+
     func stopLeading(_ slot: GroupSlot) {
         for component in all.reversed() { component.stopLeading(slot) }
     }

@@ -116,7 +116,14 @@ public struct LoadReader {
             let refused = core.cluster.reports.troubles.refusedCount(slot)
             slice.loads.append(
                 consumer.map { LeaderLoad(group, $0, term: term) }
-                    ?? LeaderLoad(group, topic, refused: refused, term: term)
+                    ?? LeaderLoad(
+                        group: group.id,
+                        levels: core.replicas.groups.withTopic(slot) {
+                            ($0.liveMessages, $0.countedBytes)
+                        },
+                        counts: [topic.storedCount, refused],
+                        term: term
+                    )
             )
         }
         return slice
@@ -163,6 +170,7 @@ public struct LoadReader {
             steps += 1
             guard let topic = core.consumers[slot] else { continue }
             if first == 0 { body(slot, topic, nil) }
+            guard !topic.positions.isEmpty else { continue }
             // Counting a consumer's pending messages visits the topic's deleted ones.
             let deleted = core.replicas.groups.withTopic(slot) { $0.removalByteCount >> 13 }
             for position in topic.positions.dropFirst(first) {
@@ -178,9 +186,8 @@ public struct LoadReader {
 }
 
 extension LeaderLoad {
-    fileprivate init(_ topic: Group, _ consumers: TopicConsumers, refused: UInt64, term: UInt64) {
-        (group, consumer, epoch, counts) = (topic.id, nil, term, [consumers.storedCount, refused])
-        levels = (topic.topic.liveMessages, topic.topic.countedBytes)
+    fileprivate init(group: GroupID, levels: (UInt64, UInt64), counts: [UInt64], term: UInt64) {
+        (self.group, consumer, epoch, self.counts, self.levels) = (group, nil, term, counts, levels)
     }
 
     fileprivate init(_ topic: Group, _ runner: ConsumerRunner, term: UInt64) {

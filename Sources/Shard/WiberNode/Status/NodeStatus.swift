@@ -177,7 +177,7 @@ final class NodeStatus {
     }
 
     /// The JSON of `/api/usage`.
-    var usageJSON: [UInt8] { NodeUsage(lower).json }
+    var usageJSON: [UInt8] { NodeUsage(lower, turns).json }
 
     private var quorum: HealthSnapshot.Quorum {
         guard metaLeader == nil, !shard.configuration.isMesh else { return .present }

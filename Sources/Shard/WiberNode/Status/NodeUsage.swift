@@ -16,8 +16,10 @@ import WiberTime
 struct NodeUsage {
     private let lower: NodeDependencies
     private let metrics: [Metric]
+    private let loopBusyPercent: UInt64
 
-    init(_ lower: NodeDependencies) {
+    init(_ lower: NodeDependencies, _ turns: TurnMonitor) {
+        loopBusyPercent = turns.busyPercent
         self.lower = lower
         metrics =
             lower.shard.budgets.metrics(of: lower.budgetUses) + lower.storage.metrics
@@ -35,6 +37,7 @@ struct NodeUsage {
                 json.object { write(budget, into: &$0) }
             }
             json.object("corruption", writeCorruption)
+            json.field("loop_busy_percent", loopBusyPercent)
             json.field("topics_ahead", UInt64(lower.replicas.clocks.timeStatus.topicsAhead.count))
             json.field(
                 "hubs_disconnected",

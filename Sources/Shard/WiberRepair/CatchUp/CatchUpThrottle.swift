@@ -105,6 +105,7 @@ package final class CatchUpThrottle: TopicComponent {
         topic.followers += newFollowers(of: raft, slot, besides: topic.followers)
         settle(&topic, slot)
         topics[slot] = topic.followers.isEmpty ? nil : topic
+        if !topic.followers.isEmpty { groups.requestSweep(of: slot) }
     }
 
     private func newFollowers(

@@ -151,7 +151,10 @@ package final class Eraser: TopicComponent {
     /// Schedules an overwrite of the write-ahead log for a retired replica.
     ///
     /// The log that replaces it may start after erasures that this replica never saw.
-    package func didRetire(_ slot: GroupSlot) { states[slot].erasures = [PendingErasure.walOnly] }
+    package func didRetire(_ slot: GroupSlot) {
+        states[slot].erasures = [PendingErasure.walOnly]
+        groups.requestSweep(of: slot)
+    }
 
     /// Forgets the state of a slot, which now holds another group or none.
     package func reset(_ slot: GroupSlot) { states.store(State(), at: slot) }

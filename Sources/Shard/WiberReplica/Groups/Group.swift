@@ -8,6 +8,8 @@ public import WiberTopic
 /// Every node has a group for each topic, whether or not it has a replica. Other targets can only
 /// read it, and change it through ``GroupTable`` or ``TopicWriter``. This is a class because reading
 /// one field of a struct often copied all 2.5 KB of it.
+///
+/// The numbers and flags that every turn uses skip the dynamic exclusivity check (decision 100).
 @usableFromInline
 package final class Group {
     package let id: GroupID
@@ -35,7 +37,7 @@ package final class Group {
     /// It is empty if this node has no active replica.
     @usableFromInline package internal(set) var topic: TopicState
     /// The last entry that ``topic`` has applied.
-    package internal(set) var applied = LogIndex.zero
+    @exclusivity(unchecked) package internal(set) var applied = LogIndex.zero
     /// Whether the meta group has skipped entries, and lacks the checkpoint that replaces them.
     package internal(set) var awaitsCheckpoint = false
     /// The last entry whose effect a read on this node is sure to see.
@@ -52,13 +54,13 @@ package final class Group {
     /// The timestamp of the last committed message, or `nil` if there is none.
     package internal(set) var lastMessageTime: Timestamp?
     /// Whether the group has work to do before the event-loop turn ends.
-    var isDirty = false
+    @exclusivity(unchecked) var isDirty = false
     /// A counter that grows whenever ``raft`` is stepped or replaced.
     ///
     /// The simulator's checkers use it to skip unchanged groups.
-    package internal(set) var stepCount: UInt64 = 0
+    @exclusivity(unchecked) package internal(set) var stepCount: UInt64 = 0
     /// The total size of the entries that this process has proposed, in bytes.
-    package internal(set) var proposedBytes: UInt64 = 0
+    @exclusivity(unchecked) package internal(set) var proposedBytes: UInt64 = 0
     /// The time at which the group lost its leader, for error messages.
     var leaderlessSince: Timestamp?
     /// The last known leader, on a node without an active replica.
@@ -68,7 +70,7 @@ package final class Group {
     /// The cluster time at ``electedAt``, for monitoring.
     package internal(set) var electionTime: Timestamp?
     /// The topic's time, which ``TopicClocks`` keeps up to date.
-    package internal(set) var clock = TopicClock()
+    @exclusivity(unchecked) package internal(set) var clock = TopicClock()
 
     /// Creates a group without an active replica.
     init(
@@ -104,6 +106,13 @@ package final class Group {
     /// The account and the name, which identify the topic in the cluster.
     package var qualifiedName: TopicName { configuration.qualifiedName }
 
+    /// Whether the topic has a mirror, sources or a delay queue.
+    package var copiesMessages: Bool {
+        // Reading through `inout` avoids a copy of all settings.
+        func copies(_ topic: inout TopicConfiguration) -> Bool { topic.copiesMessages }
+        return copies(&configuration)
+    }
+
     /// The subject of messages that were published without one.
     package var ownSubject: [UInt8] { configuration.ownSubject.map { Array($0.utf8) } ?? nameBytes }
 
@@ -131,6 +140,16 @@ package final class Group {
 
     /// The last entry of the local log, or zero without an active replica.
     package var lastEntry: EntryID { raft?.lastEntry ?? .zero }
+
+    /// The entry that this node would append next as the leader, or `nil` without an active replica.
+    package var nextEntry: EntryID? {
+        // Reading through `inout` avoids a copy of the whole state.
+        func next(_ raft: inout Raft?) -> EntryID? {
+            guard let index = raft?.lastIndex.next, let term = raft?.currentTerm else { return nil }
+            return EntryID(index: index, term: term)
+        }
+        return next(&raft)
+    }
 
     // MARK: Membership
 

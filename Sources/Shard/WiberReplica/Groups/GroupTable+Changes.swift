@@ -58,7 +58,10 @@ extension GroupTable {
     }
 
     /// Requests a topic's subject index, unless it would be expensive to build.
-    package func askForIndexIfSmall(_ slot: GroupSlot) { groups[slot].topic.askForIndexIfSmall() }
+    package func askForIndexIfSmall(_ slot: GroupSlot) {
+        groups[slot].topic.askForIndexIfSmall()
+        requestSweep(of: slot)
+    }
 
     /// Takes the committed erasures that the local replica has yet to perform.
     package func takeErasures(_ slot: GroupSlot) -> [Erasure] { groups[slot].topic.takeErasures() }

@@ -13,15 +13,15 @@ import WiberTransport
 /// group's ID instead.
 ///
 /// Idle topics cost almost nothing. A sweep visits the groups that were active within the last
-/// second, and a tenth of the others (decision 19).
+/// second, and those whose deadline has come (decision 19).
 @usableFromInline
 package final class GroupTable {
     private let shard: ShardContext
     let log: LogScheduler
     private let peers: PeerTable
 
-    /// How long a group stays active after ``markActive(_:)``.
-    private static let activeSpan = Instant.Span.seconds(1)
+    /// The time before an exact deadline from which its group is kept active.
+    private static let deadlineLead = Instant.Span.seconds(2)
 
     /// Groups are references, so no access to this array can overlap another.
     @usableFromInline @exclusivity(unchecked)
@@ -38,10 +38,7 @@ package final class GroupTable {
     package let subjectBudget: SubjectBudget
     /// The memory limit for per-message TTLs, shared by all topics.
     let deadlineBudget: DeadlineBudget
-    /// The number of sweeps so far, which selects the quiescent groups to visit.
-    private var sweepCount = 0
-    /// The time until which every sweep visits a group, by slot.
-    private var activeUntil = TypedArray<GroupSlot, Instant>()
+    private var schedule = SweepSchedule()
     private var dirtySlots: [GroupSlot] = []
     /// Groups whose forwarded publishes were refused.
     ///
@@ -100,10 +97,11 @@ package final class GroupTable {
         let slot = freeSlots.popLast() ?? groups.endIndex
         if slot == groups.endIndex {
             groups.append(group)
-            activeUntil.append(shard.now)
+            schedule.add(at: shard.now)
         } else {
             group.stepCount = groups[slot].stepCount &+ 1
             groups[slot] = group
+            requestSweep(of: slot)
         }
         slotOfGroup[group.id] = slot
         if group.id != .meta { slotOfName[group.qualifiedName] = slot }
@@ -200,31 +198,61 @@ package final class GroupTable {
     // MARK: Activity
 
     /// Makes every sweep visit a group for the next second.
-    package func markActive(_ slot: GroupSlot) { activeUntil[slot] = shard.now + Self.activeSpan }
+    package func markActive(_ slot: GroupSlot) { schedule.markActive(slot, at: shard.now) }
 
     /// Marks every group as active, after an event that may affect any topic.
     package func markAllActive() { for slot in groups.indices { markActive(slot) } }
 
     /// Whether a group was marked as active within the last second.
-    package func isActive(_ slot: GroupSlot) -> Bool { activeUntil[slot] >= shard.now }
+    package func isActive(_ slot: GroupSlot) -> Bool { schedule.isActive(slot, at: shard.now) }
+
+    /// Whether any group is active.
+    package var hasActive: Bool { schedule.hasActive(at: shard.now) }
 
     /// The slots of the groups that are active.
-    package var activeSlots: [GroupSlot] {
-        let (now, until) = (shard.now, activeUntil)
-        return until.indices.filter { until[$0] >= now }
+    package var activeSlots: [GroupSlot] { schedule.activeSlots(at: shard.now) }
+
+    /// Makes a sweep visit a group once `wait` has passed, at most a second late.
+    ///
+    /// A visit ends all earlier requests, so a component repeats its own for as long as it waits.
+    package func requestSweep(of slot: GroupSlot, after wait: Instant.Span = .seconds(0)) {
+        // An hour is longer than any sleep, and the sum cannot overflow.
+        schedule.wake(slot, by: shard.now + Swift.min(wait, .seconds(3_600)))
     }
 
-    /// The slots of the active groups, and of a tenth of the quiescent ones in rotation.
-    package var dueSlots: [GroupSlot] {
-        let (now, until, turn) = (shard.now, activeUntil, sweepCount)
-        return until.indices.filter { until[$0] >= now || ($0.offset &+ turn).isMultiple(of: 10) }
+    /// Like ``requestSweep(of:after:)``, but the group is active by the time that `wait` has passed.
+    package func activate(_ slot: GroupSlot, within wait: Instant.Span) {
+        guard wait > Self.deadlineLead else { return markActive(slot) }
+        let sleep = wait.nanoseconds - Self.deadlineLead.nanoseconds
+        requestSweep(of: slot, after: Instant.Span(nanoseconds: sleep))
     }
+
+    /// Makes sweeps visit every group within a second.
+    package func requestSweepOfAll() { schedule.wakeAll(at: shard.now) }
+
+    /// The number of groups that sweeps must visit by `time`.
+    package func dueCount(by time: Instant) -> Int { schedule.dueCount(at: time) }
+
+    /// Says whether sweeps are frequent, so that each may leave idle groups for the next ones.
+    package func setSweepsRotate(_ isRotating: Bool) { schedule.isRotating = isRotating }
+
+    /// The slots of the active groups, and of the idle ones that are due and whose turn it is.
+    package var dueSlots: [GroupSlot] { schedule.dueSlots(at: shard.now) }
 
     /// Advances the rotation, and calls `body` for each of the ``dueSlots``.
     package func forEachDue(_ body: (_ slot: GroupSlot) -> Void) {
-        sweepCount &+= 1
-        for slot in dueSlots { body(slot) }
+        schedule.beginSweep()
+        for slot in dueSlots {
+            schedule.beginVisit(slot, at: shard.now)
+            body(slot)
+        }
     }
+
+    /// The slots of the groups whose turn it would be if they did not sleep.
+    package var sleepingSlots: [GroupSlot] { schedule.sleepingSlots(at: shard.now) }
+
+    /// Whether a group is active, or is to be visited within a second.
+    package func isDue(_ slot: GroupSlot) -> Bool { schedule.isDue(slot, at: shard.now) }
 
     // MARK: Pending work
 

@@ -121,6 +121,7 @@ package final class IDStore: TopicComponent {
     /// Drops the files whose IDs have expired.
     package func sweep(_ slot: GroupSlot) {
         guard let older = self[slot] else { return }
+        groups.requestSweep(of: slot)
         let limit = groups.withTopic(slot) { $0.idsExpiredBefore }
         guard older.files.hasExpired(before: limit) else { return }
         change(older) { obsoletePaths += $0.expire(before: limit) }

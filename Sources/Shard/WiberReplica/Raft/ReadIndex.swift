@@ -78,6 +78,7 @@ package final class ReadIndex: TopicComponent {
             index: nil,
             deadline: shard.now + peers.leaderWait
         )
+        groups.requestSweep(of: slot)
         if Mutant.historyLocal.isOn { return confirmed(slot, context, groups[slot].applied) }
         askLeader(slot, context)
     }
@@ -101,6 +102,7 @@ package final class ReadIndex: TopicComponent {
             index: nil,
             deadline: shard.now + peers.leaderWait
         )
+        groups.requestSweep(of: slot)
         consensus.step(slot, .readIndex(context: context))
     }
 

@@ -94,3 +94,13 @@ public enum ShardEvent: Sendable {
     /// The process was asked to stop.
     case shutdown
 }
+
+extension ShardEvent {
+    /// Whether the host sends the event again and again, also to an idle node.
+    package var isPeriodic: Bool {
+        switch self {
+        case .tick, .clockError, .diskSpace: true
+        default: false
+        }
+    }
+}

@@ -5,16 +5,18 @@ package import WiberTime
 /// A node's cluster clock and logical clocks (docs/time.md).
 ///
 /// All methods work at the time of the last ``read(_:)``.
+///
+/// The numbers and flags that every turn uses skip the dynamic exclusivity check (decision 100).
 package final class NodeClock {
     private var cluster: ClusterClock
     /// This and ``isConfirmed`` are cached, because a call on `cluster` copies all of it.
     private let policy: ClockSettings.Policy
     /// Whether a majority has confirmed cluster time since this node started.
-    package private(set) var isConfirmed = false
+    @exclusivity(unchecked) package private(set) var isConfirmed = false
     private var logical = LogicalClock()
     private var now: Instant
     /// Cluster time at `now`.
-    package private(set) var estimate: Timestamp
+    @exclusivity(unchecked) package private(set) var estimate: Timestamp
     /// Frames whose hybrid logical clock was too far ahead to be merged.
     private(set) var farFutureCount: UInt64 = 0
 

@@ -48,9 +48,18 @@ package final class WorkMeter {
     @exclusivity(unchecked) private var reading = (time: UInt64(0), counted: 0)
     @exclusivity(unchecked) private var activity = Activity.events
     /// The work of each activity in this turn; the current one's entry is out of date.
-    private var totals = [Int](repeating: 0, count: Activity.allCases.count)
+    @exclusivity(unchecked) private var totals = Totals.zero
+    @exclusivity(unchecked) private var lastTotals = Totals.zero
+
+    /// One number for each activity, by its index.
+    private typealias Totals = SIMD16<Int>
+
     /// The work of the last complete turn, and its largest part; `nil` if nothing was charged.
-    package private(set) var lastTurn: (total: Int, busiest: Activity)?
+    package var lastTurn: (total: Int, busiest: Activity)? {
+        let (total, most) = (lastTotals.wrappedSum(), lastTotals.max())
+        guard total > 0 else { return nil }
+        return Activity.allCases.first { lastTotals[$0.index] == most }.map { (total, $0) }
+    }
 
     package init(budget: Int) { self.budget = budget }
 
@@ -92,14 +101,7 @@ package final class WorkMeter {
     /// Ends a turn, and renews all budgets.
     package func renew() {
         _ = change(to: .events)
-        var (total, most, busiest) = (0, 0, Activity.events)
-        for activity in Self.activities {
-            let work = totals[activity.index]
-            if work > most { (most, busiest) = (work, activity) }
-            total &+= work
-            totals[activity.index] = 0
-        }
-        lastTurn = total > 0 ? (total, busiest) : nil
+        (lastTotals, totals) = (totals, .zero)
         (counted, reading.counted) = (0, 0)
     }
 
@@ -115,8 +117,6 @@ package final class WorkMeter {
         unchargedTime = unchargedTime &+ missing &* Self.nanosecondsPerUnit
         reading = (time, counted)
     }
-
-    private static let activities = Activity.allCases
 }
 
 extension WorkMeter.Activity {

@@ -6,7 +6,8 @@ import WiberShardContext
 /// Reads chunks from the archive, and keeps the recent indexes and pages in memory.
 ///
 /// Readers of the same page share one request. A reader that goes in order finds its next pages
-/// loaded, because several requests run ahead of it.
+/// loaded, because requests run ahead of it. They run further ahead the longer it has read, and only
+/// into space that no other reader needs.
 final class ArchiveCache {
     typealias Completion = (Result<[Chunk], ArchiveError>) -> Void
 
@@ -17,8 +18,8 @@ final class ArchiveCache {
     private static let requestsMax = 8
     /// The maximum number of indexes and pages that wait for a request.
     private static let queuedMax = 1_024
-    /// The number of pages that are read ahead.
-    private static let pagesAhead = 4
+    /// The most pages that are read ahead of one reader.
+    private static let pagesAheadMax = 4
     /// The least that an item counts against the cache's size, which limits their number.
     private static let itemBytesMin = 16 << 10
     /// The time after which an unused item is dropped.
@@ -46,6 +47,10 @@ final class ArchiveCache {
         var lastUse: Instant
         /// Whether the item was read ahead, and no reader has reached it yet.
         var isAhead = false
+        /// Whether the reader of this page has gone on to the next one.
+        var isPassed = false
+        /// The number of pages that a reader has read in order, up to and including this one.
+        var runLength = 1
         var isRequested = false
         /// The earliest time for the next request, after one has failed.
         var retryAt = Instant.zero
@@ -57,8 +62,16 @@ final class ArchiveCache {
 
         var isIdle: Bool { !isRequested && waiters.isEmpty }
 
-        /// Items that were read ahead are dropped last, because a reader is about to need them.
-        var evictionOrder: (Int, Instant) { (isAhead ? 1 : 0, lastUse) }
+        /// Passed pages are dropped first.
+        ///
+        /// Pages that were read ahead are dropped last, because a reader is about to need them.
+        var evictionOrder: (Int, Instant) { (isPassed ? 0 : isAhead ? 2 : 1, lastUse) }
+
+        /// The bytes that the item has, or will have once it is loaded.
+        var expectedBytes: Int {
+            guard answer == nil, case .readPage(_, _, let page) = job else { return byteCount }
+            return isIdle ? 0 : max(page.length, ArchiveCache.itemBytesMin)
+        }
     }
 
     /// The items, oldest first.
@@ -114,14 +127,18 @@ final class ArchiveCache {
         let previous = itemOfKey[Key(group: group, name: place.range.name, page: position - 1)]
         let page = item(of: place.range, (position, index.pages[position]), group, place.folder)
         let isSequential = page.isAhead || previous?.answer != nil && page.answer == nil
-        page.isAhead = false
+        if isSequential {
+            page.runLength = max(page.runLength, (previous?.runLength ?? 1) + 1)
+            previous?.isPassed = true
+        }
+        (page.isAhead, page.isPassed) = (false, false)
         if case .chunks(let chunks) = page.answer {
             waiter.completion(.success(waiter.plan.select(from: chunks)))
         } else {
             wait(waiter, for: page)
         }
         if isSequential, !waiter.plan.readsPage, !waiter.plan.readsSummary {
-            readAhead(after: position, in: index, place, group)
+            readAhead(of: page, at: position, in: index, place)
         }
     }
 
@@ -169,21 +186,25 @@ final class ArchiveCache {
 
     /// Requests the next pages with messages, which may be in the following object.
     private func readAhead(
-        after position: Int,
+        of current: Item,
+        at position: Int,
         in index: ArchiveIndex,
-        _ place: ArchivePlace,
-        _ group: GroupID
+        _ place: ArchivePlace
     ) {
-        // Pages that are dropped before their reader arrives would be read twice.
-        let unread = items.reduce(0) { $0 + ($1.isAhead ? $1.byteCount : 0) }
-        guard unread < (shard.configuration.archive?.cacheBytes ?? 0) / 2 else { return }
-        var remaining = Self.pagesAhead
+        let group = current.key.group
+        // A reader that stops wastes the pages ahead of it, so they grow with those that it has read.
+        let count = min(Self.pagesAheadMax, (current.runLength + 1) / 3)
+        var (remaining, space) = (count, spaceForReadingAhead)
         func request(_ range: ArchivedRange, _ index: ArchiveIndex, from start: Int) {
             for position in index.pages.indices.dropFirst(start).prefix(remaining)
             where !index.pages[position].isSummary {
                 remaining -= 1
+                guard index.pages[position].length <= space else { continue }
                 let page = item(of: range, (position, index.pages[position]), group, place.folder)
-                if page.answer == nil, page.isIdle { page.isAhead = startIfPossible(page) }
+                guard page.answer == nil, page.isIdle else { continue }
+                page.isAhead = startIfPossible(page)
+                page.runLength = current.runLength + count - remaining
+                space -= page.expectedBytes
             }
         }
         request(place.range, index, from: position + 1)
@@ -194,6 +215,19 @@ final class ArchiveCache {
         } else {
             startIfPossible(next)
         }
+    }
+
+    /// The bytes that may be read ahead without displacing a page that a reader is in.
+    ///
+    /// An eighth of the cache is always available, because most pages of random reads are never used
+    /// again.
+    private var spaceForReadingAhead: Int {
+        let size = shard.configuration.archive?.cacheBytes ?? 0
+        var (ahead, current) = (0, 0)
+        for item in items where !item.isPassed {
+            if item.isAhead { ahead += item.expectedBytes } else { current += item.expectedBytes }
+        }
+        return max(size / 8, min(size / 2, size - size / 8 - current)) - ahead
     }
 
     // MARK: Requests

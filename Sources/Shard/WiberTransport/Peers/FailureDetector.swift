@@ -60,6 +60,9 @@ package final class FailureDetector {
     /// Sends the next heartbeats at the end of this turn.
     package func requestRound() { nextHeartbeat = shard.now }
 
+    /// Delays the next round, which only a node without peers may do.
+    package func postponeRound(until time: Instant) { nextHeartbeat = time }
+
     /// Sends a heartbeat on every open link at once.
     package func sendHeartbeats() {
         for index in peers.indices where peers[index].openLink != nil { sendHeartbeat(to: index) }

@@ -14,6 +14,7 @@ package final class SimNetwork {
     private(set) var links: [Link] = []
     /// The number of partitions that block each direction, by sender and then by receiver.
     private var blocks: [[Int]]
+    private var ioThreads: [Int: SimIOThread] = [:]
 
     init(_ world: World) {
         self.world = world
@@ -85,6 +86,28 @@ package final class SimNetwork {
 
     // MARK: Buffers
 
+    /// The I/O thread that serves a connection; `nil` for a peer link, or if the nodes have none.
+    private func ioThread(of machineIndex: Int, _ connection: ConnectionID) -> SimIOThread? {
+        let machine = world.machines[machineIndex]
+        guard let plan = plan.ioThread, machine.links[connection.rawValue]?.link.isPeerLink == false
+        else { return nil }
+        if ioThreads[machineIndex]?.epoch != machine.epoch {
+            ioThreads[machineIndex] = SimIOThread(world, machineIndex, plan)
+        }
+        return ioThreads[machineIndex]
+    }
+
+    /// Acts on a node's socket, through its I/O thread if it has one; a write has a `length`.
+    func onSocket(
+        _ machineIndex: Int,
+        _ connection: ConnectionID,
+        length: Int? = nil,
+        _ perform: @escaping () -> Void
+    ) {
+        guard let thread = ioThread(of: machineIndex, connection) else { return perform() }
+        thread.post(to: connection, length: length, perform)
+    }
+
     func setReading(_ isReading: Bool, _ machineIndex: Int, _ connection: ConnectionID) {
         guard let (link, side) = world.machines[machineIndex].links[connection.rawValue] else {
             return
@@ -110,6 +133,9 @@ package final class SimNetwork {
         else { return }
         link.isWritable[side] = isWritable
         if !isWritable { world.statistics.fullSockets += 1 }
+        if let thread = ioThread(of: machineIndex, connection) {
+            return thread.setWritable(isWritable, connection, backlog: link.buffered[side])
+        }
         world.onMachine(machineIndex, after: 0) { world, machine in
             guard machine.links[connection.rawValue] != nil else { return }
             world.handle(machineIndex, .writable(connection, isWritable))

@@ -24,10 +24,19 @@ package struct Settings {
         /// The bytes that a node can send before the receiver takes any, and its socket is full.
         var clientBufferBytes = 1 << 20
         var peerBufferBytes = 1 << 20
+        /// `nil` if the nodes serve their clients without an I/O thread.
+        var ioThread: IOThread?
 
         var losesFrames: Bool { loss + duplication + reordering > 0 }
         /// Whether the heartbeats of a running node always arrive on time.
         var isCalm: Bool { !losesFrames && spikes == 0 }
+    }
+
+    struct IOThread {
+        /// The time that a hand-over takes, in nanoseconds.
+        var delay: ClosedRange<UInt64>
+        /// The limit of the ``OutputWindow``.
+        var windowBytes: Int
     }
 
     package struct Storage {
@@ -200,6 +209,13 @@ package struct Settings {
         if seed % 19 < 8 { memory.ids = 2_048 << Int(seed % 19 / 2) }
         // In these seeds, ordinary traffic fills the sockets.
         if scenario == .mqtt || seed % 29 < 10 { network.clientBufferBytes = 512 << Int(seed % 4) }
+        // In these seeds, pauses and writability take effect late, and turns end in the middle of input.
+        if seed % 37 < 12 {
+            network.ioThread = IOThread(
+                delay: 10_000...2_000_000,
+                windowBytes: 4_096 << Int(seed % 3)
+            )
+        }
         if seed % 31 < 8 {
             network.peerBufferBytes = network.delay.upperBound > 5_000_000 ? 64 << 10 : 8 << 10
         }

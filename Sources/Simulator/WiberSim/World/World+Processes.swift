@@ -53,6 +53,7 @@ extension World {
         }
         if let core = machine.core { checker.startedAtLevel(core, on: machine, self) }
         attachReference(machineIndex)
+        watchSleepingTopics(machineIndex)
         trace.note(.start, machineIndex, UInt64(machine.epoch), 0, now)
         trace.record("started", node: machine.name, [], now)
         network.resetLinks(of: machineIndex)
@@ -70,6 +71,21 @@ extension World {
                 refusal == nil,
                 "figure 2",
                 "\(machines[machineIndex].name), group \(step.group): \(refusal?.description ?? "")"
+            )
+        }
+    }
+
+    /// Checks that no topic sleeps while it has work, in half of the seeds.
+    ///
+    /// The check does that work, so the other seeds show what a missing deadline does to clients.
+    private func watchSleepingTopics(_ machineIndex: Int) {
+        guard settings.seed % 41 < 20 else { return }
+        machines[machineIndex].core?.inspector.watchSleepingTopics {
+            [unowned self] group, component in
+            checker.require(
+                false,
+                "idle topics",
+                "group \(group) sleeps on \(machines[machineIndex].name), but \(component) has work"
             )
         }
     }

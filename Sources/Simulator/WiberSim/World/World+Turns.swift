@@ -19,7 +19,12 @@ extension World {
     package func receive(_ machineIndex: Int, _ connection: ConnectionID, _ bytes: [UInt8]) {
         let time = time(machineIndex)
         bytes.withUnsafeBytes { machines[machineIndex].core?.receive(connection, $0, at: time) }
-        if machines[machineIndex].core?.awaitsTurn == true { scheduleTurn(machineIndex) }
+        guard let core = machines[machineIndex].core, core.awaitsTurn else { return }
+        // Simulated traffic is rarely large enough for a partial turn.
+        if core.hasMuchToSend || settings.network.ioThread != nil && random.chance(perMille: 50) {
+            endTurn(machineIndex, isPartial: true)
+        }
+        scheduleTurn(machineIndex)
     }
 
     func scheduleTurn(_ machineIndex: Int) {
@@ -31,9 +36,9 @@ extension World {
         }
     }
 
-    private func endTurn(_ machineIndex: Int) {
+    private func endTurn(_ machineIndex: Int, isPartial: Bool = false) {
         let machine = machines[machineIndex]
-        machine.isTurnScheduled = false
+        if !isPartial { machine.isTurnScheduled = false }
         statistics.turns += 1
         var effects = usedEffects
         usedEffects = []
@@ -41,7 +46,7 @@ extension World {
             effects.removeAll(keepingCapacity: true)
             usedEffects = effects
         }
-        machine.core?.endTurn(at: time(machineIndex), effects: &effects)
+        machine.core?.endTurn(at: time(machineIndex), effects: &effects, isPartial: isPartial)
         // Check first, because a crash may skip some effects.
         checker.inspect(at: machineIndex, effects, self)
         observer?.turnEnded(machineIndex, effects)
@@ -53,7 +58,7 @@ extension World {
             }
             perform(effect, machineIndex)
         }
-        armTimer(machineIndex)
+        if !isPartial { armTimer(machineIndex) }
     }
 
     private func armTimer(_ machineIndex: Int) {
@@ -78,23 +83,27 @@ extension World {
             trace.note(.write, machineIndex, connection.rawValue, UInt64(bytes.count), now)
             trace.note(bytes)
             if !ProcessFaults(world: self).crashInWrite(bytes, to: connection, on: machineIndex) {
-                network.write(machineIndex, connection, bytes)
+                write(bytes, to: connection, machineIndex)
             }
         case .writeShared(let connection, let payload):
             trace.note(.write, machineIndex, connection.rawValue, UInt64(payload.bytes.count), now)
             trace.note(payload.bytes)
-            network.write(machineIndex, connection, payload.bytes)
+            write(payload.bytes, to: connection, machineIndex)
         case .close(let connection, let reason):
             trace.note(.close, machineIndex, connection.rawValue, 0, now)
             trace.note(reason)
-            network.close(machineIndex, connection)
+            network.onSocket(machineIndex, connection) { [unowned self] in
+                network.close(machineIndex, connection)
+            }
         case .abort: break  // The bytes in flight count as being in the socket.
         case .dial(let connection, _, _, let port):
             trace.note(.dial, machineIndex, connection.rawValue, UInt64(port), now)
             network.dial(machineIndex, connection, port)
         case .setReading(let connection, let isReading):
             trace.note(.reading, machineIndex, connection.rawValue, isReading ? 1 : 0, now)
-            network.setReading(isReading, machineIndex, connection)
+            network.onSocket(machineIndex, connection) { [unowned self] in
+                network.setReading(isReading, machineIndex, connection)
+            }
         case .adminDone(let token, let outcome):
             trace.note(.admin, machineIndex, token, 0, now)
             trace.note(outcome)
@@ -132,6 +141,12 @@ extension World {
         case .trace(let event): record(event, machineIndex)
         case .fatal(let reason): gaveUp(machineIndex, reason)
         case .stopped: stopped(machineIndex)
+        }
+    }
+
+    private func write(_ bytes: [UInt8], to connection: ConnectionID, _ machineIndex: Int) {
+        network.onSocket(machineIndex, connection, length: bytes.count) { [unowned self] in
+            network.write(machineIndex, connection, bytes)
         }
     }
 

@@ -27,7 +27,7 @@ public struct ArchiveIndex: Equatable, Sendable {
         /// The page's bytes in the object.
         let bytes: Range<Int>
         /// The size of the page's chunks, in bytes.
-        let length: Int
+        public let length: Int
         let checksum: UInt32
     }
 

@@ -100,7 +100,12 @@ public struct ArchiveUpload: Sendable {
         var page: [UInt8] = []
         for (position, chunk) in chunks.enumerated() {
             page += chunk.bytes
-            guard page.count >= pageBytes || position == chunks.count - 1 else { continue }
+            // Two chunks just below the size of a page would double what each reader keeps in memory.
+            let isFull =
+                position == chunks.count - 1 || page.count >= pageBytes
+                || page.count >= pageBytes / 2
+                    && page.count + chunks[position + 1].bytes.count > pageBytes / 2 * 3
+            guard isFull else { continue }
             let compressed =
                 isCompressed || isSummary
                 ? page.withUnsafeBytes { Zstd.compress($0, room: $0.count - 1) } : nil

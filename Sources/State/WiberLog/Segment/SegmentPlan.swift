@@ -25,7 +25,8 @@ struct SegmentPlan {
     }
 
     mutating func add(_ chunk: Chunk) {
-        var segment = active ?? begin(chunk.header)
+        // Taking the segment out lets its arrays grow in place.
+        var segment = active.take() ?? begin(chunk.header)
         if !segment.fits(chunk.header, limit: options.segmentSize) || segment.ends(before: chunk) {
             close(segment)
             segment = begin(chunk.header)

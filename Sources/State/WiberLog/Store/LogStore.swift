@@ -1,4 +1,4 @@
-import WiberBase
+public import WiberBase
 
 /// The Raft logs and hard states of all groups of a shard, stored in one data directory.
 ///
@@ -54,6 +54,11 @@ public final class LogStore {
 
     /// Records that a flush has succeeded.
     public func complete(_ job: FlushJob) { segments.complete(job) }
+
+    /// The groups of which a flush has closed a segment.
+    public func groupsWithNewSegments(after job: FlushJob) -> [GroupID] {
+        job.parts.filter { !$0.closed.isEmpty }.map { logs.groups[$0.slot].id }
+    }
 
     /// Prepares the retry of a flush that failed on a full disk and is not running.
     ///

@@ -91,11 +91,11 @@ public struct Raft: Sendable {
     }
 
     /// The highest term that this node has seen.
-    public var currentTerm: Term { hardState.term }
+    @inlinable public var currentTerm: Term { hardState.term }
     /// The last entry in the log, durable or not.
     public var lastEntry: EntryID { log.lastEntry }
     /// The last index in the log, durable or not.
-    public var lastIndex: LogIndex { log.lastIndex }
+    @inlinable public var lastIndex: LogIndex { log.lastIndex }
     /// The active configuration, which is the last one in the log, committed or not (Raft §6).
     public var configuration: Configuration { log.configuration }
 

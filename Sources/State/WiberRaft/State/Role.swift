@@ -12,6 +12,18 @@ public enum Role: Equatable, Sendable {
     case leader
 }
 
+extension Role: CustomStringConvertible {
+    /// The name of the case, without the reflection that would slow down each start.
+    public var description: String {
+        switch self {
+        case .follower: "follower"
+        case .preCandidate: "preCandidate"
+        case .candidate: "candidate"
+        case .leader: "leader"
+        }
+    }
+}
+
 /// A node's role, term and known leader, reported whenever one of them changes.
 public struct RoleChange: Equatable, Sendable, CustomStringConvertible {
     /// The new role.

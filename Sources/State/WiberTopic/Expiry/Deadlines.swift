@@ -55,6 +55,8 @@ struct Deadlines {
     var count: Int {
         waiting.count + postponed.count + held.count + decided.count + permanent.count
     }
+    /// The earliest time at which a message may expire, or `nil` if none will.
+    var nextTime: Timestamp? { postponed.count + held.count > 0 ? .zero : waiting.first?.time }
     /// The approximate memory in use, in bytes.
     var byteCount: Int { count * Self.entrySize + timers.count * Timers.entrySize }
 

@@ -45,6 +45,8 @@ extension TopicState {
     public var lacksMessages: Bool {
         wantsIndex && !isIndexComplete || wantsDeadlines && !areDeadlinesComplete
     }
+    /// Whether messages must be read for the index or the TTLs, or subjects wait to be pruned.
+    public var hasIndexWork: Bool { lacksMessages || readsMessages && subjects.hasUnswept }
 
     /// The committed message whose chunk ``feedIndex(_:)`` needs next, or `nil` if it needs none.
     ///

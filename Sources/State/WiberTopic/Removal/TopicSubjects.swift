@@ -202,6 +202,8 @@ struct TopicSubjects {
     /// Schedules a sweep of all subjects.
     mutating func sweepAgain() { unswept = index?.subjectCount ?? 0 }
 
+    var hasUnswept: Bool { min(unswept, index?.subjectCount ?? 0) > 0 }
+
     /// Returns the number of subjects that the next step of the sweep visits, at most `most`.
     mutating func beginSweepStep(most: Int) -> Int {
         let count = min(most, unswept, index?.subjectCount ?? 0)

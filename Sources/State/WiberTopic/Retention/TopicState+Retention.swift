@@ -16,15 +16,11 @@ extension TopicState {
         return next < tail.nextSequence ? next : nil
     }
 
-    /// Whether the leader may soon delete messages because of a limit, a TTL or a purge.
+    /// Whether the leader has deletions in progress, because of a limit, a TTL or a purge.
     public var isBusy: Bool {
-        let isShortLived = (configuration.retention.maxAge ?? .max) < Self.longAge
-        return removalQueueCount > 0 || deadlines != nil
-            || mayTrim && (isShortLived || purgeTarget > tail.firstSequence || headNeeds != nil)
+        removalQueueCount + markers.queueCount > 0
+            || mayTrim && (purgeTarget > tail.firstSequence || headNeeds != nil)
     }
-
-    /// The age limit, in nanoseconds, from which on expiry may be a second late.
-    private static let longAge: UInt64 = 60_000_000_000
 
     /// The first retained message whose row is not loaded.
     private var headEnd: Sequence {

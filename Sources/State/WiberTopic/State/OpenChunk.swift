@@ -1,12 +1,13 @@
-import WiberBase
+public import WiberBase
 
 /// The messages that the leader has admitted and not yet finished, and the topic's end after them.
+@usableFromInline
 struct OpenChunk {
-    private var builder = ChunkBuilder()
+    @usableFromInline private(set) var builder = ChunkBuilder()
     /// The sequence of the next message.
     private(set) var next = Sequence(1)
     /// The latest timestamp that has been assigned.
-    private(set) var time = Timestamp.zero
+    @usableFromInline private(set) var time = Timestamp.zero
     /// The total size of the messages' bodies, in bytes.
     private(set) var bodyBytes: UInt64 = 0
     /// The message that rolls up the entire topic, and the size of the bodies before it.
@@ -14,7 +15,7 @@ struct OpenChunk {
     /// The ID of the last message, which is that of the log's last one if the chunk is empty.
     var lastID = LastID()
 
-    var isEmpty: Bool { builder.isEmpty }
+    @inlinable var isEmpty: Bool { builder.isEmpty }
     var count: Int { builder.count }
     /// The size of the chunk, in bytes.
     var byteCount: Int { builder.byteCount }

@@ -8,7 +8,7 @@ extension TopicState {
         ChunkHeader.lengthMax - ChunkHeader.size - ChunkHeader.rowSize - Relocation.overhead
 
     /// Whether the open chunk has no messages.
-    public var isBuilderEmpty: Bool { openChunk.isEmpty }
+    @inlinable public var isBuilderEmpty: Bool { openChunk.isEmpty }
     /// The size of the open chunk, in bytes.
     public var builderByteCount: Int { openChunk.byteCount }
 

@@ -14,6 +14,9 @@ import WiberSubject
 ///
 /// 3. A duplicate inside the window gets the original's sequence, on any leader
 /// (docs/invariants.md, "Deduplication").
+///
+/// The getters that every commit uses are inlinable. Another target would otherwise copy the whole
+/// state for each call.
 public struct TopicState {
     /// The placeholder log index of messages in the open chunk.
     public static let open = LogIndex(.max)
@@ -24,7 +27,7 @@ public struct TopicState {
     public internal(set) var tail = Tail()
     /// The state after the last applied chunk.
     public internal(set) var committed = Tail()
-    var openChunk = OpenChunk()
+    @usableFromInline var openChunk = OpenChunk()
     var dedup: DedupTable
     var spilledIDs = SpilledIDs()
     /// The time before which all IDs have left the deduplication window for good.
@@ -116,13 +119,13 @@ public struct TopicState {
     // MARK: Committed state
 
     /// The sequence of the oldest retained message.
-    public var firstSequence: Sequence { committed.firstSequence }
+    @inlinable public var firstSequence: Sequence { committed.firstSequence }
     /// The sequence after the last committed message.
     public var appliedNextSequence: Sequence { committed.nextSequence }
     /// The sequence after the last message that was admitted, which may not be committed.
     public var admittedNextSequence: Sequence { openChunk.next }
     /// The number of retained messages.
-    public var liveMessages: UInt64 { committed.liveMessages }
+    @inlinable public var liveMessages: UInt64 { committed.liveMessages }
     /// The total size of the retained messages' bodies, in bytes.
     public var liveBytes: UInt64 { committed.liveBytes }
     /// The total size of the retained messages as limits count it, in bytes.
@@ -132,7 +135,7 @@ public struct TopicState {
     /// The timestamp of the last committed message or control entry.
     public var lastTime: Timestamp { committed.lastTime }
     /// The latest timestamp assigned so far, including the open chunk.
-    public var newestTime: Timestamp { openChunk.time }
+    @inlinable public var newestTime: Timestamp { openChunk.time }
     /// The timestamp of the message that retention would delete next, if it is loaded.
     public var headTime: Timestamp? { head.first?.time }
     /// The time since which the topic has needed a `time` entry, or `nil` if it needs none.

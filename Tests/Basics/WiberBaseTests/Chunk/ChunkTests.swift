@@ -99,6 +99,31 @@ struct ChunkTests {
         }
     }
 
+    @Test func `a builder's large chunks are intact, whatever the size of the one before`() throws {
+        var builder = ChunkBuilder()
+        let shapes = [
+            (1, 40_000), (1, 40_000), (3, 13_000), (2, 20_000), (1, 10), (9, 60_000), (1, 33_000),
+            (1, 90_000),
+        ]
+        for (number, (count, size)) in shapes.enumerated() {
+            let payload = (0..<size).map { UInt8(truncatingIfNeeded: $0 + number) }
+            for _ in 0..<count {
+                payload.withUnsafeBytes {
+                    _ = builder.append(MessageBody(payload: $0), time: Timestamp(9))
+                }
+            }
+            #expect(builder.byteCount == count * (size + 1))
+            let chunk = try Chunk.decode(whole: builder.finish(Self.messages.header).bytes)
+            var payloads: [[UInt8]] = []
+            chunk.forEachMessage { message in
+                payloads.append(Array(message.body.payload))
+                return true
+            }
+            let isIntact = payloads == Array(repeating: payload, count: count)
+            #expect(isIntact && builder.byteCount == 0)
+        }
+    }
+
     @Test func `removals round-trip`() {
         #expect(Self.removing.removals == Self.removals)
         #expect(Self.trim.removals == Self.removals)

@@ -36,6 +36,7 @@ enum Outcome: Hashable, CustomStringConvertible {
             self = .history(Array(topic), from: from?.rawValue, limit: limit)
         case .topics: self = .topics
         case .stats(let topic): self = .stats(topic.map { Array($0) })
+        case .statsOfMapped(let subject): self = .stats(Array(subject) + " mapped".utf8)
         case .help: self = .help
         case .quit: self = .quit
         case .connect: self = .connect

@@ -34,6 +34,7 @@ struct LineParserTests {
         ("TOPICS", "topics"),
         ("STATS", "stats -"),
         ("STATS t", "stats t"),
+        ("STATS t MAPPED", "stats t mapped"),
         ("HELP", "help"),
         ("QUIT", "quit"),
         ("CONNECT {\"verbose\":false}", "connect"),

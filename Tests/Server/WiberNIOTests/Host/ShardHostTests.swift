@@ -8,8 +8,9 @@ import WiberShardContext
 
 @Suite("A shard on real sockets and a real disk", .serialized, .timeLimit(.minutes(5)))
 struct ShardHostTests {
-    @Test func `a client that half-closes still gets its replies`() async throws {
-        let test = try await TestHost()
+    @Test(arguments: TestHost.threadCounts)
+    func `a client that half-closes still gets its replies`(ioThreads: Int) async throws {
+        let test = try await TestHost(ioThreads: ioThreads)
         let client = try test.client()
         try client.send("PUB notes a\r\nPUB notes b\r\nHISTORY notes 1 1\r\nPING\r\n")
         client.endInput()
@@ -18,8 +19,9 @@ struct ShardHostTests {
         await test.host.close()
     }
 
-    @Test func `a client that half-closes gets all of a long reply`() async throws {
-        let test = try await TestHost()
+    @Test(arguments: TestHost.threadCounts)
+    func `a client that half-closes gets all of a long reply`(ioThreads: Int) async throws {
+        let test = try await TestHost(ioThreads: ioThreads)
         let client = try test.client()
         let text = String(repeating: "x", count: 1_000_000)
         for sequence in 1...8 {
@@ -34,8 +36,9 @@ struct ShardHostTests {
         await test.host.close()
     }
 
-    @Test func `an incomplete line at the end of the input is ignored`() async throws {
-        let test = try await TestHost()
+    @Test(arguments: TestHost.threadCounts)
+    func `an incomplete line at the end of the input is ignored`(ioThreads: Int) async throws {
+        let test = try await TestHost(ioThreads: ioThreads)
         let client = try test.client()
         try client.send("PING\nPUB notes a")
         client.endInput()
@@ -46,8 +49,10 @@ struct ShardHostTests {
         await test.host.close()
     }
 
-    @Test func `a client that keeps sending after QUIT still reads the reply`() async throws {
-        let test = try await TestHost()
+    @Test(arguments: TestHost.threadCounts)
+    func `a client that keeps sending after QUIT still reads the reply`(ioThreads: Int) async throws
+    {
+        let test = try await TestHost(ioThreads: ioThreads)
         let client = try test.client()
         try client.send("PUB notes a\nQUIT\n" + String(repeating: "PING\n", count: 20_000))
         client.endInput()
@@ -55,8 +60,9 @@ struct ShardHostTests {
         await test.host.close()
     }
 
-    @Test func `many requests in one burst are answered in order`() async throws {
-        let test = try await TestHost()
+    @Test(arguments: TestHost.threadCounts)
+    func `many requests in one burst are answered in order`(ioThreads: Int) async throws {
+        let test = try await TestHost(ioThreads: ioThreads)
         let clients = try (0..<4).map { _ in try test.client() }
         for (number, client) in clients.enumerated() {
             let burst = (1...500).map { "PUB topic\(number) text \($0)\n" }.joined()
@@ -69,8 +75,11 @@ struct ShardHostTests {
         await test.host.close()
     }
 
-    @Test func `a client over the limit is told why, and a freed slot is reused`() async throws {
-        let test = try await TestHost(clientsMax: 2)
+    @Test(arguments: TestHost.threadCounts)
+    func `a client over the limit is told why, and a freed slot is reused`(
+        ioThreads: Int
+    ) async throws {
+        let test = try await TestHost(clientsMax: 2, ioThreads: ioThreads)
         let first = try test.client()
         var second: RawClient? = try test.client()
         try second?.send("PING\n")
@@ -93,9 +102,11 @@ struct ShardHostTests {
         await test.host.close()
     }
 
-    @Test func `a client that resets with much pending output does not affect others`() async throws
-    {
-        let test = try await TestHost()
+    @Test(arguments: TestHost.threadCounts)
+    func `a client that resets with much pending output does not affect others`(
+        ioThreads: Int
+    ) async throws {
+        let test = try await TestHost(ioThreads: ioThreads)
         let burst = Array(String(repeating: "PUB x 0\r\n\r\n", count: 40_000).utf8)
         for _ in 0..<30 {
             let client = try test.client()
@@ -143,8 +154,10 @@ struct ShardHostTests {
         await test.host.close()
     }
 
-    @Test func `any other disk error halts the shard with a one-line message`() async throws {
-        let test = try await TestHost()
+    @Test(arguments: TestHost.threadCounts)
+    func `any other disk error halts the shard with a one-line message`(ioThreads: Int) async throws
+    {
+        let test = try await TestHost(ioThreads: ioThreads)
         let client = try test.client()
         try client.send("PUB notes a\n")
         #expect(try client.line() == "OK 1")
@@ -167,8 +180,11 @@ struct ShardHostTests {
         #expect((try? client.line()) == nil)
     }
 
-    @Test func `a client that quits and ends its input gets all of a long reply`() async throws {
-        let test = try await TestHost()
+    @Test(arguments: TestHost.threadCounts)
+    func `a client that quits and ends its input gets all of a long reply`(
+        ioThreads: Int
+    ) async throws {
+        let test = try await TestHost(ioThreads: ioThreads)
         let client = try test.client()
         let text = String(repeating: "x", count: 1 << 20)
         for number in 1...7 {
@@ -186,8 +202,9 @@ struct ShardHostTests {
         await test.host.close()
     }
 
-    @Test func `a client with many requests does not delay other clients`() async throws {
-        let test = try await TestHost()
+    @Test(arguments: TestHost.threadCounts)
+    func `a client with many requests does not delay other clients`(ioThreads: Int) async throws {
+        let test = try await TestHost(ioThreads: ioThreads)
         let greedy = try test.client()
         try greedy.send("PUB notes a\n")
         #expect(try greedy.line() == "OK 1")
@@ -201,8 +218,9 @@ struct ShardHostTests {
         await test.host.close()
     }
 
-    @Test func `a shutdown closes connections without resetting them`() async throws {
-        let test = try await TestHost()
+    @Test(arguments: TestHost.threadCounts)
+    func `a shutdown closes connections without resetting them`(ioThreads: Int) async throws {
+        let test = try await TestHost(ioThreads: ioThreads)
         let client = try test.client()
         try client.send("PUB notes a\n")
         #expect(try client.line() == "OK 1")

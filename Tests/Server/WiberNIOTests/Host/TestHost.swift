@@ -16,6 +16,9 @@ final class TestHost: Sendable {
         case stopped
     }
 
+    /// The numbers of I/O threads with which a test of sockets runs.
+    static let threadCounts = [0, 3]
+
     let host: ShardHost
     let disk: TestDisk
     let port: Int
@@ -23,7 +26,7 @@ final class TestHost: Sendable {
     /// The callbacks of the host, in order.
     let events: AsyncStream<Event>
 
-    init(clientsMax: Int = 100) async throws {
+    init(clientsMax: Int = 100, ioThreads: Int = 0) async throws {
         let unique = String(repeating: "X", count: 6)
         var template = Array("/tmp/wiber-host-\(unique)".utf8CString)
         let made = template.withUnsafeMutableBufferPointer { buffer in
@@ -39,6 +42,7 @@ final class TestHost: Sendable {
             core: try Self.core(on: disk),
             disk: disk,
             clientsMax: clientsMax,
+            ioThreads: ioThreads,
             callbacks: ShardHost.Callbacks(
                 trace: { continuation.yield(.trace("\($0.message)")) },
                 fatal: { continuation.yield(.fatal($0)) },

@@ -34,7 +34,7 @@ final class WatchdogTests: Sendable {
     @Test func `a hung read is reported, and so is its end`() async {
         let watchdog = Watchdog(
             disk: disk,
-            loop: MultiThreadedEventLoopGroup.singleton.any(),
+            loops: [MultiThreadedEventLoopGroup.singleton.any()],
             interval: .milliseconds(5)
         )
         let (events, sink) = AsyncStream.makeStream(of: ShardEvent.self)
@@ -62,6 +62,25 @@ final class WatchdogTests: Sendable {
         #expect(problem?.contains("event loop") == true)
         release.signal()
         await test.host.close()
+    }
+
+    @Test func `one stuck loop among several is noticed, and so is its recovery`() async throws {
+        let group = MultiThreadedEventLoopGroup(numberOfThreads: 2)
+        let loops = Array(group.makeIterator())
+        let watchdog = Watchdog(disk: nil, loops: loops, interval: .milliseconds(5))
+        let (lines, sink) = AsyncStream.makeStream(of: String.self)
+        let release = DispatchSemaphore(value: 0)
+        loops[1].execute { release.wait() }
+        watchdog.start(
+            .init(event: { _ in }, trace: { sink.yield("\($0.message)") }, failure: { _ in })
+        )
+        #expect(await lines.first { _ in true } == "event loop stuck")
+        #expect(watchdog.loopDelay >= Watchdog.hungTicks)
+        watchdog.stop()
+        release.signal()
+        for loop in loops { try await loop.submit {}.get() }
+        #expect(watchdog.loopDelay == 0)
+        try await group.shutdownGracefully()
     }
 
     @Test func `a file that another process deletes or replaces is a fault`() throws {

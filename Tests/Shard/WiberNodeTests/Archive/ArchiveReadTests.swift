@@ -66,6 +66,35 @@ struct ArchiveReadTests {
         #expect(some.sequences == (1...500).filter { $0 % 3 == 1 })
     }
 
+    @Test func `consumers that take turns in different parts download each page about once`() {
+        let (readers, rounds) = (12, 12)
+        // The cache has space for each reader's page and index, but not for four pages ahead of each.
+        let topic = TieredTopic { options in
+            options.archive?.cacheBytes = 40 * (16 << 10)
+            options.archive?.pageBytes = 3 << 10
+            options.log.segmentSize = 32 << 10
+        }
+        topic.publish(2_400)
+        topic.fill()
+        let worker = Worker(topic.harness, on: 0)
+        for reader in 0..<readers {
+            let start =
+                #""deliver_policy":"by_start_sequence","opt_start_seq":\#(1 + reader * 200)"#
+            topic.harness.addConsumer("C\(reader)", more: start)
+        }
+        let before = topic.metric("read_bytes_total")
+        for turn in 0..<rounds * readers {
+            worker.pull("10", from: "C\(turn % readers)")
+            #expect(worker.waitForMessages(10 * (turn + 1)))
+        }
+        let delivered = UInt64(10 * rounds * readers * 200)
+        let downloaded = topic.metric("read_bytes_total") - before
+        #expect(
+            downloaded > delivered / 2 && downloaded < 2 * delivered,
+            "\(downloaded) of \(delivered)"
+        )
+    }
+
     @Test func `an idle consumer does not keep segments on the disk`() {
         let topic = TieredTopic()
         topic.harness.addConsumer("C")

@@ -143,9 +143,11 @@ struct LeaseTests {
         scene.worker.take(1)
         for second in [2, 12] as [UInt64] {
             scene.run(to: second)
-            scene.harness.run(for: .milliseconds(10))
+            // Each pull must come after the deadline that the one before has set.
+            scene.harness.run(for: .milliseconds(10 * second))
             scene.worker.take(1)
         }
+        #expect(scene.worker.sequences == [1, 1, 1])
         scene.run(to: 17)
         scene.changeLeader()
         #expect(scene.secondOfRedelivery() == 22)

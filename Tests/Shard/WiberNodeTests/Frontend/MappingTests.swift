@@ -36,6 +36,19 @@ struct MappingTests {
         #expect(subjects(reader) == ["b", "c", "other", "a"])
     }
 
+    @Test func `STATS finds the topic that stores a mapped subject`() throws {
+        let harness = NodeHarness.stream()
+        try map(harness, ("s.away", "elsewhere", 100), ("in.*", "s.$1", 100))
+        let replies = harness.ask(
+            node: 0,
+            "STATS in.a MAPPED",
+            "STATS s.a MAPPED",
+            "STATS s.away MAPPED",
+            "STATS in.a"
+        )
+        #expect(replies.map { $0.contains(#""name":"S""#) } == [true, true, false, false])
+    }
+
     @Test func `a mapped publish does not join the run of a topic`() throws {
         let harness = NodeHarness.stream()
         try map(harness, ("s.away", "elsewhere", 100), ("in.*", "s.$1", 100))

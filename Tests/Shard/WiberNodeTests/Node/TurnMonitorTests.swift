@@ -32,4 +32,24 @@ struct TurnMonitorTests {
             #expect(longest() == expected)
         }
     }
+
+    @Test func `the loop's load is that of the last minute, by CPU time or by its turns`() throws {
+        let harness = NodeHarness(nodes: 1)
+        let core = try #require(harness.machines[0].core)
+        var (now, cpu) = (Instant.zero, UInt64(0))
+        func percent(afterSeconds count: Int, cpu used: UInt64, turns: UInt64) -> UInt64? {
+            for _ in 0..<count {
+                var timing = TurnTiming()
+                timing.add(.end, took: .milliseconds(turns))
+                core.record(timing)
+                (now, cpu) = (now + .seconds(1), cpu + used)
+                core.recordLoop(cpuTime: .milliseconds(cpu), at: now)
+            }
+            return String(decoding: core.usageJSON(), as: UTF8.self).number(of: "loop_busy_percent")
+        }
+        #expect(percent(afterSeconds: 31, cpu: 800, turns: 50) == 40)
+        #expect(percent(afterSeconds: 60, cpu: 800, turns: 50) == 80)
+        #expect(percent(afterSeconds: 60, cpu: 10, turns: 90) == 9)
+        #expect(core.metric("wiber_event_loop_busy_seconds_total") == 77)
+    }
 }

@@ -1,5 +1,3 @@
-import CWiber
-import Glibc
 import NIOCore
 import WiberNode
 import WiberShardContext
@@ -27,10 +25,13 @@ struct ReceiveBuffer {
 
     private var first: ByteBuffer?
     private var size = 0
+    /// Whether the last read was large or filled its buffer, so that NIO may offer a larger one.
+    private(set) var mayGrow = false
 
     /// Notes the buffer of a read, and returns by how many bytes the freeable memory has grown.
     mutating func note(_ buffer: ByteBuffer) -> Int {
         if first == nil { first = buffer }
+        mayGrow = buffer.capacity > Self.smallSize || buffer.readableBytes == buffer.capacity
         guard buffer.capacity > max(size, Self.smallSize) else { return 0 }
         defer { size = buffer.capacity }
         return buffer.capacity - size
@@ -45,7 +46,7 @@ struct ReceiveBuffer {
     }
 }
 
-/// Bounds the memory that a host's sockets use besides the shard's, and returns freed memory.
+/// Bounds the memory that the sockets of one event loop use besides the shard's.
 final class SocketBuffers {
     static let receiveAllocator = AdaptiveRecvByteBufferAllocator(
         minimum: 1_024,
@@ -60,9 +61,11 @@ final class SocketBuffers {
         low: 4 << 20,
         high: 16 << 20
     )
-    /// The most bytes that large receive buffers take together.
+    /// The most bytes that the large receive buffers of all loops take together.
     private static let receiveBytesMax = 8 << 20
 
+    private let loop: any EventLoop
+    private let receiveLimit: Int
     /// The buffers of this turn's shared payloads.
     private var shared: [ObjectIdentifier: SharedBuffer] = [:]
     /// The bytes of shared buffers that at least one backlog holds.
@@ -70,6 +73,12 @@ final class SocketBuffers {
     /// Connections with a large receive buffer, some of them more than once.
     private var readers: [ConnectionHandler] = []
     private var receiveBytes = 0
+    private var isReleaseScheduled = false
+
+    init(on loop: any EventLoop, oneOf loopCount: Int) {
+        self.loop = loop
+        receiveLimit = Self.receiveBytesMax / loopCount
+    }
 
     /// Limits a channel to one read of 1 KiB per event, or lifts that limit.
     static func setSmallReads(_ isSmall: Bool, on channel: any Channel) {
@@ -103,15 +112,12 @@ final class SocketBuffers {
         guard growth > 0 else { return }
         readers.append(handler)
         receiveBytes += growth
-        if receiveBytes > Self.receiveBytesMax { releaseReceiveBuffers() }
-    }
-
-    /// Frees receive buffers once a second, and shrinks the heap when the shard asks for it.
-    func tidy(on host: ShardHost) {
-        host.loop.scheduleRepeatedTask(initialDelay: .seconds(1), delay: .seconds(1)) { task in
-            guard !host.isEnding else { return task.cancel() }
-            host.buffers.releaseReceiveBuffers()
-            if host.core.shouldReleaseMemory() { wiber_trim_heap() }
+        if receiveBytes > receiveLimit { releaseReceiveBuffers() }
+        guard !isReleaseScheduled else { return }
+        isReleaseScheduled = true
+        loop.assumeIsolated().scheduleTask(in: .seconds(1)) { [self] in
+            isReleaseScheduled = false
+            releaseReceiveBuffers()
         }
     }
 

@@ -11,14 +11,14 @@ final class BacklogMeter {
     /// The memory that NIO needs for one pending write besides its contents, in bytes.
     private static let overhead = 192
 
-    private let host: ShardHost
+    private let host: any SocketOwner
     private let connection: ConnectionID
     /// The writes since the last query of the channel.
     private var recentBytes = 0
     private var recentShared: [SharedBuffer] = []
     private var backlog = WriteBacklog(own: 0)
 
-    init(host: ShardHost, connection: ConnectionID) {
+    init(host: any SocketOwner, connection: ConnectionID) {
         self.host = host
         self.connection = connection
     }
@@ -56,9 +56,9 @@ final class BacklogMeter {
         backlog.own += sign * bytes
         for buffer in shared {
             backlog.shared += sign * buffer.buffer.readableBytes
-            host.buffers.changeHolders(of: buffer, by: sign)
+            host.sockets.buffers.changeHolders(of: buffer, by: sign)
         }
-        backlog.sharedByAll = host.buffers.sharedBacklogBytes
-        host.handle(.backlog(connection, backlog))
+        backlog.sharedByAll = host.sockets.buffers.sharedBacklogBytes
+        host.backlogChanged(backlog, of: connection)
     }
 }

@@ -21,13 +21,13 @@ final class SendProgress {
         var unsent: UInt32
     }
 
-    private let host: ShardHost
+    private let host: any SocketOwner
     private let connection: ConnectionID
     /// The output since the socket was last found without a backlog.
     private var recentBytes = 0
     private var acknowledged: UInt64 = 0
 
-    init(host: ShardHost, connection: ConnectionID) {
+    init(host: any SocketOwner, connection: ConnectionID) {
         self.host = host
         self.connection = connection
     }

@@ -6,7 +6,7 @@ import WiberShardContext
 
 /// Turns away connections that exceed a limit.
 ///
-/// Confined to the shard's event loop.
+/// Confined to one event loop.
 final class Refusals {
     /// The time that a refused client has to read the reason.
     private static let lingerTime = TimeAmount.seconds(1)

@@ -42,7 +42,13 @@ final class ConnectionHandler: ChannelInboundHandler {
     /// `nil` before the connection is open.
     private(set) var channel: (any Channel)?
     private(set) var isClosing = false
-    private let host: ShardHost
+    /// The input that an I/O thread has handed to the shard.
+    var inputShare = InputWindow.Share()
+    /// Whether an I/O thread may hand over more input.
+    private(set) var hasCredit = true
+    /// Whether the shard wants more input.
+    private var isReading = true
+    private let host: any SocketOwner
     private var hasInputEnded = false
     /// Whether the path of a WebSocket has yet to select the protocol.
     private var awaitsPath: Bool
@@ -56,7 +62,12 @@ final class ConnectionHandler: ChannelInboundHandler {
     /// `nil` unless the other end is a leaf node or a hub.
     private var progress: SendProgress?
 
-    init(host: ShardHost, connection: ConnectionID, origin: Origin, port: ClientPort = .standard) {
+    init(
+        host: any SocketOwner,
+        connection: ConnectionID,
+        origin: Origin,
+        port: ClientPort = .standard
+    ) {
         self.host = host
         self.connection = connection
         self.origin = origin
@@ -69,9 +80,7 @@ final class ConnectionHandler: ChannelInboundHandler {
     func channelActive(context: ChannelHandlerContext) {
         channel = context.channel
         // The shard hears of a node only once its certificate is verified.
-        if origin == .client || gate == nil && !awaitsGreeting {
-            host.opened(self, address: address)
-        }
+        if origin == .client || gate == nil && !awaitsGreeting { host.opened(self) }
         if let inProcess { identified(.inProcess(inProcess.user)) }
         context.fireChannelActive()
     }
@@ -83,12 +92,12 @@ final class ConnectionHandler: ChannelInboundHandler {
             if port.isLeaf { progress = SendProgress(host: host, connection: connection) }
             if !needsLogin { gate?.release() }
         }
-        if origin != .client { host.opened(self, address: address) }
-        if origin != .dialed { host.handle(.identified(connection, identity)) }
+        if origin != .client { host.opened(self) }
+        if origin != .dialed { host.identified(self, as: identity) }
     }
 
     /// Reports that the greetings of a peer link have been exchanged.
-    func greeted() { host.opened(self, address: address) }
+    func greeted() { host.opened(self) }
 
     /// Notes why the connection is about to close.
     func failed(_ reason: String) {
@@ -98,7 +107,7 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     /// Whether the connection can do nothing without credentials.
     var needsLogin: Bool {
-        let policy = host.authenticator.policy.on(port)
+        let policy = host.sockets.authenticator.policy.on(port)
         return origin == .client && (awaitsPath || policy.isEnabled && policy.anonymousUser == nil)
     }
 
@@ -118,12 +127,7 @@ final class ConnectionHandler: ChannelInboundHandler {
     }
 
     /// Passes bytes of the protocol to the shard.
-    func receive(_ buffer: ByteBuffer) {
-        host.outsideTurn {
-            guard !self.isClosing else { return }
-            buffer.withUnsafeReadableBytes { self.host.received(self.connection, $0) }
-        }
-    }
+    func receive(_ buffer: ByteBuffer) { host.received(buffer, from: self) }
 
     func channelWritabilityChanged(context: ChannelHandlerContext) {
         writabilityChanged(context.channel.isWritable)
@@ -154,21 +158,35 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     func channelInactive(context: ChannelHandlerContext) {
         if origin == .dialed { host.dialFailed(connection, "connection closed") }
-        host.outsideTurn { self.host.closed(self, wasReset: self.wasReset) }
+        host.closed(self, wasReset: wasReset)
         context.fireChannelInactive()
     }
 
-    /// Resumes or pauses reading.
+    /// Resumes or pauses reading, for the shard.
     func setReading(_ isReading: Bool) {
-        // This fails only on a closed channel.
-        channel?.setOption(.autoRead, value: isReading).whenFailure { _ in }
-        webSocket?.setReading(isReading)
+        self.isReading = isReading
+        updateReading()
     }
+
+    /// Resumes or pauses reading, for the window of an I/O thread.
+    func setCredit(_ hasCredit: Bool) {
+        self.hasCredit = hasCredit
+        updateReading()
+    }
+
+    private func updateReading() {
+        // This fails only on a closed channel.
+        try? channel?.syncOptions?.setOption(.autoRead, value: isReading && hasCredit)
+        webSocket?.setReading(isReading && hasCredit)
+    }
+
+    /// Whether the next read may be larger than a few kilobytes.
+    var readsMuch: Bool { receiveBuffer.mayGrow || webSocket?.isCompressed == true }
 
     /// Lets the WebSocket expand more input, after other connections have had their turn.
     func expandLater(_ handler: WebSocketHandler) {
-        host.expanding.append(handler)
-        host.scheduleTurn()
+        host.sockets.expanding.append(handler)
+        host.expandLater()
     }
 
     /// Notes output that a handler in the pipeline has added to the latest write.
@@ -195,7 +213,7 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     /// Notes the buffer into which the socket has read.
     func noteReceiveBuffer(_ buffer: ByteBuffer) {
-        host.buffers.noteReceiveBuffer(of: self, grewBy: receiveBuffer.note(buffer))
+        host.sockets.buffers.noteReceiveBuffer(of: self, grewBy: receiveBuffer.note(buffer))
     }
 
     /// Frees the buffer that the channel keeps for its next read.

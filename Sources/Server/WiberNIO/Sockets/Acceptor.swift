@@ -1,12 +1,13 @@
 import Glibc
 import NIOCore
 import NIOPosix
+import Synchronization
 import WiberAuth
 import WiberCredentials
 import WiberNode
 import WiberShardContext
 
-// SAFETY: the variables are accessed only on the host's loop.
+// SAFETY: the variables are accessed only on the shard's loop, which also accepts all peers.
 /// Listens for clients and peers, and keeps their connections within their limits.
 final class Acceptor: @unchecked Sendable {
     /// The connections to the peer port that the shard knows.
@@ -16,29 +17,24 @@ final class Acceptor: @unchecked Sendable {
     /// The connections to the peer port whose handshake may be incomplete, oldest first.
     private var unverifiedPeers: [TLSGate] = []
     private var listeners: [(origin: ConnectionHandler.Origin, channel: any Channel)] = []
-    private let refusals = Refusals()
-    private let clientTLS: TLSPort?
-    private let mqttTLS: TLSPort?
-    private let leafTLS: TLSPort?
-    private let peerTLS: TLSPort?
+    /// The connections to the ports for clients, on all loops.
+    private let clientCount = Atomic(0)
 
-    init(loop: any EventLoop, tls: TLSContexts, trace: @escaping (TraceEvent) -> Void) {
-        clientTLS = TLSPort(.clients, tls, loop: loop, trace: trace)
-        mqttTLS = TLSPort(.mqtt, tls, loop: loop, trace: trace)
-        leafTLS = TLSPort(.leaf, tls, loop: loop, trace: trace)
-        peerTLS = TLSPort(.peers, tls, loop: loop, trace: trace)
-    }
+    /// The settings of the WebSocket port, and the protocols that it offers besides NATS.
+    typealias WebSocket = (settings: WebSocketSettings, protocols: [ClientPort])
 
     /// Binds a port, and returns its number; its clients use WebSocket if `webSocket` is set.
     func listen(
         _ address: ListenAddress,
         _ origin: ConnectionHandler.Origin,
-        _ webSocket: WebSocketPort? = nil,
+        _ webSocket: WebSocket? = nil,
         for host: ShardHost,
         isIPv6Only: Bool = false
     ) async throws(ListenError) -> Int {
+        // Links to other servers stay on the shard's loop, where they cost no hand-over.
+        let threads = origin == .client && address.purpose != .leaves ? host.io?.group : nil
         // A fleet of devices returns at once. The kernel lowers the backlog to `somaxconn`.
-        var bootstrap = ServerBootstrap(group: host.loop)
+        var bootstrap = ServerBootstrap(group: host.loop, childGroup: threads ?? host.loop)
             .serverChannelOption(.backlog, value: 16_384)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .serverChannelInitializer { channel in
@@ -59,9 +55,12 @@ final class Acceptor: @unchecked Sendable {
             .childChannelOption(.recvAllocator, value: SocketBuffers.receiveAllocator)
             .childChannelOption(.maxMessagesPerRead, value: ReceiveBuffer.poolSize)
             .childChannelInitializer { channel in
-                channel.eventLoop.makeCompletedFuture {
-                    try self.accept(channel, origin, address.purpose, webSocket, host)
+                guard origin == .client else {
+                    return channel.eventLoop.makeCompletedFuture {
+                        try self.acceptPeer(channel, host)
+                    }
                 }
+                return self.acceptClient(channel, address.purpose, webSocket, host)
             }
         if isIPv6Only {
             let option = ChannelOptions.Types.SocketOption(level: .ipv6, name: .ipv6_v6only)
@@ -85,51 +84,83 @@ final class Acceptor: @unchecked Sendable {
         listeners.removeAll { $0.origin == origin }
     }
 
-    private func accept(
+    /// Prepares a client's channel, on the loop of that channel.
+    private func acceptClient(
         _ channel: any Channel,
-        _ origin: ConnectionHandler.Origin,
         _ purpose: ListenAddress.Purpose,
-        _ webSocket: WebSocketPort?,
+        _ webSocket: WebSocket?,
         _ host: ShardHost
-    ) throws {
+    ) -> EventLoopFuture<Void> {
+        let owner: any SocketOwner =
+            host.io?.threads.first { $0.sockets.loop === channel.eventLoop } ?? host
+        let sockets = owner.sockets
+        let webSocket = webSocket.map(sockets.webSocketPort)
         let (port, role, tls): (ClientPort, TLSGate.Role, TLSPort?) =
             switch purpose {
-            case .mqtt, .secureMQTT: (.mqtt, .mqtt, mqttTLS)
+            case .mqtt, .secureMQTT: (.mqtt, .mqtt, sockets.tlsPort(.mqtt))
             case .plainMQTT: (.mqtt, .mqtt, nil)
-            case .leaves: (.leaf, .leaf, leafTLS)
+            case .leaves: (.leaf, .leaf, sockets.tlsPort(.leaf))
             case .webSocket: (.webSocket, .webSocket, webSocket?.tls)
-            case .clients, .nodes, .http: (.standard, .client, clientTLS)
+            case .clients, .nodes, .http: (.standard, .client, sockets.tlsPort(.clients))
             }
-        func prepareClient(owner: ConnectionHandler?) throws {
+        func prepare(for owner: ConnectionHandler?) throws {
             if let tls { try TLSGate(role, on: channel, port: tls, owner: owner) }
             if let webSocket { try WebSocketHandler(on: channel, port: webSocket, owner: owner) }
         }
         let files = FileLimit.current
         let limit = min(host.clientsMax, files.clients)
-        if origin == .client, host.connections.count - peerCount >= limit {
-            let text: StaticString = "connection refused: too many connections; raise `ulimit -n`"
-            refusals.note(text, limit: limit).map(host.callbacks.trace)
-            try prepareClient(owner: nil)
-            return try refusals.refuse(
-                channel,
-                with: host.core.refusalOfClient(on: port),
-                handshakeTime: webSocket?.timeout ?? tls?.timeout ?? .zero,
-                lingeringMax: files.refused
-            )
+        guard admit(channel, limit: limit) else {
+            let reply = host.loop.submit {
+                let text: StaticString =
+                    "connection refused: too many connections; raise `ulimit -n`"
+                host.sockets.refusals.note(text, limit: limit).map(host.callbacks.trace)
+                return host.core.refusalOfClient(on: port)
+            }
+            return reply.hop(to: channel.eventLoop).assumeIsolated().flatMapThrowing { reply in
+                try prepare(for: nil)
+                try sockets.refusals.refuse(
+                    channel,
+                    with: reply,
+                    handshakeTime: webSocket?.timeout ?? tls?.timeout ?? .zero,
+                    lingeringMax: max(1, files.refused / sockets.loopCount)
+                )
+            }.nonisolated()
         }
-        if origin == .peer { try makeSpaceForPeer(limit: files.peers, host) }
+        return channel.eventLoop.makeCompletedFuture {
+            let id = host.newConnectionID()
+            let handler = ConnectionHandler(
+                host: owner,
+                connection: id,
+                origin: .client,
+                port: port
+            )
+            try prepare(for: handler)
+            try channel.pipeline.syncOperations.addHandler(handler)
+        }
+    }
+
+    /// Counts a client until its channel closes, unless `limit` others are connected.
+    private func admit(_ channel: any Channel, limit: Int) -> Bool {
+        guard clientCount.add(1, ordering: .relaxed).newValue <= limit else {
+            clientCount.subtract(1, ordering: .relaxed)
+            return false
+        }
+        channel.closeFuture.whenComplete { _ in self.clientCount.subtract(1, ordering: .relaxed) }
+        return true
+    }
+
+    private func acceptPeer(_ channel: any Channel, _ host: ShardHost) throws {
+        let limit = FileLimit.current.peers
+        try makeSpaceForPeer(limit: limit, host)
         let handler = ConnectionHandler(
             host: host,
             connection: host.newConnectionID(),
-            origin: origin,
-            port: port
+            origin: .peer
         )
-        if origin == .client {
-            try prepareClient(owner: handler)
-        } else if origin == .peer, let peerTLS {
-            unverifiedPeers.append(try TLSGate(.peer, on: channel, port: peerTLS, owner: handler))
+        if let tls = host.sockets.tlsPort(.peers) {
+            unverifiedPeers.append(try TLSGate(.peer, on: channel, port: tls, owner: handler))
         }
-        if origin == .peer, let gate = greeter?.gate(accepting: handler, limit: files.peers) {
+        if let gate = greeter?.gate(accepting: handler, limit: limit) {
             try channel.pipeline.syncOperations.addHandler(gate)
         }
         try channel.pipeline.syncOperations.addHandler(handler)
@@ -140,7 +171,7 @@ final class Acceptor: @unchecked Sendable {
         unverifiedPeers.removeAll { $0.isOpen || $0.state == .ended }
         guard peerCount + unverifiedPeers.count >= limit else { return }
         let text: StaticString = "too many connections to the peer port"
-        refusals.note(text, limit: limit).map(host.callbacks.trace)
+        host.sockets.refusals.note(text, limit: limit).map(host.callbacks.trace)
         let counts = Dictionary(unverifiedPeers.map { ($0.source, 1) }, uniquingKeysWith: +)
         let most = counts.values.max()
         let busiest = unverifiedPeers.filter { counts[$0.source] == most }
@@ -150,7 +181,7 @@ final class Acceptor: @unchecked Sendable {
         guard let idle = host.core.oldestUnidentifiedPeer else {
             throw ChannelError.operationUnsupported
         }
-        host.connections[idle]?.channel?.close(promise: nil)
+        host.sockets.connections[idle]?.channel?.close(promise: nil)
     }
 }
 

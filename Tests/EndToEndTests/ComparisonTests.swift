@@ -53,6 +53,28 @@ extension EndToEnd {
         }
 
         @Test(arguments: [
+            ("waiting.py --part disk --nodes 1 --rounds 1", "64 KiB"),
+            ("threads.py --rounds 1", "Longest turn"),
+            ("costs.py --part idle", "Empty"),
+        ])
+        func `the other benchmarks print their tables`(line: String, expected: String) throws {
+            let files = FileManager.default
+            let folder = files.temporaryDirectory.appending(path: "wiber-comparison-\(UUID())")
+            defer { try? files.removeItem(at: folder) }
+            let words = line.split(separator: " ").map(String.init)
+            let command = try Command.run(
+                TLSFixture.python("comparison/\(words[0])") + words.dropFirst()
+                    + ["--scale", "0.01", "--directory", folder.path],
+                environment: ["WIBER_BINARY": try Settings.binary()],
+                within: .seconds(180)
+            )
+            #expect(
+                command.isSuccess && command.output.contains(expected),
+                "\(command.output)\(command.errors)"
+            )
+        }
+
+        @Test(arguments: [
             (["--rows", "("], "not a regular expression"),
             (["--rows", "follower"], "none of these rows runs with --nodes 1"),
             (["--directory", "/dev/null"], "Cannot use /dev/null"),

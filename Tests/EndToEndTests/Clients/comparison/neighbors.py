@@ -6,7 +6,6 @@ through the same node, first as fast as it can, and then under a rate limit, whi
 
 import argparse
 import json
-import socket
 import statistics
 import subprocess
 import time
@@ -50,8 +49,6 @@ def measure_quiet(cluster, subject, seconds):
     """Returns the latencies of request-reply, with the responder on the last node, and of publishes."""
     last_port = list(cluster.ports.values())[-1]
     with Connection(cluster.port, user="quiet") as client, Connection(last_port, user="quiet") as responder:
-        for connection in client, responder:
-            connection.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
         def request():
             client.send(f"PUB {responder.inbox} {client.inbox} 2", "{}")

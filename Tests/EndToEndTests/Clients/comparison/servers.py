@@ -27,6 +27,8 @@ PATIENCE = 30
 LIBC = ctypes.CDLL(None)
 PR_SET_PDEATHSIG = 1
 PASSWORD = "benchmark"
+TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+TLS.check_hostname, TLS.verify_mode = False, ssl.CERT_NONE
 # The users of a secure cluster. The first manages the streams, and the second publishes.
 USERS = [
     {"user": "admin", "password": PASSWORD},
@@ -50,6 +52,14 @@ def run(*command, timeout=2 * PATIENCE):
     return done.stdout
 
 
+def preloading(name, directory):
+    """Builds a C file of this folder as a library, and returns the start of a command that preloads it."""
+    library = Path(directory).resolve() / f"{name}.so"
+    flags = "-std=c11 -D_GNU_SOURCE -O2 -Wall -Wextra -Werror -shared -fPIC".split()
+    run("gcc", *flags, "-o", library, Path(__file__).with_name(f"{name}.c"))
+    return ["env", f"LD_PRELOAD={library}"]
+
+
 def retry(action):
     deadline = time.monotonic() + PATIENCE
     while True:
@@ -66,6 +76,7 @@ class Connection(contextlib.AbstractContextManager):
 
     def __init__(self, port, timeout=PATIENCE, is_secure=False, user=None):
         self.socket = socket.create_connection(("127.0.0.1", port), timeout)
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         greeting = {"verbose": False, "headers": True, "no_responders": True}
         if is_secure:
             self.start_tls()
@@ -83,9 +94,7 @@ class Connection(contextlib.AbstractContextManager):
     def start_tls(self):
         with self.socket.makefile("rb") as plain:
             plain.readline()
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-        self.socket = context.wrap_socket(self.socket)
+        self.socket = TLS.wrap_socket(self.socket)
 
     def send(self, *lines):
         self.socket.sendall("".join(line + "\r\n" for line in lines).encode())
@@ -107,17 +116,22 @@ class Cluster(contextlib.AbstractContextManager):
     """The nodes of `server`, which is "wiber", "nats" or "nats-sync".
 
     A secure cluster has users, and TLS for its clients. Each of the `accounts` gets a user of the same name, and
-    requests are sent as `user`. With `has_mqtt`, each node listens on its port in `mqtt_ports`.
+    requests are sent as `user`. With `has_mqtt`, each node listens on its port in `mqtt_ports`. `wrapper` is a
+    command that runs each node, and `io_threads` is Wiber's setting.
     """
 
-    def __init__(self, server, nodes, directory, is_secure=False, max_payload=None, accounts=None, has_mqtt=False):
-        self.nodes, self.is_secure = nodes, is_secure
+    def __init__(
+        self, server, nodes, directory,
+        is_secure=False, max_payload=None, accounts=None, has_mqtt=False, wrapper=(), io_threads=None,
+    ):
+        self.nodes, self.is_secure, self.wrapper = nodes, is_secure, wrapper
         self.user = next(iter(accounts)) if accounts else None
         self.folder = Path(tempfile.mkdtemp(prefix=f"{server}-", dir=directory))
         self.numbers = itertools.count()
         self.processes = []
         self.ports = {f"n{index + 1}": free_port() for index in range(nodes)}
         self.port = self.ports["n1"]
+        self.http_ports = {name: free_port() for name in self.ports}
         self.mqtt_ports = {name: free_port() for name in self.ports} if has_mqtt else {}
         try:
             shared = self.secure_settings() if is_secure else {}
@@ -126,7 +140,7 @@ class Cluster(contextlib.AbstractContextManager):
             if accounts:
                 shared |= self.account_settings(server, accounts)
             if server == "wiber":
-                self.start_wiber(shared)
+                self.start_wiber(shared | ({} if io_threads is None else {"io_threads": io_threads}))
             else:
                 self.start_nats(shared, syncs=server == "nats-sync")
             retry(self.probe)
@@ -167,8 +181,9 @@ class Cluster(contextlib.AbstractContextManager):
     def start_wiber(self, settings):
         if self.is_secure:
             settings["tls"] |= {"peers": False, "http": False}
+            settings["authorization"] = {"users": [USERS[0] | {"role": "admin"}, *USERS[1:]]}
         nodes = [
-            {"id": name, "host": "127.0.0.1", "port": port, "rpc_port": free_port(), "http_port": free_port()}
+            {"id": name, "host": "127.0.0.1", "port": port, "rpc_port": free_port(), "http_port": self.http_ports[name]}
             | ({"mqtt_port": self.mqtt_ports[name]} if self.mqtt_ports else {})
             for name, port in self.ports.items()
         ]
@@ -196,6 +211,7 @@ class Cluster(contextlib.AbstractContextManager):
         def end_with_parent():
             LIBC.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 
+        command = [*self.wrapper, *command]
         with open(self.folder.parent / "servers.log", "ab") as log:
             process = subprocess.Popen(command, cwd=self.folder, stdout=log, stderr=log, preexec_fn=end_with_parent)
         self.processes.append(process)
@@ -259,6 +275,16 @@ class Cluster(contextlib.AbstractContextManager):
                 raise Failure(f"a node exited with status {process.returncode}")
             total += time.clock_gettime(clock.value)
         return total
+
+    def thread_seconds(self):
+        """The CPU time of each thread of all nodes, by its ID and its name."""
+        times = {}
+        for process in self.processes:
+            for task in Path(f"/proc/{process.pid}/task").iterdir():
+                with contextlib.suppress(OSError):  # The thread may have ended.
+                    name = (task / "comm").read_text().strip()
+                    times[task.name, name] = int((task / "schedstat").read_text().split()[0]) / 1e9
+        return times
 
     def cpu_share(self, seconds):
         """Waits, and returns the share of a core that the average node used meanwhile."""

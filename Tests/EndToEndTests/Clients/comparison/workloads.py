@@ -66,11 +66,17 @@ class Bench:
                 pass
 
     def measure(self, server, load):
-        """Runs `load` on idle servers, and adds the CPU time per message."""
+        """Runs `load` on idle servers, and adds the CPU time per message of all nodes, and of each thread."""
+        cluster = self.cluster(server)
         self.settle()
-        before = self.cluster(server).cpu_seconds()
+        before, threads_before = cluster.cpu_seconds(), cluster.thread_seconds()
         sample = load()
-        return sample | {"cpu": (self.cluster(server).cpu_seconds() - before) / sample["messages"] * 1e6}
+        scale = 1e6 / sample["messages"]
+        threads = {}
+        for (thread, name), seconds in cluster.thread_seconds().items():
+            threads[name] = max(threads.get(name, 0), (seconds - threads_before.get((thread, name), 0)) * scale)
+        cpu = (cluster.cpu_seconds() - before) * scale
+        return sample | {"cpu": cpu, "busiest": max(threads.values()), "threads": threads}
 
     def target(self, server, topics=1, has_keys=False, stream=None, via_follower=False):
         cluster = self.cluster(server)

@@ -26,6 +26,17 @@ func orderByKey(_ orders: Topic) async throws {
     try await shipping.next()?.ack()
 }
 
+func limitEachTenant(_ orders: Topic) async throws {
+    var configuration = Consumer.Configuration(name: "reports")
+    configuration.keyOrder = .header("Tenant")
+    configuration.maxInFlightPerKey = 5
+    configuration.ratePerKey = .init(100, per: .seconds(60))
+    configuration.rate = .init(500)
+    configuration.hasMessagePriorities = true  // Publish with PublishOptions(priority: .high).
+    let reports = try await orders.createConsumer(configuration)
+    try await reports.next()?.ack()
+}
+
 func orderByEventTime(with client: WiberClient) async throws {
     let sensors = try await client.jetStream.createTopic("sensors")
     var configuration = Consumer.Configuration(name: "chart")
@@ -63,6 +74,7 @@ try await withWiberNode { node in
     try await node.client.jetStream.publish("orders.alice.new", "2 apples")
     try await useDeadLetters(of: orders, with: node.client)
     try await orderByKey(orders)
+    try await limitEachTenant(orders)
     try await orderByEventTime(with: node.client)
     try await orderCausally(on: node.url)
 }

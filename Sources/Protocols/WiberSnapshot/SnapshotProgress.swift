@@ -6,6 +6,8 @@ import WiberJSON
 struct SnapshotProgress {
     /// The maximum number of pending and redelivered messages that are read for one consumer.
     static let entriesMax = 1 << 19
+    /// The field of `state` with ``records``, which nats-server ignores.
+    static let recordsField = "wiber_records"
     static let tooLarge = SnapshotError.unsupported(
         "A consumer in the snapshot has too many unacknowledged messages. Acknowledge them or leave"
             + " out the consumers, and take a new snapshot."
@@ -15,6 +17,8 @@ struct SnapshotProgress {
     var progress = PortableProgress()
     /// The deliveries after the first of each message that has any, even if it is not pending.
     var redeliveries: [Sequence: UInt64] = [:]
+    /// Wiber's own records of a consumer whose messages wait for their turns.
+    var records: [UInt8]?
 
     /// Adds a pending message, whose wait began at `time` in nanoseconds since 1970.
     mutating func addPending(_ sequence: UInt64, firstDelivery: UInt64, time: Int64) {
@@ -83,6 +87,7 @@ extension SnapshotProgress {
             switch name {
             case "delivered": progress.delivered = try Self.position(&json)
             case "ack_floor": progress.ackFloor = try Self.position(&json)
+            case Self.recordsField: records = try json.base64()
             case "pending":
                 try json.object { (key, json) throws(JSONError) in
                     try readPending(Self.sequence(key, json), &json)

@@ -66,7 +66,8 @@ struct JetStreamProbe {
         case .flowControl: _ = FlowControlSubject.parse(subject.rest)
         case .streamSnapshot: _ = try SnapshotRequest.decode(payload)
         case .streamRestore: _ = try RestoreRequest(payload, for: stream, defaultReplicas: 1)
-        case .accountInfo, .consumerDelete, .directGet, .consumerUnpin, .snapshotAck, .restoreChunk,
+        case .accountInfo, .consumerDelete, .directGet, .consumerUnpin, .consumerKeys, .snapshotAck,
+            .restoreChunk,
             .streamImport:
             break
         }

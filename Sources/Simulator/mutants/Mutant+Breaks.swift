@@ -98,7 +98,12 @@ extension Mutant {
             "invariant: Removal by consumers"
         case .everyRedeliveryLogged: "invariant: Idle consumers"
         case .refusedUpdateApplied: "invariant: Refused consumer commands"
-        case .sentBeforeReserved, .keysForgottenOnFailover: "invariant: Key order"
+        case .sentBeforeReserved, .keysForgottenOnFailover, .refillSkipsMessage,
+            .priorityOvertakesInKey:
+            "invariant: Key order"
+        case .keyLimitExceeded, .idleKeyForgetsRate, .retriesIgnoreRate:
+            "invariant: Delivery limits"
+        case .keyKeepsTurn, .lowPriorityStarves: "invariant: Turns among keys"
         case .progressNotLogged, .deadlineForgotten: "invariant: Leases"
         case .deadlineRestarted: "invariant: Retry deadlines"
         case .timerFiresEarly, .firedMessageKept: "invariant: Delayed messages"

@@ -148,7 +148,8 @@ extension Mutant {
             .nodes(.queues)
         case .ackLoggedBeforeRead, .exhaustedNotNeeded, .progressNotLogged: .nodes(.handovers)
         case .sentBeforeReserved, .keysForgottenOnFailover, .deadlineForgotten,
-            .deadlineRestarted:
+            .deadlineRestarted, .refillSkipsMessage, .priorityOvertakesInKey, .keyLimitExceeded,
+            .idleKeyForgetsRate, .retriesIgnoreRate, .keyKeepsTurn, .lowPriorityStarves:
             .nodes(.consumers)
         case .timerFiresEarly, .firedMessageKept, .batchInTwoChunks, .counterFromCommitted,
             .ingestAckedEarly:

@@ -107,6 +107,7 @@ struct FindingKindTests {
             case .deadLettersBlocked: addConsumer("", #","wiber_condition":"dead_letters_blocked""#)
             case .deadLetters: addConsumer("", #","wiber_dead_letters":{"copied":3}"#)
             case .consumerStuck: addConsumer(#""is_stuck":true"#)
+            case .keysFull: addConsumer(#""is_stuck":false"#, #","wiber_unscheduled":5"#)
             case .backlogGrowing: addConsumer(#""trend":"growing","ack_rate":5.000"#)
             case .backlogSlow: addConsumer(#""trend":"shrinking","ack_rate":1.000"#)
             case .zoneMajority: (state.criticalZone, state.zoneCount) = ("a", 3)

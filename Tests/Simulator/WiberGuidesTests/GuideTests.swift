@@ -19,7 +19,7 @@ struct GuideTests {
     }
 
     static let stepCounts: [Guide: Int] = [
-        .election: 14, .replication: 9, .storage: 10, .topics: 8, .consumers: 14, .failures: 9,
+        .election: 14, .replication: 9, .storage: 10, .topics: 8, .consumers: 15, .failures: 9,
         .clocks: 9, .eventTime: 7,
     ]
 

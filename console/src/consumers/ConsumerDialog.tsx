@@ -64,7 +64,7 @@ export function ConsumerDialog({ consumer, topic, onClose }: Props) {
         <div className="form-grid">{group("Advanced")}</div>
       </details>
       <small className="wide">
-        The start, the order, the ack policy and the choice of pull or push cannot be changed
+        The start, the order, the key, the ack policy and the choice of pull or push cannot be changed
         {consumer ? ". For these, create another consumer. To move this one, choose Reset." : " later."}
       </small>
     </FormDialog>

@@ -11,6 +11,7 @@ import { activityFacts, BacklogWarning } from "./Backlog";
 import { consumerCondition } from "./conditions";
 import { ConsumerActions } from "./ConsumerActions";
 import { UnackedMessages } from "./UnackedMessages";
+import { WaitingKeys } from "./WaitingKeys";
 
 export function ConsumerPage({ topic, name }: { topic: string; name: string }) {
   const { canChange } = useSession();
@@ -58,6 +59,7 @@ function Details({ consumer }: { consumer: Consumer }) {
         ["Delivered through", delivered.stream_seq ? formatCount(delivered.stream_seq) : missing],
         ["Acknowledged through", floor.stream_seq ? formatCount(floor.stream_seq) : missing],
       ]} />
+      <WaitingKeys consumer={consumer} />
       <UnackedMessages consumer={consumer} />
       <ConsumerCharts consumer={consumer} />
       <DeadLetters consumer={consumer} />
@@ -114,13 +116,22 @@ function deliveryFacts(config: ConsumerConfig): Fact[] {
   const start = time ? formatTime(time) : `Sequence ${formatCount(config.opt_start_seq)}`;
   const window = metadata["wiber.order.window"];
   const eventTime = window ? `Event time, within ${window}` : "Event time";
-  const byKey = metadata["wiber.key"] ? `One at a time by ${metadata["wiber.key"]}` : "Sequence";
+  const hasPriorities = metadata["wiber.priorities"] === "true";
+  const byKey = metadata["wiber.key"] ? `Turns by ${metadata["wiber.key"]}` : hasPriorities ? "Priority" : "Sequence";
+  const perSecond = (rate?: string) => rate && (rate.includes("/") ? rate : `${rate}/s`);
+  const limits: Fact[] = [
+    ["In flight for each key", metadata["wiber.key"] && capitalize(metadata["wiber.key.in_flight"] ?? "1")],
+    ["Rate for each key", perSecond(metadata["wiber.key.rate"])],
+    ["Rate", perSecond(metadata["wiber.rate"])],
+    ["Message priorities", hasPriorities && "On"],
+  ];
   return [
     ["Mode", subject ? `Push to ${subject}${group ? `, queue group ${group}` : ""}` : "Pull"],
     ["Durable", config.durable_name ? "Yes" : "No"],
     ["Filters", config.filter_subject ?? config.filter_subjects?.join(", ") ?? "All subjects"],
     ["Start", starts[config.deliver_policy] ?? start],
     ["Order", metadata["wiber.order"] === "event-time" ? eventTime : byKey],
+    ...limits.filter(([, value]) => value),
     ["Delete when inactive for", config.inactive_threshold ? formatNs(config.inactive_threshold) : "Never"],
   ];
 }

@@ -33,6 +33,11 @@ const choice = (key: string, label: string, standard: string): Kind =>
   ({ ...text(key, label), read: (config) => String(config[key as Key] ?? standard) });
 const flag = (key: string, label: string) =>
   ({ ...choice(key, label, "false"), choices: offOn, write: (value: string) => ({ [key]: value === "true" }) });
+const metadata = (key: string, name: string, label: string): Kind => ({
+  key, label,
+  read: (config) => config.metadata?.[name] ?? "",
+  write: (value) => ({ metadata: { [name]: value || null } }),
+});
 const fixed = (setting: Kind): Kind => ({ ...setting, read: undefined });
 
 const isPush = ({ mode }: Values) => mode === "push";
@@ -86,16 +91,32 @@ const general: Omit<Setting, "group">[] = [
   },
   {
     key: "order", label: "Order", write: () => ({}),
-    choices: [["sequence", "By sequence"], ["key", "One message per key at a time"], ["event-time", "By event time"]],
+    choices: [["sequence", "By sequence"], ["key", "Keys take turns"], ["event-time", "By event time"]],
   },
   {
     key: "key", label: "Key", hint: "subject, subject:2 for the second token, or header:Name.", isRequired: true,
     isShown: ({ order }) => order === "key", write: (value) => ({ metadata: { "wiber.key": value } }),
   },
   {
+    ...metadata("key_in_flight", "wiber.key.in_flight", "In flight for each key"), placeholder: "1",
+    hint: "Only 1 keeps the order of a key. For no limit, enter unlimited.", isShown: ({ order }) => order === "key",
+  },
+  {
+    ...metadata("key_rate", "wiber.key.rate", "Rate for each key"), placeholder: noLimit,
+    hint: "Such as 10/s or 100/m.", isShown: ({ order }) => order === "key",
+  },
+  {
     key: "window", label: "Reorder window", hint: "From 1ms to 1h, such as 250ms.", isRequired: true,
     isShown: ({ order }) => order === "event-time",
     write: (value) => ({ metadata: { "wiber.order": "event-time", "wiber.order.window": value } }),
+  },
+  { ...metadata("rate", "wiber.rate", "Rate"), placeholder: noLimit, hint: "Messages in total, such as 500/s." },
+  {
+    key: "priorities", label: "Message priorities", choices: offOn,
+    hint: "By the Wiber-Priority header: high, normal or low.", isShown: ({ order }) => order !== "event-time",
+    read: (config) => config.metadata?.["wiber.priorities"] ?? "false",
+    write: (value, _, config) =>
+      (value === "true" || config ? { metadata: { "wiber.priorities": value === "true" ? value : null } } : {}),
   },
   {
     key: "mode", label: "Delivery", write: () => ({}),
@@ -131,10 +152,8 @@ const acknowledgements: Omit<Setting, "group">[] = [
     placeholder: "1000", hint: "For no limit, enter none.", isShown: ({ ack_policy }) => ack_policy !== "none",
   },
   {
-    key: "dead_letters", label: "Dead-letter topic", placeholder: "None",
+    ...metadata("dead_letters", "wiber.dlq", "Dead-letter topic"), placeholder: "None",
     hint: "It gets the terminated and exhausted messages.", isShown: ({ ack_policy }) => ack_policy === "explicit",
-    read: (config) => config.metadata?.["wiber.dlq"] ?? "",
-    write: (value) => ({ metadata: { "wiber.dlq": value || null } }),
   },
 ];
 
@@ -185,7 +204,8 @@ export function currentValues(config: ConsumerConfig): Values {
   const { ack_policy, deliver_policy } = config;
   const changeable = settings.flatMap(({ key, read }) => (read ? [[key, read(config)]] : []));
   const mode = config.deliver_subject ? "push" : "pull";
-  return { ...Object.fromEntries(changeable), ack_policy, deliver_policy, mode };
+  const order = config.metadata?.["wiber.key"] ? "key" : config.metadata?.["wiber.order"] ?? "sequence";
+  return { ...Object.fromEntries(changeable), ack_policy, deliver_policy, mode, order };
 }
 
 export function requestBody(changed: Setting[], values: Values, config?: ConsumerConfig): Fields {

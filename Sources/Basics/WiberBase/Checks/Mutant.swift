@@ -320,6 +320,20 @@ package enum Mutant: String, CaseIterable, Sendable {
     case deadlineRestarted
     /// A new leader does not read the keys of the deliveries that it inherits.
     case keysForgottenOnFailover
+    /// A queue of a key is refilled from after the first message that it lacks.
+    case refillSkipsMessage
+    /// An urgent message overtakes the earlier ones of its key, although the key keeps its order.
+    case priorityOvertakesInKey
+    /// A key may have one more message in flight than its limit.
+    case keyLimitExceeded
+    /// A key without messages is forgotten, together with the tokens that it has used.
+    case idleKeyForgetsRate
+    /// Redeliveries use no tokens of the consumer's rate limit.
+    case retriesIgnoreRate
+    /// A key stays at the front of its line after its turn.
+    case keyKeepsTurn
+    /// A lower priority gets no turn while a higher one has messages.
+    case lowPriorityStarves
     /// The position of a source counts even if the chunk after it was lost.
     case positionWithoutChunk
     /// A source stores messages without logging its position.

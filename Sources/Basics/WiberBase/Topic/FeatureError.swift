@@ -1,9 +1,9 @@
-/// The reason why a publish with a delay, a schedule, an increment or a batch was not stored.
+/// The reason why a publish with a delay, a priority, a schedule, an increment or a batch was not stored.
 ///
 /// The raw value is JetStream's `err_code`.
 public enum FeatureError: UInt16, Error, Sendable, CaseIterable {
-    /// `Wiber-Delay` is invalid, or the topic cannot have the message later.
-    case delayRefused = 10_003
+    /// `Wiber-Delay` or `Wiber-Priority` is invalid, or the topic cannot have the message later.
+    case headerRefused = 10_003
     /// `Wiber-Replaces` names a message that is due, cancelled or on another subject.
     case notWaiting = 10_071
     /// A rollup would delete an earlier message of its atomic batch.
@@ -80,12 +80,14 @@ public enum FeatureError: UInt16, Error, Sendable, CaseIterable {
     /// Returns the description, with any detail after it; nats-server has the same where it can.
     public func text(_ detail: String) -> String {
         guard !detail.isEmpty else { return summary }
+        // A node of release 0.1 uses this code only for delays, and does not say so in the detail.
+        if self == .headerRefused, detail.utf8.starts(with: "Invalid Wiber-".utf8) { return detail }
         return summary + (self == .rollupInBatch ? " " : ": ") + detail
     }
 
     private var summary: String {
         switch self {
-        case .delayRefused: "cannot delay the message"
+        case .headerRefused: "cannot delay the message"
         case .notWaiting: "the delayed message is no longer waiting"
         case .rollupInBatch: "batch rollup"
         case .conditionInBatch: "wrong last sequence"

@@ -67,6 +67,40 @@ struct ConsumerChanges: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
+            "Let each key have n unacknowledged messages, or any number with `unlimited`. Only 1"
+                + " keeps the order of a key. (default: 1)",
+            valueName: "n"
+        ),
+        transform: Self.inFlightLimit
+    )
+    var keyInFlight: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "Deliver at most this many messages of each key, such as 10/s or 100/m.",
+            valueName: "rate"
+        ),
+        transform: Self.messageRate
+    )
+    var keyRate: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "Deliver at most this many messages in total, such as 500/s.",
+            valueName: "rate"
+        ),
+        transform: Self.messageRate
+    )
+    var rate: String?
+
+    @Flag(
+        inversion: .prefixedNo,
+        help: "Deliver messages in the order of their Wiber-Priority header: high, normal, low."
+    )
+    var messagePriorities: Bool?
+
+    @Option(
+        help: ArgumentHelp(
             "Push the messages to this subject, instead of waiting for pulls.",
             valueName: "subject"
         )
@@ -91,7 +125,12 @@ struct ConsumerChanges: ParsableArguments {
     )
     var inactiveThreshold: UInt64?
 
-    @Option(help: ArgumentHelp("How to choose among waiting workers.", valueName: "policy"))
+    @Option(
+        help: ArgumentHelp(
+            "How to choose among waiting workers. For urgent messages, see --message-priorities.",
+            valueName: "policy"
+        )
+    )
     var priority: Priority?
 
     @Option(
@@ -202,7 +241,31 @@ struct ConsumerChanges: ParsableArguments {
         if let deadLetters {
             set(ConsumerConfiguration.deadLetterKey.text, deadLetters == "none" ? "" : deadLetters)
         }
+        let scheduling = [
+            (Scheduling.keyInFlightKey, keyInFlight), (Scheduling.keyRateKey, keyRate),
+            (Scheduling.rateKey, rate),
+            (Scheduling.prioritiesKey, messagePriorities.map { $0 ? "true" : "" }),
+        ]
+        for case (let key, let value?) in scheduling { set(key.text, value) }
         return labels
+    }
+
+    /// Returns the metadata value, which is empty for the default.
+    private static func inFlightLimit(_ text: String) throws -> String {
+        if text == Scheduling.unlimited.text { return text }
+        guard let limit = Scheduling.inFlightLimit(ByteString(text)) else {
+            throw ValidationError("Use a whole number from 1 to 1000000, or unlimited.")
+        }
+        return limit == 1 ? "" : text
+    }
+
+    /// Returns the metadata value, which is empty for no limit.
+    private static func messageRate(_ text: String) throws -> String {
+        if text == "none" { return "" }
+        guard MessageRate(text) != nil else {
+            throw ValidationError("Use \(MessageRate.syntax), or none.")
+        }
+        return text
     }
 
     static func nanoseconds(_ text: String) throws -> UInt64 {

@@ -13,12 +13,13 @@ extension ConsumerCommand {
                 Settings that you omit stay as they are, and so does the consumer's position. The \
                 value `none` removes a limit, a backoff, a queue group or a dead-letter topic. \
                 --filter replaces all filters, and --filter '>' selects all messages. The start, \
-                the ack policy, the order and the choice of push or pull cannot be changed.
+                the ack policy, the order, the key and the choice of push or pull cannot be changed.
 
                 Examples:
                   wiber consumer edit orders billing --max-deliver 5 --dead-letters failed
                   wiber consumer edit orders billing --ack-wait 2m --filter 'orders.eu.>'
                   wiber consumer edit orders billing --dead-letters none
+                  wiber consumer edit orders billing --rate 100/s --message-priorities
                 """,
             aliases: ["update"]
         )

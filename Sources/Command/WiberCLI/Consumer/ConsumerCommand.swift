@@ -24,7 +24,7 @@ struct ConsumerCommand: ParsableCommand {
         subcommands: [
             List.self, Info.self, Explain.self, Create.self, Edit.self, Next.self, Pause.self,
             Resume.self, Reset.self,
-            Unacked.self, Retry.self, Terminate.self,
+            Keys.self, Unacked.self, Retry.self, Terminate.self,
             Unpin.self, SendBack.self, Delete.self,
         ]
     )
@@ -46,6 +46,7 @@ struct ConsumerCommand: ParsableCommand {
                   wiber consumer add orders refunds --max-deliver 5 --dead-letters failed
                   wiber consumer add orders audit --target audit.in --deliver-group auditors
                   wiber consumer add orders ship --key subject:2
+                  wiber consumer add jobs workers --key header:Tenant --key-in-flight 5 --key-rate 10/s
                   wiber consumer add sensors charts --order event-time --window 250ms
                 """,
             aliases: ["create", "new"]

@@ -53,8 +53,8 @@ struct ConsumerOptions: ParsableArguments {
     var windowMilliseconds: UInt64?
     @Option(
         help: ArgumentHelp(
-            "Keep one message of each key in flight. The key is subject, subject:N for the Nth"
-                + " token, or header:Name.",
+            "Serve the keys in turn, by default with one message of each in flight. The key is"
+                + " subject, subject:N for the Nth token, or header:Name.",
             valueName: "source"
         )
     )
@@ -100,6 +100,10 @@ struct ConsumerOptions: ParsableArguments {
             (
                 key != nil && key.flatMap { KeySource($0) } == nil,
                 "--key must be subject, subject:N (such as subject:2) or header:Name."
+            ),
+            (
+                key == nil && (changeable.keyInFlight != nil || changeable.keyRate != nil),
+                "--key-in-flight and --key-rate require --key, such as --key subject:2."
             ),
             (
                 (priority == .none) != changeable.priorityGroup.isEmpty,

@@ -7,6 +7,10 @@ import WiberTerminal
 
 /// The command `wiber pub`.
 struct Pub: AsyncParsableCommand {
+    enum Priority: String, ExpressibleByArgument, CaseIterable { case high, normal, low }
+
+    private static let priorityHeader = "Wiber-Priority"
+
     static let configuration = CommandConfiguration(
         commandName: "pub",
         abstract: "Publish messages.",
@@ -25,6 +29,7 @@ struct Pub: AsyncParsableCommand {
               wiber pub orders.new "order {{Count}}" --templates --count 10
               wiber pub readings "21.5" --event-time 2026-11-23T08:00:00Z
               wiber pub reminders "call Ada" --delay 2h
+              wiber pub jobs.acme "reset password" --priority high
               tail -f access.log | wiber pub access
               wiber pub lights on --core
             """,
@@ -58,6 +63,13 @@ struct Pub: AsyncParsableCommand {
         transform: DelayedCommand.delay
     )
     var delay: Delay?
+    @Option(
+        help: ArgumentHelp(
+            "Set the priority, for consumers with --message-priorities.",
+            valueName: "level"
+        )
+    )
+    var priority: Priority?
     @Option(help: ArgumentHelp("Send the message this many times.", valueName: "n")) var count = 1
     @Flag(help: "Send like a core NATS client: create no topic and wait for no acknowledgement.")
     var core = false
@@ -82,6 +94,10 @@ struct Pub: AsyncParsableCommand {
             (
                 delay == nil || message.headers[Delay.header] == nil,
                 "Use either --delay or the \(Delay.header) header, not both."
+            ),
+            (
+                priority == nil || message.headers[Self.priorityHeader] == nil,
+                "Use either --priority or the \(Self.priorityHeader) header, not both."
             ),
             (payload == nil || file == nil, "Use either a payload or --file, not both."),
             (!readsLines || count == 1, "--count requires a payload or --file."),
@@ -131,7 +147,7 @@ struct Pub: AsyncParsableCommand {
     /// The text protocol has no headers, and its payload is one non-empty line of text.
     private func fitsTextProtocol(_ body: [UInt8]?) -> Bool {
         guard topic.fitsTextProtocol, count == 1, message.header.isEmpty, !message.templates,
-            delay == nil
+            delay == nil, priority == nil
         else { return false }
         // No command takes both an ID and an event time.
         guard id == nil || eventTime == nil else { return false }
@@ -268,6 +284,7 @@ struct Pub: AsyncParsableCommand {
         if let id { headers.add("Nats-Msg-Id", id.text) }
         if let eventTime { headers.add(EventTimeArgument.header, eventTime.text) }
         if let delay { headers.add(Delay.header, delay.text) }
+        if let priority { headers.add(Self.priorityHeader, priority.rawValue) }
         return headers
     }
 

@@ -104,7 +104,7 @@ struct StandbyTopic {
         var start: ByteString = ""
         repeat {
             var page = OutlineBlock(sequences: Sequence(1)..<end)
-            let (records, next) = state.page(from: start)
+            let (records, next, _) = state.page(from: start)
             page.consumers = .init(start: start, end: next, records: records)
             try await send(page)
             start = next

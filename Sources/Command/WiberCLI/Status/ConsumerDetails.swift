@@ -44,8 +44,12 @@ struct ConsumerDetails {
             ("Mode", settings.isPush ? "push to \(settings.push.subject)\(group)" : "pull"),
             ("Filters", filters.isEmpty ? nil : filters),
             ("Start", start),
-            ("Order", window.map { "event time, within \($0)" } ?? "sequence"),
-            ("One at a time by", settings.metadata[KeySource.metadataKey]?.text),
+            ("Order", window.map { "event time, within \($0)" } ?? order),
+            ("Key", settings.metadata[KeySource.metadataKey]?.text),
+            ("In flight for each key", inFlightLimit),
+            ("Rate for each key", rate(Scheduling.keyRateKey)),
+            ("Rate", rate(Scheduling.rateKey)),
+            ("Message priorities", settings.scheduling.hasPriorities ? "yes" : nil),
             ("Priority", priority),
             ("Inactive threshold", Self.duration(settings.inactiveThreshold)),
             ("Created", Self.time(info.created)),
@@ -79,6 +83,23 @@ struct ConsumerDetails {
             ("Delivered through", Self.position(info.delivered, info.lastDelivery)),
             ("Acknowledged through", Self.position(info.ackFloor, info.lastAck)),
         ]
+    }
+
+    private var order: String {
+        let scheduling = settings.scheduling
+        guard scheduling.keySource != nil else {
+            return scheduling.reorders ? "priority" : "sequence"
+        }
+        return "turns among keys" + (scheduling.keepsKeyOrder ? ", each in sequence" : "")
+    }
+
+    private var inFlightLimit: String? {
+        let scheduling = settings.scheduling
+        return scheduling.keySource.map { _ in Self.limit(UInt64(scheduling.keyInFlightMax ?? 0)) }
+    }
+
+    private func rate(_ key: ByteString) -> String? {
+        settings.metadata[key].map { $0.text + ($0.text.contains("/") ? "" : "/s") }
     }
 
     private var priority: String? {

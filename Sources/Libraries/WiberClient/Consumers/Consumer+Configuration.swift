@@ -25,6 +25,40 @@ extension Consumer {
             case header(String)
         }
 
+        /// A limit on deliveries, of which a whole period's may be used at once after a pause.
+        public struct Rate: Sendable, Hashable {
+            /// The number of deliveries, from 1 to 1,000,000.
+            public var count: Int
+            /// The period, in whole milliseconds and of at most a day.
+            public var period: Duration
+
+            /// Creates a limit of `count` deliveries in each `period`.
+            public init(_ count: Int, per period: Duration = .seconds(1)) {
+                self.count = count
+                self.period = period
+            }
+
+            init?(text: String) {
+                let parts = text.split(separator: "/", maxSplits: 1)
+                var span = parts.count == 2 ? String(parts[1]) : "s"
+                if span == "d" || span == "1d" { span = "24h" }
+                guard let count = parts.first.flatMap({ Int($0) }),
+                    let period = Duration(
+                        settingText: span.first?.isNumber == true ? span : "1" + span
+                    )
+                else { return nil }
+                self.init(count, per: period)
+            }
+
+            var text: String {
+                let (seconds, attoseconds) = period.components
+                guard attoseconds != 0 else {
+                    return "\(count)/\(seconds == 1 ? "" : "\(seconds)")s"
+                }
+                return "\(count)/\(seconds &* 1_000 &+ attoseconds / 1_000_000_000_000_000)ms"
+            }
+        }
+
         /// The rules for sharing messages among the workers of a priority group.
         public enum PriorityPolicy: String, Sendable {
             /// A worker can ask to get messages only while there is a backlog.
@@ -146,9 +180,10 @@ extension Consumer {
             set { metadata["wiber.dlq"] = newValue }
         }
 
-        /// The key by which messages are ordered: each waits until the last with its key is done.
+        /// The key by which messages take turns, so that the backlog of one key delays no other.
         ///
-        /// Only Wiber has this setting, and it cannot change.
+        /// By default, a message waits until the last one with its key is done; see
+        /// ``maxInFlightPerKey``. Only Wiber has this setting, and it cannot change.
         public var keyOrder: Key? {
             get {
                 guard let text = metadata["wiber.key"] else { return nil }
@@ -164,6 +199,41 @@ extension Consumer {
                     case .header(let name): "header:\(name)"
                     }
             }
+        }
+
+        /// The most unacknowledged messages of each key, or `nil` for no limit.
+        ///
+        /// The default of 1 keeps the messages of a key in order. It needs a ``keyOrder``.
+        public var maxInFlightPerKey: Int? {
+            get { Int(metadata["wiber.key.in_flight"] ?? "1") }
+            set {
+                metadata["wiber.key.in_flight"] =
+                    newValue == 1 ? nil : newValue?.description ?? "unlimited"
+            }
+        }
+
+        /// The limit on the deliveries of each key, including redeliveries.
+        ///
+        /// It needs a ``keyOrder``.
+        public var ratePerKey: Rate? {
+            get { metadata["wiber.key.rate"].flatMap(Rate.init(text:)) }
+            set { metadata["wiber.key.rate"] = newValue?.text }
+        }
+
+        /// The limit on all deliveries, including redeliveries.
+        ///
+        /// Only Wiber has this setting.
+        public var rate: Rate? {
+            get { metadata["wiber.rate"].flatMap(Rate.init(text:)) }
+            set { metadata["wiber.rate"] = newValue?.text }
+        }
+
+        /// Whether messages with a higher ``PublishOptions/priority`` are delivered first.
+        ///
+        /// Only Wiber has this setting.
+        public var hasMessagePriorities: Bool {
+            get { metadata["wiber.priorities"] == "true" }
+            set { metadata["wiber.priorities"] = newValue ? "true" : nil }
         }
 
         /// How long to hold messages to sort them by event time, from 1 ms to 1 hour.

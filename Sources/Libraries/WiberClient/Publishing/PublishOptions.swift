@@ -10,6 +10,16 @@ public struct PublishOptions: Sendable {
         case all
     }
 
+    /// The urgency of a message, for consumers with ``Consumer/Configuration/hasMessagePriorities``.
+    public enum Priority: String, Sendable {
+        /// Delivered before the other levels.
+        case high
+        /// The level of a message without a priority.
+        case normal
+        /// Delivered after the other levels.
+        case low
+    }
+
     /// The ID by which the topic recognizes a duplicate; by default, a random one.
     ///
     /// Set it to make a publish safe to repeat after an error, or after a restart of your program.
@@ -23,6 +33,8 @@ public struct PublishOptions: Sendable {
     /// The message joins the topic's ``DelayedMessages``, and the receipt's sequence is its ID.
     /// The only condition that it can have is ``expectedTopic``.
     public var delay: Delay?
+    /// The message's urgency, which only Wiber considers.
+    public var priority: Priority?
     /// When the event happened, for consumers with ``Consumer/Configuration/eventTimeWindow``.
     public var eventTime: UnixTime?
     /// The age at which the message is deleted, of at least one second.
@@ -45,6 +57,7 @@ public struct PublishOptions: Sendable {
         id: String? = nil,
         retries: Bool = true,
         delay: Delay? = nil,
+        priority: Priority? = nil,
         eventTime: UnixTime? = nil,
         timeToLive: Duration? = nil,
         rollup: Rollup? = nil,
@@ -56,6 +69,7 @@ public struct PublishOptions: Sendable {
         self.id = id
         self.retries = retries
         self.delay = delay
+        self.priority = priority
         self.eventTime = eventTime
         self.timeToLive = timeToLive
         self.rollup = rollup
@@ -80,6 +94,7 @@ public struct PublishOptions: Sendable {
             ("Nats-Expected-Last-Subject-Sequence", expectedLastSubjectSequence?.description),
             ("Nats-Expected-Last-Msg-Id", expectedLastID),
             ("Wiber-Event-Time", eventTime?.description), (Delay.header, delay?.text),
+            ("Wiber-Priority", priority?.rawValue),
         ]
         for case (let name, let value?) in values { headers[name] = value }
         return headers

@@ -160,7 +160,7 @@ public struct Topic: Sendable {
         guard jetStream.client.server.isWiber || !configuration.needsWiber else {
             throw WiberError(
                 .unsupported,
-                "Dead letters, order by key and event-time order need Wiber, but the server at"
+                "Dead letters, keys, rates, priorities and event-time order need Wiber, but the server at"
                     + " \(jetStream.client.server.address) is another NATS server."
             )
         }

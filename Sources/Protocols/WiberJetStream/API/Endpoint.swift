@@ -8,7 +8,7 @@ public enum Endpoint: Sendable, CaseIterable {
     case pull, acknowledge, flowControl
     case directGet, streamSnapshot, streamRestore, consumerUnpin
     case snapshotAck, restoreChunk
-    case consumerUnacked, consumerRetry, consumerTerminate
+    case consumerUnacked, consumerKeys, consumerRetry, consumerTerminate
     case streamExport, streamImport, streamPromote
 
     /// The node that carries out a request.
@@ -88,6 +88,7 @@ public enum Endpoint: Sendable, CaseIterable {
         case .streamRestore: Row("STREAM.RESTORE", .stream, .entryNode, "stream_restore")
         case .consumerUnpin: Row("CONSUMER.UNPIN", .consumer, .leader, "consumer_unpin")
         case .consumerUnacked: Row("CONSUMER.UNACKED", .consumer, .leader, "consumer_unacked")
+        case .consumerKeys: Row("CONSUMER.KEYS", .consumer, .leader, "consumer_keys")
         case .consumerRetry:
             Row("CONSUMER.MSG.RETRY", .streamAndMore, .leader, "consumer_msg_retry")
         case .consumerTerminate:
@@ -112,7 +113,7 @@ public enum Endpoint: Sendable, CaseIterable {
             true
         case .accountInfo, .streamNames, .streamList, .streamInfo, .messageGet, .consumerInfo,
             .consumerNames, .consumerList, .pull, .acknowledge, .flowControl, .directGet,
-            .snapshotAck, .restoreChunk, .consumerUnacked, .streamExport:
+            .snapshotAck, .restoreChunk, .consumerUnacked, .consumerKeys, .streamExport:
             false
         }
     }

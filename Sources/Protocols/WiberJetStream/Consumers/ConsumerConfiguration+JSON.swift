@@ -1,5 +1,6 @@
 public import WiberBase
 public import WiberConsumer
+import WiberSubject
 
 extension ConsumerConfiguration {
     /// The names of all settings that the API knows.
@@ -24,6 +25,36 @@ extension ConsumerConfiguration {
             )
         }
         return nil
+    }
+
+    /// Returns the reason why `new` may not replace the filters while messages wait for their turns.
+    ///
+    /// Those messages have passed the filters, so one that no longer matches would still be delivered.
+    public func refusal(ofFiltersIn new: ConsumerConfiguration, waitingCount: UInt64) -> APIError? {
+        guard waitingCount > 0, !new.filters.isEmpty else { return nil }
+        let kept = Set(new.filters)
+        let removed = (filters.isEmpty ? [">"] : filters).filter { !kept.contains($0) }
+        func isCovered(_ old: ByteString) -> Bool {
+            old.utf8.withUnsafeBytes { inner in
+                new.filters.contains { $0.utf8.withUnsafeBytes { Subject.covers($0, inner) } }
+            }
+        }
+        if removed.count * kept.count <= 4_096, removed.allSatisfy(isCovered) { return nil }
+        return .consumerRefused(
+            "Filters cannot be narrowed while messages wait for their turns, and \(waitingCount) do."
+                + " Wait until they are delivered, purge them, or create another consumer."
+        )
+    }
+
+    /// The reason why a cluster at feature level 1 cannot have a consumer with these settings.
+    public var refusalAtFirstLevel: APIError? {
+        secondLevelKey.map {
+            APIError(
+                400,
+                10_003,
+                "\($0) needs feature level 2. Finish the upgrade to 0.2 on all nodes."
+            )
+        }
     }
 
     /// The reason why no topic could have a consumer with these settings, such as from a backup.

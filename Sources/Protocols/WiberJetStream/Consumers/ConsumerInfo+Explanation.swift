@@ -36,7 +36,15 @@ extension ConsumerCondition {
 
 extension ConsumerInfo {
     /// A few sentences that say why the consumer is or is not delivering, and what to do.
-    public var explanation: String { losses + reason }
+    public var explanation: String { losses + unscheduledText + reason }
+
+    /// A sentence about the messages that get no turns, with a trailing space.
+    private var unscheduledText: String {
+        guard unscheduled > 0 else { return "" }
+        return
+            "The newest \(Self.messages(unscheduled, "gets", "get")) no turns until others are done,"
+            + " because the consumer has no space for further keys. "
+    }
 
     /// A sentence for each kind of recent loss, with a trailing space.
     private var losses: String {
@@ -95,6 +103,11 @@ extension ConsumerInfo {
             let window = DurationText.format(nanoseconds: configuration.reorderWindow)
             return "\(Self.messages(held, "is", "are")) held until the event-time window of"
                 + " \(window) has passed. No action is needed."
+        case .keysBusy(let held) where configuration.scheduling.keyInFlightMax ?? 1 > 1:
+            let most = configuration.scheduling.keyInFlightMax ?? 0
+            return
+                "\(Self.messages(held, "is", "are")) held, because wiber.key.in_flight lets each key"
+                + " have \(most) unacknowledged. `wiber consumer keys` shows those keys."
         case .keysBusy(let held):
             return
                 "\(Self.messages(held, "is", "are")) held until earlier messages with the same key"
@@ -115,6 +128,9 @@ extension ConsumerInfo {
         case .congested:
             return "The connection to the client or to its node is full, with \(backlog)."
                 + " Check the client's speed and the network."
+        case .throttled where !rateLimits.isEmpty:
+            return "The consumer has \(backlog), and is limited to \(rateLimits)."
+                + " Raise the limit to deliver faster."
         case .throttled where push.rateMax > 0:
             return "The consumer has \(backlog), at no more than \(push.rateMax) bits per second."
                 + " Raise rate_limit_bps to deliver faster."
@@ -125,6 +141,17 @@ extension ConsumerInfo {
             return "The consumer is delivering, with \(backlog) and \(ackPending) not acknowledged."
                 + outlook
         }
+    }
+
+    /// The limits on messages per second, such as `10/s for each key`; empty if there are none.
+    private var rateLimits: String {
+        [(Scheduling.keyRateKey, "for each key"), (Scheduling.rateKey, "in total")]
+            .compactMap { key, scope in
+                configuration.metadata[key].map {
+                    "\($0)\($0.utf8.contains(0x2f) ? "" : "/s") \(scope)"
+                }
+            }
+            .joined(separator: " and ")
     }
 
     /// Names the message at which the consumer is stuck, unless it has a cause other than a message.

@@ -115,6 +115,7 @@ private struct ConsumerInfoFields {
         Field("wiber_explanation", \.explanation, .text),
         Field("wiber_activity", \.activity, .optional(.object(ActivityReport.table))),
         Field("wiber_held", \.held, .unsigned), Field("wiber_dropped", \.plain.dropped, .unsigned),
+        Field("wiber_unscheduled", \.plain.unscheduled, .unsigned),
         Field("wiber_next_redelivery", \.nextRedelivery, .optional(.unsigned)),
         Field("wiber_dead_letters", \.deadLetters, .optional(.object(deadLetterTable))),
     ]

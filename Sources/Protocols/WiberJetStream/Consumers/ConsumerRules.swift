@@ -35,7 +35,7 @@ struct ConsumerRules {
         try rules.checkRest()
         try DeadLetterMetadata.check(settings, topic: topic.name)
         settings.reorderWindow = try OrderMetadata.window(of: settings)
-        try KeySource.check(settings)
+        try SchedulingMetadata.check(settings)
         try PriorityRules.check(settings)
         return settings
     }

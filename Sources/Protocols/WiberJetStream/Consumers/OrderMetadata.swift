@@ -9,9 +9,9 @@ enum OrderMetadata {
     static let windowKey: ByteString = "wiber.order.window"
     static let eventTime: ByteString = "event-time"
     static let windowDefault = Instant.Span.milliseconds(250)
-    private static let knownKeys = [
-        ConsumerConfiguration.deadLetterKey, KeySource.metadataKey, orderKey, windowKey,
-    ]
+    private static let knownKeys =
+        [ConsumerConfiguration.deadLetterKey, orderKey, windowKey, KeySource.metadataKey]
+        + Scheduling.secondLevelKeys
 
     /// Returns the reorder window in nanoseconds, or 0 for log order.
     static func window(of settings: ConsumerConfiguration) throws(APIError) -> UInt64 {

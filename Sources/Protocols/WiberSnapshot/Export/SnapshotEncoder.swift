@@ -21,6 +21,7 @@ public struct SnapshotEncoder {
 
     /// The limits on one consumer's entry, which keep it below 16 MiB.
     private static let entriesMax = (pending: 1 << 16, exhausted: 1 << 18)
+    private static let runBytesMax = 3 << 20
 
     private let ownSubject: [UInt8]
     private let first: Sequence
@@ -141,8 +142,13 @@ public struct SnapshotEncoder {
         json.object { json in
             json.key("config")
             json.rawValue(settings.snapshotJSON)
-            json.object("state") {
-                SnapshotProgress.write(progress, deliveriesMax: settings.deliveriesMax, into: &$0)
+            json.object("state") { json in
+                SnapshotProgress.write(progress, deliveriesMax: settings.deliveriesMax, into: &json)
+                // The fields of nats-server end at the first message that waits for its turn.
+                guard consumer.progress.waitingCount > 0 else { return }
+                consumer.portableRecords(runBytesMax: Self.runBytesMax).records.withUnsafeBytes {
+                    json.field(SnapshotProgress.recordsField, base64: $0)
+                }
             }
         }
         let name = SnapshotEntry.consumerPrefix + settings.name.utf8

@@ -180,15 +180,24 @@ struct BlockAssembler {
             )
         }
         consumerCount += 1
-        consumers.insert(
-            StoredConsumer(
-                id: consumerCount,
-                configuration: settings,
-                created: created == .zero ? now : min(created, now),
-                continuing: progress,
-                now: now
-            )
+        var consumer = StoredConsumer(
+            id: consumerCount,
+            configuration: settings,
+            created: created == .zero ? now : min(created, now),
+            continuing: progress,
+            now: now
         )
+        if let records = stored.records, settings.ackPolicy == .explicit {
+            let space = limits.consumers - consumerBytes
+            guard let bytes = consumer.adoptProgress(from: records, memoryMax: space) else {
+                throw .unsupported(
+                    "The state of consumer \(name.text.prefix(256)) is corrupt, or needs more than"
+                        + " consumer_memory. Raise that, or take a snapshot without the consumers."
+                )
+            }
+            (consumerBytes, work) = (consumerBytes + bytes, work + bytes)
+        }
+        consumers.insert(consumer)
     }
 
     // MARK: - The end

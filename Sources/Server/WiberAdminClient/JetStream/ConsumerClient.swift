@@ -1,4 +1,5 @@
 package import WiberClient
+package import WiberConsumer
 package import WiberJetStream
 
 /// The requests of `wiber consumer`, whose output needs the exact JSON of the server.
@@ -68,6 +69,15 @@ package struct ConsumerClient: Sendable {
             throw ClientError.unexpected(String(decoding: reply.bytes, as: UTF8.self))
         }
         return page
+    }
+
+    /// Returns the keys of a consumer that have the most waiting messages.
+    package func keys(topic: String, consumer: String) async throws -> KeyReport {
+        let reply = try await send(ConsumerRequest(.consumerKeys, topic: topic, consumer: consumer))
+        guard let report = try? KeyReport.table.decode(reply.bytes) else {
+            throw ClientError.unexpected(String(decoding: reply.bytes, as: UTF8.self))
+        }
+        return report
     }
 
     /// Returns the topics that may have consumers, in the order of their names.

@@ -133,8 +133,9 @@ package struct ConsumerRequest: Sendable {
 
     /// Whether the request changes a consumer.
     package var isChange: Bool {
-        ![.consumerInfo, .consumerList, .consumerUnacked, .streamInfo, .messageGet].contains(
-            endpoint
-        )
+        ![.consumerInfo, .consumerList, .consumerUnacked, .consumerKeys, .streamInfo, .messageGet]
+            .contains(
+                endpoint
+            )
     }
 }

@@ -97,6 +97,7 @@ struct RouteRule: Sendable {
         "GET /api/topics/{name}/consumers/{consumer}",
         "GET /api/topics/{name}/consumers/{consumer}/reset", "GET /api/remotes",
         "GET /api/topics/{name}/consumers/{consumer}/unacked",
+        "GET /api/topics/{name}/consumers/{consumer}/keys",
         "GET /api/topics/{name}/series", "GET /api/topics/{name}/consumers/{consumer}/series",
         "GET /api/account", "GET /api/buckets", "GET /api/objects/{name}", "GET /api/kv/{name}",
         "GET /api/kv/{name}/{key}", "GET /api/kv/{name}/{key}/history",

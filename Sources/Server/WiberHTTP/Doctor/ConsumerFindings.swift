@@ -114,7 +114,7 @@ enum ConsumerFindings {
             return (.consumerStuck, text)
         }
         guard activity.flag("is_stuck") == true else {
-            return pace(activity, backlog: backlog, subject)
+            return keysFull(info, subject) ?? pace(info, activity, backlog: backlog, subject)
         }
         // The server deletes an ephemeral consumer whose client has gone.
         let isAbandoned = ["no_subscriber", "no_pull_request"].contains(
@@ -132,8 +132,25 @@ enum ConsumerFindings {
         return (.consumerStuck, text)
     }
 
+    private static func keysFull(
+        _ info: EncodedObject,
+        _ subject: String
+    ) -> (Finding.Kind, Finding.Text)? {
+        guard let count = info.number("wiber_unscheduled"), count > 0 else { return nil }
+        let text = Finding.Text(
+            title: "\(subject) has no space for further keys",
+            cause:
+                "Its newest \(Wording.count(count, "message gets", "messages get")) no turns until"
+                + " others are done. A consumer has at most 262,144 keys, fewer if consumer_memory is"
+                + " short, and 16,384 waiting messages during an upgrade from 0.1.",
+            remedy: "Add workers, raise consumer_memory, or finish the upgrade."
+        )
+        return (.keysFull, text)
+    }
+
     /// Judges a consumer that makes progress, by the time that its workers need for the backlog.
     private static func pace(
+        _ info: EncodedObject,
         _ activity: EncodedObject,
         backlog: UInt64,
         _ subject: String
@@ -159,9 +176,21 @@ enum ConsumerFindings {
             title: "\(subject) " + (isGrowing ? "is falling behind" : "is slow"),
             cause:
                 "Its backlog is \(Wording.count(backlog, "message")), and its workers finish \(Wording.rate(acks, beside: acks)).\(outlook)",
-            remedy: "Add workers, or make them faster."
+            remedy: remedy(for: info)
         )
         return (isGrowing ? .backlogGrowing : .backlogSlow, text)
+    }
+
+    /// More workers do not help a consumer that its own limits hold back.
+    private static func remedy(for info: EncodedObject) -> String {
+        let hasKey = info.object("config")?.object("metadata")?.text("wiber.key") != nil
+        switch info.text("wiber_condition") {
+        case "throttled" where !hasKey: return "Raise its rate limit with `wiber consumer edit`."
+        case "throttled", "keys_busy":
+            return "`wiber consumer keys` shows which limits hold its keys back. Raise them with"
+                + " `wiber consumer edit`."
+        default: return "Add workers, or make them faster."
+        }
     }
 
     /// Judges a consumer whose oldest message is with a worker that may be slow or dead.

@@ -34,6 +34,7 @@ struct Finding: Sendable {
         case jobsUnmatched = "jobs_unmatched"
         case deadLettersBlocked = "dead_letters_blocked"
         case consumerStuck = "consumer_stuck"
+        case keysFull = "keys_full"
         case backlogGrowing = "backlog_growing"
         case backlogSlow = "backlog_slow"
         case topicUnderReplicated = "topic_under_replicated"
@@ -167,6 +168,7 @@ extension Finding.Kind {
         case .copyStopped: Wording.count(count, "stopped copy", "stopped copies")
         case .deadLettersBlocked: of("consumer", "with blocked dead letters")
         case .consumerStuck: of("stuck consumer")
+        case .keysFull: of("consumer", "without space for further keys")
         case .backlogGrowing: of("growing backlog")
         case .backlogSlow: of("slow consumer")
         case .topicUnderReplicated: of("topic", "under-replicated")

@@ -50,6 +50,11 @@ struct ConsumerRoutes: Sendable {
             let (topic, consumer) = try Self.names(context)
             return .json(try await api.call(.info(topic: topic, consumer: consumer)).bytes)
         }
+        route(router, .get, "/api/topics/:name/consumers/:consumer/keys") { _, context in
+            let (topic, consumer) = try Self.names(context)
+            let request = ConsumerRequest(.consumerKeys, topic: topic, consumer: consumer)
+            return .json(try await api.call(request).bytes)
+        }
         change(router, .post, "/api/topics/:name/consumers") { request, context in
             try Self.creation(try await AdminRoutes.body(of: request), topic: Self.topic(context))
         }

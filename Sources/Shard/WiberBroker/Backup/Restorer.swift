@@ -27,6 +27,7 @@ final class Restorer: TopicComponent {
     private let consensus: RaftDriver
     private let commands: CommandRouter
     private let quotas: AccountQuotas
+    private let meta: MetaStore
     private let commits: CommitQueue
     private let consumerLog: ConsumerLog
     private let purger: Purger
@@ -59,7 +60,7 @@ final class Restorer: TopicComponent {
         groups = lower.replicas.groups
         consensus = lower.replicas.consensus
         commands = lower.cluster.commands
-        quotas = lower.cluster.quotas
+        (quotas, meta) = (lower.cluster.quotas, lower.cluster.meta)
         self.commits = commits
         self.consumerLog = consumerLog
         self.purger = purger
@@ -217,6 +218,10 @@ final class Restorer: TopicComponent {
         guard let piece = checked else { return "The backup's consumers are corrupt.\(advice)" }
         if let error = piece.configurations.lazy.compactMap(\.refusalAsStored).first {
             return "A consumer in the backup is invalid: \(error.text).\(advice)"
+        }
+        guard !piece.needsSecondLevel || meta.level >= .second else {
+            return
+                "The backup's consumers need feature level 2. Finish the upgrade to 0.2.\(advice)"
         }
         let ackPendingMax = quotas.limits(slot)?.ackPending ?? 0
         guard quotas.admits(consumers: max(piece.configurations.count, present.count), slot),

@@ -45,7 +45,7 @@ extension CommitQueue {
         switch result.outcome {
         case .rejected:
             let error =
-                FeatureError(rawValue: UInt16(clamping: result.first.rawValue)) ?? .delayRefused
+                FeatureError(rawValue: UInt16(clamping: result.first.rawValue)) ?? .headerRefused
             return .rejected(error, error.text(result.detail), count: count)
         case .stored: return .stored(first: result.first, count: count)
         case .duplicate: return .duplicate(first: result.first, count: count)

@@ -292,6 +292,7 @@ final class PublishAdmission: TopicComponent {
         conditions.replaced = rewrite?.replaced
         conditions.isStale = rewrite?.isStale == true
         if options.hasWiberHeader {
+            try PriorityHeader.check(in: headers)
             body.eventTime = try applyTimeHeaders(options, headers, &context)
         }
         if conditions.lastID != nil, !context.group.topic.knowsLastID { lastIDs.load(context.slot) }

@@ -110,5 +110,5 @@ struct DelayRules {
         return time ?? Timestamp(now.rawValue &+ delay)
     }
 
-    static func refusal(_ text: String) -> PublishRefusal { PublishRefusal(.delayRefused, text) }
+    static func refusal(_ text: String) -> PublishRefusal { PublishRefusal(.headerRefused, text) }
 }

@@ -36,14 +36,16 @@ struct MessageCursor {
     /// Moves to a message that the cursor ``contains(_:)``.
     mutating func move(to sequence: Sequence) {
         let target = Int(sequence.rawValue - chunk.header.baseSequence.rawValue)
-        if target < row { (row, offset) = (0, chunk.header.bodiesOffset) }
+        if target < row - target { (row, offset) = (0, chunk.header.bodiesOffset) }
         chunk.bytes.withUnsafeBytes { bytes in
-            while row < target {
+            var skipped = 0
+            for row in min(row, target)..<max(row, target) {
                 let length = Self.field(0, ofRow: row, in: bytes)
-                if length & ChunkHeader.erasedRow == 0 { offset += Int(length) }
-                row += 1
+                skipped &+= length & ChunkHeader.erasedRow == 0 ? Int(length) : 0
             }
+            offset += target < row ? -skipped : skipped
         }
+        row = target
     }
 
     /// Lends the current message to `body`, or returns `false` if it is erased.

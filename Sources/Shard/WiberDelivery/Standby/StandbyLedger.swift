@@ -39,6 +39,8 @@ struct StandbyLedger {
         var refusal: String?
         /// The reason why the topic cannot be promoted, if there is one.
         var conflict: String?
+        /// A description of the state that the primary's last outline has left out.
+        var omission: String?
         /// The outline whose messages have yet to arrive.
         var pending: Outline?
         /// At most two outlines that wait for the other topics, oldest first.
@@ -73,7 +75,7 @@ struct StandbyLedger {
     func laggards(before time: Timestamp) -> [(name: ByteString, problem: String?)] {
         var found: [(name: ByteString, problem: String?)] = []
         for (name, topic) in topics {
-            let problem = topic.conflict ?? topic.refusal ?? topic.problem
+            let problem = topic.conflict ?? topic.refusal ?? topic.problem ?? topic.omission
             if problem != nil || topic.completeUntil < time { found.append((name, problem)) }
         }
         found.sort { $0.name < $1.name }

@@ -21,6 +21,10 @@ final class StandbyTopics {
     /// The time by which a topic may trail the newest round before it counts as behind.
     private static let slack: UInt64 = 5_000_000_000
 
+    private static let partialText =
+        "A consumer has too many finished messages among those that wait for their turns. After a"
+        + " promotion, the newer ones would be delivered again. Let the backlog shrink, or purge it."
+
     private let context: DeliveryContext
     private let shard: ShardContext
     private let groups: GroupTable
@@ -198,6 +202,8 @@ final class StandbyTopics {
             return completion()
         }
         outline.pages = pages.map(\.bytes)
+        let isPartial = pages.contains { $0.page.consumers?.isPartial == true }
+        ledger[name]?.omission = isPartial ? Self.partialText : nil
         noteActivity(pages.map(\.page), of: name, in: round)
         guard let command = command(for: settings, head.identity, of: name) else {
             if standby(name) != nil {

@@ -1,5 +1,4 @@
 package import WiberBase
-import WiberCluster
 package import WiberConsumer
 package import WiberJetStream
 import WiberPeerProtocol
@@ -32,8 +31,6 @@ package final class ConsumerRunner: Job {
     private var courier: DeadLetterCourier?
     /// The memory for the settings, which changes only with an update.
     private var fixedBytes = 0
-    /// The subscription that announces the ack subjects to leaf nodes.
-    private var announcement: UInt64?
     /// The bytes that are charged to the node's budget.
     private var chargedBytes = 0
     /// The pause before a full connection is tried again, which doubles while it stays full.
@@ -70,7 +67,7 @@ package final class ConsumerRunner: Job {
         startCourier(lostCount: stored.progress.deadLetterCounts.lost)
         measure(configuration)
         if Mutant.leafAcksNotAnnounced.isOn { return }
-        if stored.definition.servesLeaves { announceAcks() }
+        if stored.definition.servesLeaves { host.announceAcks() }
     }
 
     /// The consumer's settings and start.
@@ -144,6 +141,15 @@ package final class ConsumerRunner: Job {
             completion(page)
         }
         context.scheduler.wake(lookup)
+    }
+
+    /// Returns the keys with the most waiting messages, and the one with the oldest.
+    package func keyReport() -> KeyReport {
+        forgetMissedDeletions()
+        let report = dispatcher.keyReport(host)
+        context.scheduler.charge(steps: Int(report.count))
+        context.scheduler.wake(self)  // The report may have found deleted messages.
+        return report
     }
 
     /// Retries or terminates an unacknowledged message.
@@ -235,11 +241,11 @@ package final class ConsumerRunner: Job {
             return scheduler.wake(self, by: context.shard.now + .milliseconds(50))
         }
         context.counters.runs += 1
-        host.watchesLeaves = announcement == nil && mayServeLeaves
+        host.beginRun()
         dispatcher.run(host)
         if dispatcher.hasBacklogToLimit { limitBacklog() }
         host.endRun()
-        if host.hasServedLeaf, announcement == nil { serveLeaves() }
+        if host.mustAnnounceAcks { serveLeaves() }
         if !isListedAsHolder, holdsMessages { topic.noteHolder(self) }
         meter.observe(dispatcher.reading, at: context.shard.now)
         chargePulls()
@@ -258,6 +264,8 @@ package final class ConsumerRunner: Job {
         case .notStarted, .noClient, .scanning, .reading, .ackPendingFull, .stalled, .throttled:
             break
         }
+        if dispatcher.readsAhead { topic.waitForMessages(self) }
+        if dispatcher.hasKeysToRead, dispatcher.stop != .notStarted { scheduler.yield(self) }
         congestionPause =
             dispatcher.stop == .congested
             ? min(congestionPause.scaled(by: 2), .seconds(1)) : .milliseconds(1)
@@ -265,6 +273,12 @@ package final class ConsumerRunner: Job {
         if dispatcher.urgency > .whenever { topic.noteChanges(of: self) }
         if !isCommitting, let end = dispatcher.uncommittedReservations { commit(before: end) }
         charge()
+    }
+
+    private func serveLeaves() {
+        dispatcher.serveLeaves()
+        topic.noteDefinition(of: self)
+        host.announceAcks()
     }
 
     private func limitBacklog() {
@@ -365,7 +379,7 @@ package final class ConsumerRunner: Job {
         dispatcher.update(configuration, host)
         topic.reaper?.collect(from: self)
         startCourier(lostCount: progress.deadLetterCounts.lost)
-        host.sendsHeadersOnly = configuration.sendsHeadersOnly
+        host.update(configuration)
         measure(configuration)
         context.scheduler.wake(self)
     }
@@ -404,7 +418,7 @@ package final class ConsumerRunner: Job {
     func prepareHandover() {
         dispatcher.skipUnmatched(host)
         dispatcher.settleOutcomes(host)
-        dispatcher.prepareHandover()
+        dispatcher.prepareHandover(at: context.shard.now)
         context.scheduler.wake(self)  // The handover may fail.
     }
 
@@ -419,7 +433,7 @@ package final class ConsumerRunner: Job {
 
     /// An upper estimate of the size of ``writeCheckpoint(to:)``, in bytes.
     var checkpointBytes: Int {
-        fixedBytes / 8 + 32 * progress.ackPendingCount + progress.deathBytes
+        fixedBytes / 8 + 32 * progress.ackPendingCount + progress.deathBytes + progress.waitingBytes
     }
 
     /// Ends the consumer on this node.
@@ -428,9 +442,7 @@ package final class ConsumerRunner: Job {
     func close(isDeleted: Bool) {
         if isDeleted { dispatcher.close(host) }
         context.scheduler.cancel(self)
-        if let announcement = announcement.take() {
-            context.output.outlet?.unsubscribe(announcement)
-        }
+        host.close()
         if let courier { context.scheduler.cancel(courier) }
         context.memory.charge(-chargedBytes, to: owner)
         chargedBytes = 0
@@ -463,30 +475,5 @@ package final class ConsumerRunner: Job {
         let bytes = memoryBytes
         context.memory.charge(bytes - chargedBytes, to: owner)
         chargedBytes = bytes
-    }
-}
-
-/// The acknowledgements of workers beyond a leaf node connection (decision 93).
-///
-/// They reach this cluster only while it announces the consumer's ack subjects. Announcing those of
-/// all consumers would attract the acknowledgements for equally named ones on other leaf nodes.
-extension ConsumerRunner {
-    private var mayServeLeaves: Bool {
-        context.output.outlet?.hasLeaves == true && context.lower.cluster.meta.level >= .second
-            && [.explicit, .all].contains(dispatcher.configuration.ackPolicy)
-    }
-
-    private func serveLeaves() {
-        dispatcher.serveLeaves()
-        topic.noteDefinition(of: self)
-        announceAcks()
-    }
-
-    private func announceAcks() {
-        announcement = context.output.outlet?.subscribe(
-            to: host.ackPattern,
-            in: account,
-            receive: nil
-        )
     }
 }

@@ -17,20 +17,25 @@ final class RunnerHost: DispatchHost {
     private let isVolatile: Bool
     private let ownSubject: [UInt8]
     private let ackPrefixLength: Int
-    private let keySource: KeySource?
+    /// `nil` until the dispatcher asks for a key.
+    private var keyReader: KeyReader?
+    private var scheduling: (keySource: KeySource?, hasPriorities: Bool)
 
     /// The job to wake when a disk read has finished.
     unowned var job: Job?
     private unowned let topic: TopicConsumers
-    var sendsHeadersOnly: Bool
+    private var sendsHeadersOnly: Bool
     /// The ack subject of the last delivery, whose prefix the next one reuses.
     private var ackSubject: [UInt8]
     /// The chunk of the last message, which is kept until the run ends.
     private var cursor: MessageCursor?
     /// Whether deliveries are checked for a leaf node connection on their way.
-    var watchesLeaves = false
+    private var watchesLeaves = false
     /// Whether a delivery has crossed one.
-    private(set) var hasServedLeaf = false
+    private var hasServedLeaf = false
+    /// The subscription that announces the ack subjects to leaf nodes.
+    private var announcement: UInt64?
+    private let takesAcks: Bool
     /// The last subject that was checked in this run.
     private var checkedSubject: [UInt8] = []
     private var sent = (messages: UInt64(0), again: UInt64(0), bytes: 0)
@@ -42,19 +47,29 @@ final class RunnerHost: DispatchHost {
         account = groups[slot].account
         name = configuration.name
         isVolatile = configuration.isVolatile
+        takesAcks = [.explicit, .all].contains(configuration.ackPolicy)
         ownSubject = groups[slot].ownSubject
         sendsHeadersOnly = configuration.sendsHeadersOnly
         ackSubject = AckSubject.prefix(stream: groups[slot].configuration.name, consumer: name)
         ackPrefixLength = ackSubject.count
-        keySource = configuration.keySource
+        scheduling = (configuration.keySource, configuration.scheduling.hasPriorities)
     }
 
-    /// The pattern of the consumer's ack subjects.
-    var ackPattern: [UInt8] { Array(ackSubject.prefix(ackPrefixLength)) + ">".utf8 }
+    func update(_ configuration: ConsumerConfiguration) {
+        sendsHeadersOnly = configuration.sendsHeadersOnly
+        scheduling.hasPriorities = configuration.scheduling.hasPriorities
+    }
+
+    func beginRun() {
+        watchesLeaves =
+            announcement == nil && takesAcks && context.output.outlet?.hasLeaves == true
+            && hasSecondLevel
+    }
 
     /// Releases the last chunk, and accounts for what the run has sent.
     func endRun() {
         cursor = nil
+        keyReader?.endRun()
         if watchesLeaves { checkedSubject = [] }
         context.scheduler.charge(bytes: sent.bytes)
         sent.bytes = 0
@@ -65,11 +80,34 @@ final class RunnerHost: DispatchHost {
         sent = (0, 0, 0)
     }
 
+    /// Whether a delivery has crossed a leaf node connection, and its acknowledgement cannot return.
+    var mustAnnounceAcks: Bool { hasServedLeaf && announcement == nil }
+
+    /// Lets the acknowledgements of workers beyond a leaf node connection reach this cluster.
+    ///
+    /// Announcing the ack subjects of all consumers would attract the acknowledgements for equally
+    /// named ones on other leaf nodes (decision 93).
+    func announceAcks() {
+        let pattern = Array(ackSubject.prefix(ackPrefixLength)) + ">".utf8
+        announcement = context.output.outlet?.subscribe(to: pattern, in: account, receive: nil)
+    }
+
+    /// Releases everything, because the consumer has ended on this node.
+    func close() {
+        if let keyReader { context.scheduler.cancel(keyReader) }
+        if let announcement = announcement.take() {
+            context.output.outlet?.unsubscribe(announcement)
+        }
+    }
+
     // MARK: The topic
 
     var now: Instant { shard.now }
     var time: Timestamp { shard.clock.estimate }
     var hasMemory: Bool { context.hasMemory(in: account) }
+    var memoryLimit: Int { context.memory.limit }
+    var hasSpareMemory: Bool { context.memory.hasSpace(for: memoryLimit / 4, in: account) }
+    var hasSecondLevel: Bool { topic.hasSecondLevel }
     var deletions: DeletionHistory { topic.flow.deletions }
     var logTime: Timestamp { groups.withTopic(slot) { $0.lastTime } }
 
@@ -113,11 +151,17 @@ final class RunnerHost: DispatchHost {
         return false
     }
 
-    func key(of message: Message) -> UInt64? {
-        sent.bytes += (message.body.subject?.count ?? 0) + (message.body.headers?.count ?? 0)
-        return ownSubject.withUnsafeBytes {
-            keySource?.hash(subject: message.body.subject ?? $0, headers: message.body.headers)
-        }
+    func withKey(at sequence: Sequence, readsAhead: Bool, _ body: (MessageKey) -> Void) -> Bool {
+        if keyReader == nil, let job { keyReader = KeyReader(for: job, slot, context) }
+        return keyReader?.withMessage(at: sequence, readsAhead: readsAhead) { message in
+            let (subject, headers) = (message.body.subject, message.body.headers)
+            sent.bytes += 16 + ((subject?.count ?? 0) + (headers?.count ?? 0)) / 4
+            let priority = scheduling.hasPriorities ? MessagePriority(headers: headers) : .normal
+            ownSubject.withUnsafeBytes { own in
+                let name = scheduling.keySource?.key(subject: subject ?? own, headers: headers)
+                body(MessageKey(name: name, priority: priority, time: message.time))
+            }
+        } ?? false
     }
 
     /// A volatile consumer shows the log as it is, and a work queue has one consumer per subject.

@@ -164,7 +164,7 @@ final class StateWriter: Job {
     /// Entries are small compared to a segment, so that tests with tiny segments also split them.
     private var recordWriter: RecordWriter {
         var writer = RecordWriter(pieceBytes: min(256 << 10, segmentSize / 64))
-        writer.statesOutcomes = context.lower.cluster.meta.level >= .second
+        writer.hasSecondLevel = context.lower.cluster.meta.level >= .second
         return writer
     }
 

@@ -121,6 +121,8 @@ package final class TopicConsumers {
 
     /// Whether the node has memory for another consumer.
     package var hasMemory: Bool { context.hasMemory(in: account) }
+    /// Whether the cluster has feature level 2.
+    package var hasSecondLevel: Bool { context.lower.cluster.meta.level >= .second }
 
     /// The topic's next sequence, including the messages that are not committed yet.
     var horizon: Sequence { groups.withTopic(slot) { $0.admittedNextSequence } }

@@ -20,7 +20,7 @@ extension TopicAccess {
             let isNew = request.endpoint == .streamCreate
             try checkSettings(of: topic, subjects: new.subjects, copying: new.copying, isNew: isNew)
             if (try? StandbyOrigin.field.decode(payload)) != nil { try checkStandby() }
-        case .streamExport: try checkRead(of: topic, filters: [])
+        case .streamExport, .consumerKeys: try checkRead(of: topic, filters: [])
         case .streamImport, .streamPromote: try checkStandby()
         case .streamDelete: if topic == TopicConfiguration.supervisorName { try checkStandby() }
         case .consumerCreate, .consumerDurableCreate:
@@ -139,8 +139,8 @@ extension TopicAccess {
                 guard let parsed = JetStreamSubject(message.subject) else { return }
                 // The list of topics is monitoring, which the role alone grants.
                 var needsPermission = parsed.endpoint != .streamList
-                // The unacknowledged messages are part of a consumer's state.
-                if parsed.endpoint == .consumerUnacked,
+                // The unacknowledged messages and the keys are part of a consumer's state.
+                if parsed.endpoint == .consumerUnacked || parsed.endpoint == .consumerKeys,
                     !permissions.deniesPublish(to: message.subject)
                 {
                     let topic = ByteString(bytes: parsed.stream)

@@ -86,7 +86,14 @@ final class ConsumerAPI {
         case .consumerUnacked:
             consumer.listUnacked(try UnackedQuery(payload: request.payload)) {
                 [unowned self] page in
-                respond(to: request, with: page, consumer, topic, slot)
+                report(to: request, on: consumer, topic, slot) {
+                    UnackedPage.table.write(page, into: &$0)
+                }
+            }
+        case .consumerKeys:
+            let keys = consumer.keyReport()
+            report(to: request, on: consumer, topic, slot) {
+                KeyReport.table.write(keys, into: &$0)
             }
         case .consumerRetry, .consumerTerminate:
             let wanted = try InterventionRequest(
@@ -119,6 +126,9 @@ final class ConsumerAPI {
             ackPendingMax: quotas.limits(slot)?.ackPending,
             isDurable: { topic[$0]?.definition.configuration.isDurable == true }
         )
+        if !topic.hasSecondLevel, let error = wanted.configuration.refusalAtFirstLevel {
+            throw error
+        }
         // Validation has compared the filters with each other.
         shard.work.charge(steps: wanted.configuration.filters.reduce(0) { $0 + $1.utf8.count })
         try identities.check(wanted, horizon: request.horizon, slot)
@@ -205,7 +215,11 @@ final class ConsumerAPI {
         if old.push.subject != new.push.subject, consumer.info().isPushBound {
             throw .consumerNameInUse
         }
-        if new.filters != old.filters { try checkWorkQueue(new, topic, slot) }
+        if new.filters != old.filters {
+            try checkWorkQueue(new, topic, slot)
+            let count = consumer.progress.waitingCount
+            if let refusal = old.refusal(ofFiltersIn: new, waitingCount: count) { throw refusal }
+        }
         topic.update(consumer, to: new)
     }
 
@@ -433,12 +447,12 @@ final class ConsumerAPI {
         json.object("cluster", stream.writeCluster)
     }
 
-    private func respond(
+    private func report(
         to request: APIRequest,
-        with page: UnackedPage,
-        _ consumer: ConsumerRunner,
+        on consumer: ConsumerRunner,
         _ topic: TopicConsumers,
-        _ slot: GroupSlot
+        _ slot: GroupSlot,
+        _ body: @escaping (inout JSONWriter) -> Void
     ) {
         guard service[slot] === topic else { return responder.fail(request, .unavailable) }
         whenDue(request, scanned: [], topic, slot) { [unowned self] error in
@@ -446,9 +460,7 @@ final class ConsumerAPI {
             guard topic[request.consumer] === consumer else {
                 return responder.fail(request, .unavailable)
             }
-            respond(to: request, after: [consumer], topic) {
-                UnackedPage.table.write(page, into: &$0)
-            }
+            respond(to: request, after: [consumer], topic, body)
         }
     }
 
@@ -475,12 +487,4 @@ final class ConsumerAPI {
             completion(isCommitted)
         }
     }
-}
-
-extension APIError {
-    fileprivate static let consumerMemoryFull = APIError(
-        503,
-        10_023,
-        "insufficient resources: the consumers on the stream's leader have reached consumer_memory"
-    )
 }

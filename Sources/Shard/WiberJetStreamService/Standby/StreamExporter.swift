@@ -83,8 +83,10 @@ final class StreamExporter {
             if page.removed.count == most { page.nextRemoved = page.removed[most - 1].upperBound }
         }
         if !query.isContinuation || !query.consumersFrom.isEmpty {
-            let (records, end) = consumers.page(from: query.consumersFrom)
+            let (records, end, losesTurns) = consumers.page(from: query.consumersFrom)
             page.consumers = .init(start: query.consumersFrom, end: end, records: records)
+            // A work queue has deleted its finished messages, so they cannot be delivered again.
+            page.consumers?.isPartial = losesTurns && settings.stream.retentionPolicy != .workQueue
             shard.work.charge(steps: 4 * consumers.count + records.count / 16)
         }
         shard.work.charge(steps: page.removed.count)

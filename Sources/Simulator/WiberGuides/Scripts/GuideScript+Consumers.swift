@@ -1,4 +1,4 @@
-/// Acknowledgement, redelivery, order by key, dead letters and delayed messages.
+/// Acknowledgement, redelivery, order by key, dead letters, turns and delayed messages.
 extension GuideScript {
     private typealias Consumer = ConsumerPicture
 
@@ -7,6 +7,7 @@ extension GuideScript {
         try tellAcknowledgement(workers)
         try tellRedelivery(workers)
         try tellDeadLetter(workers, after: tellKeys(workers))
+        try tellTurns(workers)
         try tellDelay(workers)
     }
 
@@ -154,34 +155,55 @@ extension GuideScript {
         try answer(.ack, to: next, workers, until: .settled)
     }
 
+    private func tellTurns(_ workers: GuideWorkers) throws(GuideError) {
+        let first = try cause(.delivered) { try workers.publish("G", key: "ann") }
+        try cause(.blocked) { try workers.publish("H", key: "ann") }
+        let other = try cause(.delivered) { try workers.publish("I", key: "bob") }
+        try cause(.queued) { try workers.publish("J", key: "cy") }
+        let next = try answer(.ack, to: first, workers, until: .delivered)
+        try say(
+            at: next,
+            "Keys take turns",
+            """
+            Both workers were busy, while H from ann and J from cy waited. H is older, but ann has \
+            just had her turn with G, so \(next.workerName) receives J. However many orders one \
+            customer queues, another waits for only one of them.
+            """,
+            rule: .of(.blocked)
+        ) { $0.consumer.labels(.inFlight) == "IJ" && $0.consumer.labels(.ready) == "H" }
+        let last = try answer(.ack, to: other, workers, until: .delivered)
+        try answer(.ack, to: next, workers, until: .settled)
+        try answer(.ack, to: last, workers, until: .settled)
+    }
+
     private func tellDelay(_ workers: GuideWorkers) throws(GuideError) {
         let delay: UInt64 = 1_500
-        try cause(.delayed) { try workers.publish("G", key: "bob", delay: delay) }
-        let later = try cause(.delivered) { try workers.publish("H", key: "bob") }
+        try cause(.delayed) { try workers.publish("K", key: "bob", delay: delay) }
+        let later = try cause(.delivered) { try workers.publish("L", key: "bob") }
         try say(
             at: later,
             "A message for later",
             """
-            A publisher can ask for a delay too. G was published with a delay of \(delay) ms, and \
-            waits outside the topic. It does not block H, which was published after it with the \
+            A publisher can ask for a delay too. K was published with a delay of \(delay) ms, and \
+            waits outside the topic. It does not block L, which was published after it with the \
             same key.
             """,
             rule: .of(.delayed)
-        ) { $0.consumer.delayed.map(\.label) == ["G"] && $0.consumer.labels(.inFlight) == "H" }
+        ) { $0.consumer.delayed.map(\.label) == ["K"] && $0.consumer.labels(.inFlight) == "L" }
         try answer(.ack, to: later, workers, until: .settled)
-        let due = try wait(for: .delivered, of: "G", after: later)
+        let due = try wait(for: .delivered, of: "K", after: later)
         try say(
             at: due,
             "Its time has come",
             """
-            G is due. It joins the end of the topic with the sequence \
+            K is due. It joins the end of the topic with the sequence \
             \(due.picture.consumer.messages.count), and \(due.workerName) receives it like any \
             other message.
             """,
             rule: .of(.due)
         ) {
             $0.consumer.delayed.isEmpty
-                && $0.consumer["G"]?.sequence == UInt64($0.consumer.messages.count)
+                && $0.consumer["K"]?.sequence == UInt64($0.consumer.messages.count)
         }
         let host = due.picture.consumer.host ?? 0
         let resumed = try cause(.resumed) { run.stop([host], cuttingPower: false) }
@@ -190,7 +212,7 @@ extension GuideScript {
             "The consumer survives its node",
             """
             The node \(name(host)), which ran the consumer, has crashed. \(resumed.node) takes \
-            over, and knows which messages are finished, and that G is still in flight.
+            over, and knows which messages are finished, and that K is still in flight.
             """
         ) {
             $0.nodes(.down) == [host]

@@ -39,6 +39,9 @@ final class Publish {
     /// Only NATS clients set them.
     var conditions = PublishConditions()
 
+    /// The value of `Wiber-Priority`, which only NATS clients set.
+    var priority: String?
+
     /// When the client created it, in nanoseconds of true time.
     var createdAt: UInt64 = 0
     /// The producer's time, in nanoseconds since 1970.

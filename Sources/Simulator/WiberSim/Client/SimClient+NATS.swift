@@ -30,9 +30,16 @@ extension SimClient {
 
     func publishInNATS(_ world: World) {
         guard !random.chance(perMille: 50) else { return disconnect(world) }
+        publishInNATS(count: random.draw(1...world.settings.workload.burst), world) {
+            newNATSPublish(world)
+        }
+    }
+
+    /// Sends `count` publishes in one write.
+    func publishInNATS(count: UInt64, _ world: World, next: () -> Publish) {
         var text = ""
-        for _ in 0..<random.draw(1...world.settings.workload.burst) {
-            let publish = newNATSPublish(world)
+        for _ in 0..<count {
+            let publish = next()
             noteSent(publish, world)
             text += publish.operation(answeredTo: "\(inbox).\(answeredFromFirst + pending.count)")
             add(.publish(publish), world)
@@ -44,6 +51,9 @@ extension SimClient {
         guard world.settings.scenario == .clocks else {
             let publish = newPublish("keys", world)
             publish.conditions = conditions(of: publish, world)
+            if world.settings.scenario.hasConsumers {
+                publish.priority = random.pick(["high", "high", "high", "high", "low"])
+            }
             return publish
         }
         let topic = random.pick(["keys", OrderedSubscription.topic]) ?? "keys"
@@ -175,6 +185,7 @@ extension Publish {
             headers += "Wiber-After: \(after.hlc.rawValue)\r\nWiber-Lamport: \(after.lamport)\r\n"
         }
         if let eventTime { headers += "Wiber-Event-Time: \(eventTime)\r\n" }
+        if let priority { headers += "Wiber-Priority: \(priority)\r\n" }
         let target = "\(subject ?? topic) \(inbox)"
         guard !headers.isEmpty else { return "PUB \(target) \(bytes.count)\r\n\(text)\r\n" }
         headers = "NATS/1.0\r\n\(headers)\r\n"

@@ -65,6 +65,7 @@ final class ConsumerWorkload {
         guard world.checker.violation == nil else { return }
         RemovalChecker.checkSweeps(world)
         checkProgress(world)
+        if random.chance(perMille: 300) { checkPriorities(world) }
         checkIdleness(world)
         RemovalChecker.checkSweeps(world)
         world.checker.consumers.checkReplicas(world)
@@ -127,6 +128,43 @@ final class ConsumerWorkload {
             }
             world.run(until: world.now + 250_000_000)
         }
+    }
+
+    /// Lets two consumers drain a backlog of mostly urgent messages, one of them in order by key.
+    ///
+    /// The other clients seldom build a backlog in which a lower priority could starve.
+    private func checkPriorities(_ world: World) {
+        guard world.checker.violation == nil else { return }
+        let topic = OrderedSubscription.topic
+        let start = world.checker.consumers.messages(of: topic).end
+        let client = SimClient(name: "urgent", seed: random.next())
+        client.speaksNATS = true
+        client.reconnect(world)
+        guard client.link != nil else { return }
+        client.publishInNATS(count: 32, world) {
+            let publish = client.newPublish(topic, world)
+            publish.priority = random.chance(perMille: 850) ? "high" : "normal"
+            return publish
+        }
+        _ = world.run(within: Self.stallMax) { client.pending.isEmpty }
+        client.disconnect(world)
+        for key: ByteString? in [nil, "subject"] {
+            var settings = ConsumerConfiguration()
+            (settings.name, settings.isDurable) = (key == nil ? "ranked" : "ordered", true)
+            (settings.deliverPolicy, settings.startSequence) = (.byStartSequence, start)
+            (settings.ackPolicy, settings.ackPendingMax) = (.explicit, 1)
+            settings.ackWait = PlannedConsumer.waitMax
+            settings.metadata[Scheduling.prioritiesKey] = "true"
+            settings.metadata[KeySource.metadataKey] = key
+            let plan = PlannedConsumer(settings, topic: topic)
+            world.checker.consumers.add(plan)
+            let worker = ConsumerWorker(name: plan.name, plan, seed: random.next())
+            worker.mode = .draining
+            worker.live(world)
+            workers.append(worker)
+        }
+        world.run(until: world.now + 2_000_000_000)
+        checkProgress(world)
     }
 
     /// Checks that the logs stop growing and that abandoned consumers end, while one client never

@@ -35,6 +35,12 @@ final class PlannedConsumer {
     var answers: [Sequence: [Answer]] = [:]
     /// Whether deliveries are logged before they are sent, or `nil` if an update may change that.
     private(set) var logsFirst: Bool?
+    /// The limits and priorities, or `nil` once a request has asked for other ones.
+    private(set) var scheduling: Scheduling?
+    /// Whether all requests have asked for order by key.
+    private(set) var keepsKeyOrder: Bool
+    /// Whether any request has asked for a key or for priorities.
+    private(set) var reorders: Bool
     private var shortestAckWait: UInt64
 
     init(_ configuration: ConsumerConfiguration, topic: String) {
@@ -44,6 +50,10 @@ final class PlannedConsumer {
         subjects = (matching, matching)
         hadFilters = !configuration.filters.isEmpty
         (logsFirst, shortestAckWait) = (Self.logsFirst(configuration), configuration.ackWait)
+        let settings = configuration.scheduling
+        (scheduling, keepsKeyOrder, reorders) = (
+            settings, settings.keepsKeyOrder, settings.reorders
+        )
     }
 
     /// Chooses a durable consumer.
@@ -70,9 +80,10 @@ final class PlannedConsumer {
         {
             settings.reorderWindow = random.pick([1_000_000, 250_000_000, 2_000_000_000]) ?? 0
         }
-        if topic == "keys", settings.ackPolicy == .explicit, random.chance(perMille: 400) {
+        if topic == "keys", settings.ackPolicy == .explicit, random.chance(perMille: 550) {
             settings.metadata[KeySource.metadataKey] = "subject:2"
         }
+        if !world.settings.isFocused { Self.drawScheduling(&settings, topic, &random) }
         if settings.ackPolicy == .explicit, random.chance(perMille: 400) {
             settings.deadLetterTopic = ByteString(DeadLetterChecker.topic)
         }
@@ -108,6 +119,7 @@ final class PlannedConsumer {
     func change(_ random: inout RandomSource) {
         if configuration.ackPolicy != .none, configuration.backoff.isEmpty {
             Self.drawLimits(&configuration, &random)
+            if random.chance(perMille: 150) { changeScheduling(&random) }
             if logsFirst != Self.logsFirst(configuration) { logsFirst = nil }
             shortestAckWait = min(shortestAckWait, configuration.ackWait)
         }
@@ -121,8 +133,15 @@ final class PlannedConsumer {
         subjects = (subjects.certain.intersection(matching), subjects.possible.union(matching))
     }
 
+    private func changeScheduling(_ random: inout RandomSource) {
+        Self.drawScheduling(&configuration, topic, &random)
+        let new = configuration.scheduling
+        if new != scheduling { scheduling = nil }
+        (keepsKeyOrder, reorders) = (keepsKeyOrder && new.keepsKeyOrder, reorders || new.reorders)
+    }
+
     private static func logsFirst(_ settings: ConsumerConfiguration) -> Bool {
-        settings.ackPendingMax == 1 || settings.keySource != nil
+        settings.ackPendingMax == 1 || settings.scheduling.hasLimits
     }
 
     // MARK: Acknowledgements
@@ -187,6 +206,22 @@ final class PlannedConsumer {
             return random.chance(perMille: 300) ? [ByteString(topic)] : []
         }
         return random.pick([[], [], ["keys.*"], ["keys.1"], ["keys.1", "keys.4"]]) ?? []
+    }
+
+    private static func drawScheduling(
+        _ settings: inout ConsumerConfiguration,
+        _ topic: String,
+        _ random: inout RandomSource
+    ) {
+        func draw(_ key: ByteString, perMille: UInt64, _ values: [ByteString]) {
+            settings.metadata[key] = random.chance(perMille: perMille) ? random.pick(values) : nil
+        }
+        draw(Scheduling.rateKey, perMille: 120, ["3/s", "1/200ms", "20"])
+        guard topic == "keys", settings.ackPolicy == .explicit else { return }
+        draw(Scheduling.prioritiesKey, perMille: 450, ["true"])
+        guard settings.keySource != nil else { return }
+        draw(Scheduling.keyInFlightKey, perMille: 550, ["2", "3", Scheduling.unlimited])
+        draw(Scheduling.keyRateKey, perMille: 250, ["1/s", "2/s", "1/300ms"])
     }
 
     private static func drawLimits(

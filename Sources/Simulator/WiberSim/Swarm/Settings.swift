@@ -207,6 +207,8 @@ package struct Settings {
         if seed % 17 < 5 { limits.turnWork = 2_048 << Int(seed % 17) }
         // In these seeds, only 8 to 64 message IDs fit into memory, and the others are in files.
         if seed % 19 < 8 { memory.ids = 2_048 << Int(seed % 19 / 2) }
+        // In these seeds, a consumer lists only 8 messages of each key, and must read the others again.
+        if scenario.hasConsumers, seed % 3 > 0 { memory.consumers = 1 << 20 }
         // In these seeds, ordinary traffic fills the sockets.
         if scenario == .mqtt || seed % 29 < 10 { network.clientBufferBytes = 512 << Int(seed % 4) }
         // In these seeds, pauses and writability take effect late, and turns end in the middle of input.

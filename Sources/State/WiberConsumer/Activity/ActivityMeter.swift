@@ -118,7 +118,8 @@ public struct ActivityMeter {
         var inflow = info.configuration.filters.isEmpty ? topic : self.inflow
         // A topic deletes its oldest messages, which only a consumer at its start still needs.
         if info.configuration.filters.isEmpty,
-            dispatcher.progress.cursor > host.firstKept(from: .zero)
+            dispatcher.progress.waiting.first ?? dispatcher.progress.cursor
+                > host.firstKept(from: .zero)
         {
             inflow.ignoreDeletions()
         }
@@ -128,9 +129,29 @@ public struct ActivityMeter {
         report.ackRate = history.rate(of: acknowledged)
         let isOld = backlog > 0 && Int64(clamping: backlog) > history.growth
         report.isStuck = isStuck(info, report.oldestUnacked, hasOldBacklog: isOld, now)
+        if !report.isStuck, let failing = failingKey(of: dispatcher, host),
+            isStuck(info, failing, hasOldBacklog: false, now)
+        {
+            (report.isStuck, report.oldestUnacked) = (true, failing)
+        }
         if report.isStuck || last.isPaused, backlog > 0 { report.drainMilliseconds = nil }
         info.condition = condition(info, report, now)
         info.activity = report
+    }
+
+    /// Returns the first message that keeps failing and blocks its key, which need not be the oldest.
+    private func failingKey(
+        of dispatcher: borrowing Dispatcher,
+        _ host: any DispatchHost
+    ) -> UnackedMessage? {
+        guard let keys = dispatcher.keys, dispatcher.progress.open.redeliveredCount > 0 else {
+            return nil
+        }
+        let failing = dispatcher.progress.open.first(from: .zero) {
+            $0.deliveries > 2 && keys.scheduler.isBlocking($0.sequence)
+        }
+        guard let failing else { return nil }
+        return dispatcher.unacked(from: failing.sequence, limit: 1, since: start, host).first
     }
 
     /// Returns a limit in milliseconds, which is longer for workers that are known to be slow.
@@ -148,6 +169,10 @@ public struct ActivityMeter {
         hasOldBacklog: Bool,
         _ now: Instant
     ) -> Bool {
+        if info.condition == .throttled, let oldest, oldest.isBlocking, oldest.deliveries > 2 {
+            // One key can be stuck while a rate limit holds back the others.
+            return !Self.hasLease(oldest, info) && oldest.ageMilliseconds >= allowing(Self.patience)
+        }
         guard !info.condition.isDeliberateWait else { return false }
         let sinceProgress = now.since(lastProgress).milliseconds
         guard let oldest else { return hasOldBacklog && sinceProgress >= allowing(Self.patience) }

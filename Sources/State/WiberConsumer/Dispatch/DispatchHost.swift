@@ -10,6 +10,12 @@ public protocol DispatchHost: AnyObject {
     var time: Timestamp { get }
     /// Whether consumers may take more memory.
     var hasMemory: Bool { get }
+    /// The memory for all consumers of the node, in bytes.
+    var memoryLimit: Int { get }
+    /// Whether a consumer may take more memory for keys, and still leave some for all deliveries.
+    var hasSpareMemory: Bool { get }
+    /// Whether the cluster has feature level 2, whose records can state any number of waiting messages.
+    var hasSecondLevel: Bool { get }
 
     /// The sequence after the topic's last message.
     var nextSequence: Sequence { get }
@@ -28,8 +34,10 @@ public protocol DispatchHost: AnyObject {
     /// Returns whether a message is a dead letter that was sent back to another consumer.
     func isForAnotherConsumer(_ message: Message) -> Bool
 
-    /// Returns a hash of the key by which a message is ordered, or `nil` if it has none.
-    func key(of message: Message) -> UInt64?
+    /// Like ``withMessage(at:readsAhead:_:)``, for a message's key and priority.
+    ///
+    /// Neither of the two methods waits for a disk read of the other.
+    func withKey(at sequence: Sequence, readsAhead: Bool, _ body: (MessageKey) -> Void) -> Bool
 
     /// Returns how well a subject's subscribers can be reached.
     func reach(of subject: [UInt8], _ audience: Audience) -> Reach

@@ -24,6 +24,7 @@ extension Dispatcher {
         else { return false }
         let position = tracker.progress.open.position(of: delivery.sequence)
         if let position, tracker.progress.open[position].deliveries == 0 { return false }
+        if position == nil, tracker.progress.waiting.contains(delivery.sequence) { return false }
         // A dead message is never delivered again, and only its copy makes it done.
         if let position, tracker.progress.open[position].stage == .dead { return true }
         switch verdict {
@@ -164,14 +165,7 @@ extension Dispatcher {
     /// Handles the deliveries whose acknowledgement is overdue, and finds the next deadline.
     mutating func expireDeliveries(_ host: any DispatchHost) {
         let now = host.now
-        var (overdue, next) = ([Sequence](), Instant.distantFuture)
-        tracker.progress.open.visitAll { open in
-            if open.deadline <= now {
-                overdue.append(open.sequence)
-            } else {
-                next = min(next, open.deadline)
-            }
-        }
+        let (overdue, next) = tracker.progress.open.overdue(at: now)
         for sequence in overdue {
             if let position = tracker.progress.open.position(of: sequence) {
                 makeDue(at: position, host)
@@ -224,5 +218,20 @@ extension Dispatcher {
             if open.stage != .dead { body(&self, position, open) }
             next = tracker.progress.open.position(after: position)
         }
+    }
+}
+
+extension OpenMessages {
+    /// Returns the messages whose deadline has passed, and the earliest deadline of the others.
+    fileprivate func overdue(at now: Instant) -> (sequences: [Sequence], next: Instant) {
+        var (overdue, next) = ([Sequence](), Instant.distantFuture)
+        visitAll { open in
+            if open.deadline <= now {
+                overdue.append(open.sequence)
+            } else {
+                next = min(next, open.deadline)
+            }
+        }
+        return (overdue, next)
     }
 }

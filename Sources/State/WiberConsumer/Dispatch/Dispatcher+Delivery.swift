@@ -7,14 +7,16 @@ extension Dispatcher {
 
     /// The next step of a run.
     enum Step {
-        /// Delivers a message for the first time, straight from the topic.
+        /// Delivers the next unread message, or a waiting one.
         case deliver(Sequence)
         /// Delivers the open message at this position.
         case deliverOpen(Int)
-        /// Reads a message to order it by event time or by key.
+        /// Reads a message to order it by event time.
         case hold(Sequence)
         /// Reads a message that an earlier leader had opened.
         case resume(OpenMessage)
+        /// Does nothing more, because the scheduler has reserved a message or dropped a deleted one.
+        case none
         case stop(Stop)
     }
 
@@ -44,29 +46,43 @@ extension Dispatcher {
         if ackDeadline <= now { expireDeliveries(host) }
         if pulls.deadline <= now { pulls.runTimers(host, last: last) }
         if priority.deadline <= now { priority.unpin(isTimeout: true, &pulls, host) }
-        if keys != nil { noteClosedKeys() }
         guard isStarted else {
             deadline = min(ackDeadline, pulls.deadline)
             return
         }
         if push != nil { tendSubscriber(host) }
+        if keys != nil { updateKeys(host) }
         let pauseEnd = pauseEnd(host)
         stop = pauseEnd == nil ? deliver(host) : .paused
-        if stop == .ackPendingFull, repeatInherited(at: now) { stop = deliver(host) }
-        if !reservations.isEmpty, stop == .caughtUp || stop == .ackPendingFull {
+        if stop == .ackPendingFull, repeatInherited(at: now) {
+            if keys != nil { updateKeys(host) }
+            stop = deliver(host)
+        }
+        if !reservations.isEmpty,
+            stop == .caughtUp || stop == .ackPendingFull
+                || isRateLimited && reservations.awaitsCommit
+        {
             stop = .committing
         }
         if !pulls.isEmpty,
-            stop == .caughtUp || stop == .standingBy || stop == .paused && !hasMessages(host)
+            stop == .caughtUp || stop == .standingBy || isRateLimited
+                || stop == .paused && !hasMessages(host)
         {
             pulls.endNoWait(host)
         }
         deadline = min(ackDeadline, pulls.deadline, push?.deadline ?? priority.deadline)
         if case .throttled(let until) = stop { deadline = min(deadline, until) }
+        if let keys { deadline = min(deadline, keys.deadline) }
         if stop == .ackPendingFull { deadline = min(deadline, inheritedDeadline ?? .distantFuture) }
         if !reservations.isEmpty { expireReservations(at: now) }
         let next = pauseEnd ?? inactivityDeadline(host)
         if next <= now { stop = .inactive } else { deadline = min(deadline, next) }
+    }
+
+    /// Whether the last run has stopped at a limit, and the consumer has one on messages per second.
+    var isRateLimited: Bool {
+        guard case .throttled = stop else { return false }
+        return pacer?.limitsMessages == true
     }
 
     /// Returns the end of the pause, or `nil` if the consumer is not paused.
@@ -117,13 +133,17 @@ extension Dispatcher {
             readsAhead: backlog?.candidates.isDense(64, within: 256) ?? true,
             unread: unreadCount(host)
         )
-        if logsFirst { pass.demand = min(Reservations.countMax, push == nil ? pulls.demand : .max) }
+        if logsFirst, case let most = Reservations.countMax {
+            pass.demand =
+                push == nil ? max(1, pulls.servableDemand(most: most, rank: rank(pass))) : most
+        }
         while pass.stop == nil {
             guard pass.budget > 0 else { return .yielded }
             let steps = pulls.steps
             if let stop = obstacle(pass, host) { return stop }
             pass.budget -= 16 * (pulls.steps - steps)
-            if !perform(nextStep(pass, host), &pass, host) { return .reading }
+            let step = nextStep(&pass, host)
+            if !perform(step, &pass, host) { return .reading }
         }
         return pass.stop ?? .yielded
     }
@@ -139,40 +159,46 @@ extension Dispatcher {
     }
 
     private mutating func findPull(_ pass: Pass, _ host: any DispatchHost) -> Reach {
+        guard let rank = rank(pass) else { return pulls.findReachable(host, run: runCount) }
+        return pulls.findReachable(host, run: runCount, rank: rank)
+    }
+
+    /// Returns the order in which a priority policy serves the requests, if there is one.
+    private func rank(_ pass: Pass) -> ((PullRequest) -> UInt8?)? {
         let policy = definition.configuration.priority.policy
-        guard policy != .none else { return pulls.findReachable(host, run: runCount) }
-        let pending = pass.unread + UInt64(tracker.progress.open.heldCount)
+        guard policy != .none else { return nil }
+        let pending = pass.unread + tracker.progress.heldCount
         let ackPending = UInt64(tracker.progress.open.deliveredCount)
-        return pulls.findReachable(host, run: runCount) { [priority] in
+        return { [priority] in
             priority.rank(of: $0, policy, pending: pending, ackPending: ackPending)
         }
     }
 
-    /// Redeliveries go first, oldest first, and are exempt from `max_ack_pending`.
-    private mutating func nextStep(_ pass: Pass, _ host: any DispatchHost) -> Step {
+    /// Redeliveries are exempt from `max_ack_pending`, and go first unless keys take turns.
+    private mutating func nextStep(_ pass: inout Pass, _ host: any DispatchHost) -> Step {
         if !reservations.isEmpty {
             if let position = nextGranted() { return .deliverOpen(position) }
             if reservations.count >= max(1, pass.demand) { return .stop(.committing) }
         }
+        if let keys { return nextTurn(keys, obstacle: limitOnFirstDeliveries(pass), &pass) }
         if !due.isEmpty, let position = nextDue() { return .deliverOpen(position) }
-        let ackPending = UInt64(tracker.progress.open.deliveredCount) + reservations.count
-        if ackPending > 0, pass.unread > 0 || tracker.progress.open.heldCount > 0 {
-            let most = definition.configuration.ackPendingMax
-            if most > 0, ackPending >= most { return .stop(.ackPendingFull) }
-            if !pass.hasMemory { return .stop(.memoryFull) }
-        }
+        if let stop = limitOnFirstDeliveries(pass) { return .stop(stop) }
         if order != nil { return nextOrderedStep(pass, host) }
-        if keys != nil { return nextKeyedStep(pass, host) }
         return nextUnread(pass, host).map { .deliver($0) } ?? .stop(catchUp(pass))
+    }
+
+    private func limitOnFirstDeliveries(_ pass: Pass) -> Stop? {
+        let ackPending = UInt64(tracker.progress.open.deliveredCount) + reservations.count
+        guard ackPending > 0, pass.unread > 0 || tracker.progress.heldCount > 0 else { return nil }
+        let most = definition.configuration.ackPendingMax
+        return most > 0 && ackPending >= most ? .ackPendingFull : pass.hasMemory ? nil : .memoryFull
     }
 
     private mutating func nextOrderedStep(_ pass: Pass, _ host: any DispatchHost) -> Step {
         if let start = order?.resumeFrom {
-            var position = tracker.progress.open.position(from: start)
-            while let found = position {
-                let message = tracker.progress.open[found]
-                if message.deliveries == 0 { return .resume(message) }
-                position = tracker.progress.open.position(after: found)
+            if let message = tracker.progress.open.first(from: start, where: { $0.deliveries == 0 })
+            {
+                return .resume(message)
             }
             order?.finishResuming()
         }
@@ -193,8 +219,8 @@ extension Dispatcher {
         return nil
     }
 
-    /// Returns the position of a message that waits for its turn in event-time or key order.
-    func heldPosition(of sequence: Sequence) -> Int? {
+    /// Returns the position of a message that waits for its turn in event-time order.
+    private func heldPosition(of sequence: Sequence) -> Int? {
         guard let position = tracker.progress.open.position(of: sequence) else { return nil }
         let open = tracker.progress.open[position]
         return open.deliveries == 0 && open.stage == .waiting ? position : nil
@@ -207,7 +233,7 @@ extension Dispatcher {
         tracker.updateMarks(.soon) { $0.watermark = watermark }
     }
 
-    func nextUnread(_ pass: Pass, _ host: any DispatchHost) -> Sequence? {
+    private func nextUnread(_ pass: Pass, _ host: any DispatchHost) -> Sequence? {
         guard pass.unread > 0 else { return nil }
         guard backlog == nil else { return backlog?.next }
         let cursor = tracker.progress.marks.cursor
@@ -218,7 +244,7 @@ extension Dispatcher {
     /// Moves the cursor past the messages of other subjects, which a later filter must not revive.
     mutating func catchUp(_ pass: Pass) -> Stop {
         guard backlog?.scanPosition == nil else { return .scanning }
-        if backlog != nil, tracker.progress.marks.cursor < pass.end {
+        if backlog != nil, pass.unread == 0, tracker.progress.marks.cursor < pass.end {
             tracker.updateMarks(.whenever) { $0.cursor = pass.end }
         }
         return .caughtUp
@@ -236,13 +262,18 @@ extension Dispatcher {
         case .stop(let stop):
             pass.stop = stop
             return true
+        case .none:
+            pass.budget -= 64
+            return true
         case .deliver(let sequence):
-            return host.withMessage(at: sequence, readsAhead: pass.readsAhead) {
+            let readsAhead = keys?.readsAhead(for: sequence) ?? pass.readsAhead
+            return host.withMessage(at: sequence, readsAhead: readsAhead) {
                 send($0, at: nil, &pass, host)
             }
         case .deliverOpen(let position):
             let open = tracker.progress.open[position]
-            let readsAhead = open.deliveries == 0 || due.count > 8
+            let readsAhead =
+                keys?.readsAhead(for: open.sequence) ?? (open.deliveries == 0 || due.count > 8)
             return host.withMessage(at: open.sequence, readsAhead: readsAhead) {
                 send($0, at: position, &pass, host)
             }
@@ -250,7 +281,6 @@ extension Dispatcher {
             return host.withMessage(at: sequence, readsAhead: pass.readsAhead) { message in
                 var open = OpenMessage(sequence: sequence)
                 open.isLate = order?.hold(message) ?? false
-                keys?.add(sequence, key: host.key(of: message))
                 take(open, &pass)
                 noteWatermark()
                 pass.budget -= message.holdingCost
@@ -258,25 +288,28 @@ extension Dispatcher {
         case .resume(let open):
             return host.withMessage(at: open.sequence, readsAhead: true) { message in
                 order?.resume(message, isLate: open.isLate)
-                keys?.add(open.sequence, key: host.key(of: message))
                 pass.budget -= message.holdingCost
             }
         }
     }
 
     mutating func take(_ open: OpenMessage, _ pass: inout Pass) {
+        noteRead(open.sequence, &pass)
         tracker.take(open)
-        backlog?.remove(from: .zero, to: open.sequence.next)
-        pass.unread -= 1
     }
 
     private mutating func take(_ done: FinishedMessage, as outcome: Outcome, _ pass: inout Pass) {
+        noteRead(done.sequence, &pass)
         tracker.take(done, as: outcome)
-        backlog?.remove(from: .zero, to: done.sequence.next)
+    }
+
+    private mutating func noteRead(_ sequence: Sequence, _ pass: inout Pass) {
+        guard sequence >= tracker.progress.marks.cursor else { return }
+        backlog?.remove(from: .zero, to: sequence.next)
         pass.unread -= 1
     }
 
-    /// Sends a message, which is open at `position` or else is the next unread one.
+    /// Sends a message, which is open at `position` or else is waiting or the next unread one.
     private mutating func send(
         _ message: Message,
         at position: Int?,
@@ -292,7 +325,10 @@ extension Dispatcher {
         if definition.configuration.priority.policy == .pinnedClient {
             notes.pin = priority.pinID(at: pass.time)
         }
-        if let until = pacer?.earliest(for: message, isFirstDelivery: count == 1), until > pass.now
+        let isReserved = open?.stage == .reserved
+        let promised = isReserved ? 0 : reservations.count
+        if let until = pacer?.earliest(for: message, isFirstDelivery: count == 1, after: promised),
+            until > pass.now
         {
             pass.stop = .throttled(until: until)
             return
@@ -301,17 +337,17 @@ extension Dispatcher {
             pass.stop = .congested
             return
         }
-        if pass.demand > 0, open?.stage != .reserved {
-            return reserve(message, at: position, &pass)
+        if pass.demand > 0, !isReserved {
+            return reserve(message.sequence, storedFrom: message.time, at: position, &pass)
         }
         let delivery = Delivery(
             count: count,
             sequence: message.sequence,
             consumerSequence: tracker.progress.marks.delivered.consumer &+ 1,
             time: message.time,
-            pending: pass.unread + UInt64(tracker.progress.open.heldCount) - (count == 1 ? 1 : 0)
+            pending: pass.unread + tracker.progress.heldCount - (count == 1 ? 1 : 0)
         )
-        if delivery.pending == 0, open?.deliveries == 0, backlog?.scanPosition != nil {
+        if delivery.pending == 0, count == 1, open != nil || keys != nil, scanPosition != nil {
             // Clients take 0 to mean that they have caught up.
             pass.stop = .scanning
             return
@@ -327,18 +363,31 @@ extension Dispatcher {
             priority.pinCurrent(of: &pulls, id: id, timeout: timeout, host)
         }
         let size = host.send(message, delivery, notes: notes, to: push?.subject ?? pulls.inbox)
+        record(delivery, length: UInt32(clamping: message.length), at: position, &pass)
+        pacer?.didDeliver(message, size: size, isFirstDelivery: count == 1, at: pass.now)
+        didSend(delivery, size: size, wasReserved: isReserved, &pass, host)
+    }
+
+    private mutating func didSend(
+        _ delivery: Delivery,
+        size: Int,
+        wasReserved: Bool,
+        _ pass: inout Pass,
+        _ host: any DispatchHost
+    ) {
         pass.budget -= size + 32
         lastDelivery = pass.now
-        if open?.stage == .reserved {
+        if wasReserved {
             reservations.popFirst()
             reservations.lastUse = pass.now
             // The demand stays above 0, so that no message goes out without a reservation.
             if push == nil, pass.demand > 1 { pass.demand -= 1 }
         }
-        record(delivery, length: UInt32(clamping: message.length), at: position, &pass)
-        pacer?.didDeliver(message, size: size, isFirstDelivery: count == 1, at: pass.now)
+        keys?.didSend(delivery.sequence, size: size, wasReserved: wasReserved, now: pass.now)
         if push == nil {
-            pulls.didDeliver(size: size, at: pass.now, host)
+            // Consecutive messages for one client cost less, and the others get theirs in any case.
+            let isCovered = wasReserved && reservations.count + 1 >= pulls.demand
+            pulls.didDeliver(size: size, keepsTurn: isCovered, at: pass.now, host)
         } else {
             push?.didDeliver(size: size, number: delivery.consumerSequence, at: pass.now, host)
             requestFlowAcknowledgement(isIdle: false, host)
@@ -350,7 +399,7 @@ extension Dispatcher {
         pass.budget -= 64
         if let position {
             tracker.finish(at: position, as: .unknown)
-            if keys != nil { noteClosedKeys() }
+            keys?.scheduler.close(message.sequence, now: pass.now)
         } else {
             let length = UInt32(clamping: message.length)
             take(FinishedMessage(sequence: message.sequence, length: length), as: .unknown, &pass)
@@ -410,7 +459,7 @@ extension Dispatcher {
 }
 
 extension Message {
-    /// The work of holding a message, whose key is found in its subject or its headers.
+    /// The work of holding a message, whose subject and headers are decoded.
     fileprivate var holdingCost: Int {
         64 + (body.subject?.count ?? 0) + (body.headers?.count ?? 0)
     }

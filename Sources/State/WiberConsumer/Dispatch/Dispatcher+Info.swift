@@ -6,7 +6,7 @@ extension Dispatcher {
     ///
     /// It is too low while ``scanPosition`` is not `nil`.
     public func pendingCount(_ host: any DispatchHost) -> UInt64 {
-        unreadCount(host) + UInt64(tracker.progress.open.heldCount)
+        unreadCount(host) + tracker.progress.heldCount
     }
 
     /// Returns the consumer's settings and state, as of the last run.
@@ -16,13 +16,14 @@ extension Dispatcher {
         var info = ConsumerInfo(configuration: configuration, created: definition.created)
         info.delivered = tracker.progress.marks.delivered
         info.ackFloor = tracker.progress.marks.ackFloor
-        let times = activity(host)
+        let times = tracker.progress.activity.updated(with: (lastDelivery, lastAck), host)
         (info.lastDelivery, info.lastAck) = (times.lastDelivery, times.lastAck)
         info.ackPending = UInt64(tracker.progress.open.deliveredCount)
         info.redelivered = UInt64(tracker.progress.open.redeliveredCount)
         if configuration.deliveriesMax != 1 { info.redelivered += tracker.progress.exhausted.count }
         info.waiting = UInt64(pulls.count)
         info.pending = pendingCount(host)
+        info.unscheduled = keys?.unscheduledCount(tracker.progress, unread: unreadCount(host)) ?? 0
         info.deadLetters.waiting = UInt64(tracker.progress.deadCount)
         if configuration.deadLetterTopic == nil {
             info.dropped = tracker.progress.deadLetterCounts.lost
@@ -42,26 +43,13 @@ extension Dispatcher {
         return tracker.counter.counts
     }
 
-    /// Returns the times of the last delivery and acknowledgement, under this leader or before.
-    func activity(_ host: any DispatchHost) -> ConsumerActivity {
-        func clusterTime(of instant: Instant) -> Timestamp {
-            let time = host.time.rawValue
-            return Timestamp(time - min(time, host.now.since(instant).nanoseconds))
-        }
-        let logged = tracker.progress.activity
-        return ConsumerActivity(
-            lastDelivery: lastDelivery.map(clusterTime) ?? logged.lastDelivery,
-            lastAck: lastAck.map(clusterTime) ?? logged.lastAck
-        )
-    }
-
     func unreadCount(_ host: any DispatchHost) -> UInt64 {
         backlog?.candidates.count ?? host.liveCount(from: tracker.progress.marks.cursor)
     }
 
     mutating func hasMessages(_ host: any DispatchHost) -> Bool {
         nextDue() != nil || backlog?.scanPosition != nil || pendingCount(host) > 0
-            || !reservations.isEmpty
+            || !reservations.isEmpty || keys?.scheduler.retryCount ?? 0 > 0
     }
 
     private mutating func condition(
@@ -74,18 +62,22 @@ extension Dispatcher {
             return .caughtUp(nextRedelivery: nil)
         }
         if push?.isBound == false { return .noSubscriber }
-        if nextDue() == nil, reservations.isEmpty {
+        let ofKeys = keys?.condition(tracker.progress, unread: unreadCount(host), now: host.now)
+        if keys?.scheduler.retryCount ?? 0 > 0 {
+            if reservations.isEmpty, ofKeys == .throttled { return .throttled }
+        } else if nextDue() == nil, reservations.isEmpty {
             let most = configuration.ackPendingMax
             if most > 0, info.ackPending >= most { return .ackPendingFull }
             if info.pending == 0 {
                 return .caughtUp(nextRedelivery: progress.open.nextRedelivery(after: host.now))
             }
             if stop == .memoryFull { return .memoryFull }
-            if areKeysBusy(host) {
-                return .keysBusy(held: UInt64(tracker.progress.open.heldCount))
+            if let ofKeys { return ofKeys }
+            if stop == .caughtUp, keys == nil, order?.next == nil {
+                return .reordering(held: info.pending)
             }
-            if stop == .caughtUp, order?.next == nil { return .reordering(held: info.pending) }
         }
+        if pacer?.isExhausted(at: host.now) == true { return .throttled }
         if push == nil, pulls.isEmpty { return .noPullRequest }
         if stop == .standingBy { return .standingBy }
         if case .throttled = stop { return .throttled }
@@ -100,5 +92,19 @@ extension OpenMessages {
         var earliest = Instant.distantFuture
         visitAll { earliest = min(earliest, $0.deadline) }
         return earliest == .distantFuture ? nil : earliest.since(now).nanoseconds
+    }
+}
+
+extension ConsumerActivity {
+    /// Returns the logged times, replaced with those of this leader where it has any.
+    func updated(with own: (delivery: Instant?, ack: Instant?), _ host: any DispatchHost) -> Self {
+        func clusterTime(of instant: Instant) -> Timestamp {
+            let time = host.time.rawValue
+            return Timestamp(time - min(time, host.now.since(instant).nanoseconds))
+        }
+        return ConsumerActivity(
+            lastDelivery: own.delivery.map(clusterTime) ?? lastDelivery,
+            lastAck: own.ack.map(clusterTime) ?? lastAck
+        )
     }
 }

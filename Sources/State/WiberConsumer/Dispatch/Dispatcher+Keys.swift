@@ -1,39 +1,46 @@
 import WiberBase
 
-/// Order by key.
+/// Turns among keys, and priorities (decision 101).
 extension Dispatcher {
-    mutating func noteClosedKeys() {
-        for sequence in tracker.takeClosed() { keys?.close(sequence) }
+    /// Whether the next run has messages to read, even without a client.
+    public var hasKeysToRead: Bool { keys?.hasWork == true }
+
+    /// Whether every new message must be read, even without a client or a match.
+    public var readsAhead: Bool { keys != nil && backlog == nil }
+
+    /// Starts afresh with the current settings, if there is anything to schedule.
+    mutating func restartScheduling(_ host: any DispatchHost) {
+        let settings = definition.configuration.scheduling
+        hasLimits = settings.hasLimits
+        guard keys != nil || settings.reorders || !tracker.progress.waiting.isEmpty else { return }
+        tracker.listClosed()
+        keys = ReadAhead(settings, tracker, now: host.now)
     }
 
-    mutating func nextKeyedStep(_ pass: Pass, _ host: any DispatchHost) -> Step {
-        if let start = keys?.resumeFrom {
-            var position = tracker.progress.open.position(from: start)
-            if Mutant.keysForgottenOnFailover.isOn, tracker.progress.open.heldCount == 0 {
-                position = nil
-            }
-            if let position { return .resume(tracker.progress.open[position]) }
-            keys?.finishResuming()
-        }
-        if let position = nextUnblocked() { return .deliverOpen(position) }
-        let heldCount = tracker.progress.open.heldCount
-        if heldCount < KeyOrder.heldMax, let sequence = nextUnread(pass, host) {
-            return .hold(sequence)
-        }
-        return .stop(heldCount < KeyOrder.heldMax ? catchUp(pass) : .caughtUp)
+    /// Tells the scheduler of the messages that have become due, and reads further keys.
+    mutating func updateKeys(_ host: any DispatchHost) {
+        if keys?.isOversized(tracker.progress) == true { restartScheduling(host) }
+        while let sequence = due.popFirst() { keys?.take(due: sequence, &tracker, now: host.now) }
+        keys?.run(&tracker, &backlog, host)
     }
 
-    /// Whether a client would get nothing, because all known messages wait for their keys.
-    mutating func areKeysBusy(_ host: any DispatchHost) -> Bool {
-        guard keys != nil, keys?.resumeFrom == nil, nextUnblocked() == nil else { return false }
-        return unreadCount(host) == 0 || tracker.progress.open.heldCount >= KeyOrder.heldMax
+    /// Returns the next step, which is a redelivery if an `obstacle` keeps other messages back.
+    mutating func nextTurn(_ keys: ReadAhead, obstacle: Stop?, _ pass: inout Pass) -> Step {
+        guard let step = keys.nextStep(tracker.progress, obstacle: obstacle, now: pass.now) else {
+            return .stop(catchUp(pass))
+        }
+        guard pass.demand > 0, pacer == nil, case .deliver(let sequence) = step else { return step }
+        // The message is read only once, when it is sent.
+        reserve(sequence, storedFrom: keys.oldestTime, at: nil, &pass)
+        return .none
     }
 
-    private mutating func nextUnblocked() -> Int? {
-        while let sequence = keys?.next {
-            if let position = heldPosition(of: sequence) { return position }
-            keys?.removeNext()
-        }
-        return nil
+    /// Describes the keys that have messages to deliver, in a time that follows their number.
+    public func keyReport(_ host: any DispatchHost) -> KeyReport {
+        let most = definition.configuration.ackPendingMax
+        let isFull = most > 0 && tracker.progress.open.deliveredCount >= most
+        let isThrottled = isRateLimited || pacer?.isExhausted(at: host.now) == true
+        let limit: KeyBacklog.Limit = isFull ? .ackPending : isThrottled ? .rate : .none
+        return keys?.report(tracker.progress, unread: unreadCount(host), limit, host) ?? KeyReport()
     }
 }

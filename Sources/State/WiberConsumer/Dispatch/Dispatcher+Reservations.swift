@@ -5,10 +5,10 @@ extension Dispatcher {
     /// The time for which reservations wait for a client, such as one whose request has expired.
     private static let reservationWait = Instant.Span.seconds(5)
 
-    /// Whether users rely on one worker at a time, so that no delivery may precede its record.
+    /// Whether users rely on one worker at a time or on a limit, so that no delivery may precede its record.
     var logsFirst: Bool {
         definition.configuration.ackPolicy != .none
-            && (keys != nil || definition.configuration.ackPendingMax == 1)
+            && (hasLimits || definition.configuration.ackPendingMax == 1)
     }
 
     /// The argument for ``grantReservations(before:)``, or `nil` if no message waits for a commit.
@@ -20,21 +20,27 @@ extension Dispatcher {
     /// ``uncommittedReservations`` was `end` is committed.
     public mutating func grantReservations(before end: UInt64) { reservations.grant(before: end) }
 
-    /// Reserves a message, which is open at `position` or else is the next unread one.
-    mutating func reserve(_ message: Message, at position: Int?, _ pass: inout Pass) {
+    /// Reserves a message, which is open at `position` or else is waiting or the next unread one.
+    mutating func reserve(
+        _ sequence: Sequence,
+        storedFrom time: Timestamp,
+        at position: Int?,
+        _ pass: inout Pass
+    ) {
         func mark(_ open: inout OpenMessage) {
             (open.stage, open.wait, open.dueAt) = (.reserved, .send, .zero)
         }
         // The next leader must accept the acknowledgement.
-        tracker.updateMarks(.now) { $0.oldestTime = min($0.oldestTime, message.time) }
+        tracker.updateMarks(.now) { $0.oldestTime = min($0.oldestTime, time) }
         if let position {
             tracker.update(at: position, .now, mark)
         } else {
-            var open = OpenMessage(sequence: message.sequence)
+            var open = OpenMessage(sequence: sequence)
             mark(&open)
             take(open, &pass)
         }
-        reservations.append(message.sequence)
+        keys?.endTurn(now: pass.now)
+        reservations.append(sequence)
         reservations.lastUse = pass.now
         pass.budget -= 64
         if Mutant.sentBeforeReserved.isOn { reservations.grant(before: reservations.end) }
@@ -52,16 +58,21 @@ extension Dispatcher {
     /// Gives up the reservations that no client wants, because a failure would delay their messages.
     mutating func expireReservations(at now: Instant) {
         guard stop == .noClient || stop == .standingBy || stop == .paused else { return }
-        let end = reservations.lastUse + Self.reservationWait
-        if end <= now { releaseReservations() } else { deadline = min(deadline, end) }
+        // With turns, a more urgent message may arrive before the next client does.
+        let end = keys == nil ? reservations.lastUse + Self.reservationWait : now
+        if end <= now { releaseReservations(at: now) } else { deadline = min(deadline, end) }
     }
 
     /// Logs that the reserved messages were not sent.
-    mutating func releaseReservations() {
-        while let sequence = reservations.popFirst() {
+    mutating func releaseReservations(at now: Instant) {
+        for sequence in reservations.removeAll().reversed() {
             guard let position = reservedPosition(of: sequence) else { continue }
-            tracker.update(at: position, .soon) { $0.wait = .delay }
-            queue(at: position)
+            if let keys, tracker.progress.open[position].deliveries == 0 {
+                keys.giveBack(at: position, &tracker, now: now)
+            } else {
+                tracker.update(at: position, .soon) { $0.wait = .delay }
+                queue(at: position)
+            }
         }
     }
 

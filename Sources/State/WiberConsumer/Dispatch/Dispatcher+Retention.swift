@@ -39,19 +39,7 @@ extension Dispatcher {
     ) {
         // A client may have pulled from the consumer.
         tracker.finish(from: .zero, to: end, as: .acknowledged)
-        for _ in 0..<most {
-            let next =
-                backlog == nil
-                ? host.firstKept(from: tracker.progress.cursor) : backlog?.candidates.first
-            guard let sequence = next, sequence < min(end, host.nextSequence) else { break }
-            tracker.take(FinishedMessage(sequence: sequence, length: 0), as: .acknowledged)
-            backlog?.remove(from: .zero, to: sequence.next)
-            tracker.updateMarks(.soon) { marks in
-                marks.delivered.consumer &+= 1
-                marks.delivered.stream = max(marks.delivered.stream, sequence)
-            }
-        }
-        tracker.raiseFloor()
+        tracker.acknowledgeUnread(before: min(end, host.nextSequence), most: most, &backlog, host)
     }
 
     /// Counts the consumer as active until the time by which its copy sends the next request.
@@ -65,7 +53,7 @@ extension Dispatcher {
     /// - Precondition: The message is applied.
     public func neededEnd(from sequence: Sequence) -> Sequence {
         guard sequence >= tracker.progress.marks.cursor else {
-            if tracker.progress.open.position(of: sequence) != nil { return sequence.next }
+            if !tracker.progress.isFinished(sequence) { return sequence.next }
             if Mutant.exhaustedNotNeeded.isOn { return sequence }
             return tracker.progress.exhausted.contains(sequence) ? sequence.next : sequence
         }
@@ -75,5 +63,27 @@ extension Dispatcher {
         if isCandidate { return sequence.next }
         if Mutant.unscannedNotNeeded.isOn { return sequence }
         return scanPosition.map { $0 <= sequence } == true ? Sequence(.max) : sequence
+    }
+}
+
+extension ProgressTracker {
+    fileprivate mutating func acknowledgeUnread(
+        before end: Sequence,
+        most: Int,
+        _ backlog: inout Backlog?,
+        _ host: any DispatchHost
+    ) {
+        for _ in 0..<most {
+            let next =
+                backlog == nil ? host.firstKept(from: progress.cursor) : backlog?.candidates.first
+            guard let sequence = next, sequence < end else { break }
+            take(FinishedMessage(sequence: sequence, length: 0), as: .acknowledged)
+            backlog?.remove(from: .zero, to: sequence.next)
+            updateMarks(.soon) { marks in
+                marks.delivered.consumer &+= 1
+                marks.delivered.stream = max(marks.delivered.stream, sequence)
+            }
+        }
+        raiseFloor()
     }
 }

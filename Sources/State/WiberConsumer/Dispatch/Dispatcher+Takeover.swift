@@ -1,4 +1,4 @@
-import WiberBase
+public import WiberBase
 
 /// Leases and retry deadlines across a change of leader (docs/invariants.md, "Leases", "Retry
 /// deadlines").
@@ -13,8 +13,8 @@ extension Dispatcher {
     // MARK: The old leader
 
     /// Makes the progress exact, for the last state entry before a handover.
-    public mutating func prepareHandover() {
-        releaseReservations()
+    public mutating func prepareHandover(at now: Instant) {
+        releaseReservations(at: now)
         isLogTrusted = true
     }
 
@@ -56,7 +56,7 @@ extension Dispatcher {
                 dispatcher.inheritReservation(at: position, host)
             } else if open.deliveries > 0 {
                 dispatcher.inheritTimer(at: position, isHandover: isHandover, host)
-            } else if dispatcher.keys == nil, dispatcher.order == nil {
+            } else if dispatcher.order == nil {
                 dispatcher.queue(at: position)  // Its reservation was released.
             }
         }
@@ -64,15 +64,7 @@ extension Dispatcher {
             if !isHandover { inheritedDeadline = host.now + Self.grace.failover }
             tracker.raise(to: .soon)
         }
-        // The topic may have deleted messages before the earlier leader could log that.
-        var deleted: [Sequence] = []
-        tracker.progress.open.visitAll { open in
-            if host.firstKept(from: open.sequence) != open.sequence {
-                deleted.append(open.sequence)
-            }
-        }
-        let outcome: Outcome = host.deletions.explainsGaps ? .deleted : .unknown
-        for sequence in deleted { tracker.finish(from: sequence, to: sequence.next, as: outcome) }
+        tracker.finishMissing(host)
     }
 
     /// Counts a reserved message as delivered just now, because it may have been.

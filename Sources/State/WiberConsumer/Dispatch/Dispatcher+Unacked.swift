@@ -10,7 +10,7 @@ extension Dispatcher {
             lastDelivery: lastDelivery
         )
         if scanPosition == nil, let unread = backlog?.candidates.count {
-            reading.filteredBacklog = unread + UInt64(tracker.progress.open.count)
+            reading.filteredBacklog = unread + tracker.progress.unfinishedCount
         }
         return reading
     }
@@ -34,7 +34,7 @@ extension Dispatcher {
             guard open.deliveries > 0 else { continue }
             var message = UnackedMessage(open, takeover: takeover, now: host.now)
             if isLastDelivery(open) { message.nextAttemptMilliseconds = nil }
-            message.isBlocking = isFull || keys?.hasSuccessor(open.sequence) == true
+            message.isBlocking = isFull || keys?.scheduler.isBlocking(open.sequence) == true
             messages.append(message)
         }
         return messages
@@ -51,21 +51,30 @@ extension Dispatcher {
         else { throw .notPending }
         guard open.stage != .dead else { throw .dead }
         if intervention == .retry, isLastDelivery(open) { throw .lastDelivery }
-        let delivery = Delivery(
+        let workerAck = lastAck
+        _ = acknowledge(intervention.verdict, of: Delivery(last: open), host)
+        lastAck = workerAck  // An operator is no sign of a worker.
+    }
+}
+
+extension Intervention {
+    fileprivate var verdict: Acknowledgement {
+        switch self {
+        case .retry: .nak(delay: 0)
+        case .terminate(let reason): .terminate(reason: reason)
+        }
+    }
+}
+
+extension Delivery {
+    fileprivate init(last open: OpenMessage) {
+        self.init(
             count: UInt64(open.deliveries),
-            sequence: sequence,
+            sequence: open.sequence,
             consumerSequence: open.firstDelivery,
             time: Timestamp(.max),
             pending: 0
         )
-        let verdict: Acknowledgement =
-            switch intervention {
-            case .retry: .nak(delay: 0)
-            case .terminate(let reason): .terminate(reason: reason)
-            }
-        let workerAck = lastAck
-        _ = acknowledge(verdict, of: delivery, host)
-        lastAck = workerAck  // An operator is no sign of a worker.
     }
 }
 

@@ -2,33 +2,20 @@ public import WiberBase
 
 /// Matches and deletions in bulk, for the cases in which single messages would cost too much.
 extension Dispatcher {
-    /// Whether the consumer has any message that is open, exhausted or known to match its filters.
+    /// Whether the consumer has any message that is open, waiting, exhausted or known to match its filters.
     public var holdsMessages: Bool {
-        !tracker.progress.open.isEmpty || !tracker.progress.exhausted.isEmpty
+        tracker.progress.unfinishedCount > 0 || !tracker.progress.exhausted.isEmpty
             || backlog?.candidates.isEmpty == false
     }
 
     /// Returns the first of these messages from `start` on.
     public func firstHeld(from start: Sequence) -> Sequence? {
-        let open = tracker.progress.open.position(from: start).map {
-            tracker.progress.open[$0].sequence
-        }
-        guard let exhausted = tracker.progress.exhausted.first(from: start) else {
-            return open ?? backlog?.candidates.first(from: start)
-        }
-        return min(exhausted, open ?? exhausted)
+        tracker.progress.firstNotDone(from: start) ?? backlog?.candidates.first(from: start)
     }
 
     /// Returns the bits of these messages in a word.
     public func heldBits(inWord word: UInt64) -> UInt64 {
-        var bits = backlog?.candidates.bits(inWord: word) ?? 0
-        bits |= tracker.progress.exhausted.bits(inWord: word)
-        var next = tracker.progress.open.position(from: Sequence(word: word))
-        while let position = next, tracker.progress.open[position].sequence.word == word {
-            bits |= tracker.progress.open[position].sequence.bit
-            next = tracker.progress.open.position(after: position)
-        }
-        return bits
+        (backlog?.candidates.bits(inWord: word) ?? 0) | tracker.progress.bitsNotDone(inWord: word)
     }
 
     /// The sequence from which the consumer may need every message, if there is one.
@@ -58,18 +45,7 @@ extension Dispatcher {
         let unread = backlog?.candidates.count ?? 0
         var steps = backlog?.remove(in: range, deleted: deleted) ?? 0
         tracker.counter.add(.deleted, unread - (backlog?.candidates.count ?? 0))
-        var start = range.lowerBound
-        while let first = firstHeld(from: start), first < min(range.upperBound, progress.cursor) {
-            let held = heldBits(inWord: first.word)
-            var bits = held & deleted(first.word)
-            steps += 4 + held.nonzeroBitCount
-            while bits != 0 {
-                let sequence = Sequence(first.word << 6 | UInt64(bits.trailingZeroBitCount))
-                _ = didDelete(from: sequence, to: sequence.next)
-                bits &= bits - 1
-            }
-            start = Sequence(word: first.word + 1)
-        }
+        steps += tracker.forget(in: range, deleted: deleted)
         return steps
     }
 }

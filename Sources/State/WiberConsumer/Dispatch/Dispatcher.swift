@@ -2,8 +2,8 @@ public import WiberBase
 
 /// A consumer on its topic's leader: decides which message goes to which client, and when.
 ///
-/// The dispatcher delivers first and logs afterwards, unless it serves one worker at a time or orders
-/// by key (decision 51). Its owner calls ``run(_:)`` after every input and at ``deadline``, and
+/// The dispatcher delivers first and logs afterwards, unless it serves one worker at a time or has
+/// limits for keys or rates (decision 51). Its owner calls ``run(_:)`` after every input and at ``deadline``, and
 /// writes the changes by their ``urgency`` (decision 33).
 public struct Dispatcher {
     /// The way in which a consumer came to this leader.
@@ -72,7 +72,10 @@ public struct Dispatcher {
     var push: PushTarget?
     var pacer: Pacer?
     var order: EventTimeOrder?
-    var keys: KeyOrder?
+    /// `nil` unless the consumer has, or has had, a key or priorities.
+    var keys: ReadAhead?
+    /// The value of ``Scheduling/hasLimits``.
+    var hasLimits = false
     var priority = PriorityGroup()
     /// `nil` unless the unread messages are being measured against a limit.
     var sizes: BacklogSizes?
@@ -105,8 +108,7 @@ public struct Dispatcher {
     public init(_ stored: StoredConsumer, origin: Origin, _ host: any DispatchHost) {
         let configuration = stored.definition.configuration
         definition = stored.definition
-        keys = configuration.keySource.map { _ in KeyOrder(stored.progress) }
-        tracker = ProgressTracker(stored.progress, ordersByKey: keys != nil)
+        tracker = ProgressTracker(stored.progress)
         isStarted = origin != .created
         isDefinitionLogged = origin == .failover || origin == .handover
         isLogTrusted = origin == .handover
@@ -117,6 +119,7 @@ public struct Dispatcher {
             order = EventTimeOrder(window: configuration.reorderWindow, stored.progress)
         }
         restartScan(host)
+        restartScheduling(host)
         inheritDeliveries(isHandover: origin == .handover, host)
         releaseDeadLetters()
         if !host.deletions.explainsGaps { tracker.counter.restart() }
@@ -140,7 +143,7 @@ public struct Dispatcher {
     /// An estimate of the memory that the consumer uses, in bytes.
     public var memoryBytes: Int {
         tracker.memoryBytes + pulls.memoryBytes + (backlog?.memoryBytes ?? 0)
-            + (order?.memoryBytes ?? 0) + (keys?.memoryBytes ?? 0) + due.count * 8
+            + (order?.memoryBytes ?? 0) + (keys?.scheduler.memoryBytes ?? 0) + due.count * 8
             + Int(reservations.count) * 8 + (sizes?.memoryBytes ?? 0)
     }
 
@@ -173,8 +176,15 @@ public struct Dispatcher {
         }
         if new.push != old.push { push = new.isPush ? PushTarget(new) : nil }
         if new.push.subject != old.push.subject { abandonDeliveries(host) }
-        if new.push.rateMax != old.push.rateMax {
+        if new.push.rateMax != old.push.rateMax || new.scheduling.rate != old.scheduling.rate {
             pacer = Pacer(new, end: host.nextSequence, now: host.now)
+        }
+        if new.scheduling != old.scheduling {
+            releaseReservations(at: host.now)
+            hasLimits = new.scheduling.hasLimits
+            if keys?.changeLimits(to: new.scheduling, now: host.now) != true {
+                restartScheduling(host)
+            }
         }
         if new.priority != old.priority { unpin(host) }
         if new.ackWait != old.ackWait || new.backoff != old.backoff { capAckDeadlines(host) }
@@ -246,7 +256,7 @@ public struct Dispatcher {
         guard request.isNoWait, request.expiry == 0, !pulls.isEmpty,
             definition.configuration.priority.policy == .none
         else { return nil }
-        let available = pendingCount(host) + UInt64(due.count)
+        let available = pendingCount(host) + UInt64(due.count + (keys?.scheduler.retryCount ?? 0))
         return available > 0 && available <= pulls.demand ? .requestsPending : nil
     }
 
@@ -317,13 +327,7 @@ public struct Dispatcher {
         if ofAllFilters, let backlog, backlog.scanPosition == nil {
             start = max(start, backlog.candidates.first ?? host.nextSequence)
         }
-        start = min(start, tracker.progress.open.first?.sequence ?? start)
-        guard start > tracker.progress.marks.ackFloor.stream.next else { return }
-        tracker.updateMarks(.soon) { marks in
-            marks.cursor = max(marks.cursor, start)
-            marks.delivered.stream = max(marks.delivered.stream, start.previous)
-        }
-        tracker.raiseFloor()
+        tracker.skip(to: start)
     }
 
     private mutating func restartScan(_ host: any DispatchHost) {
@@ -373,7 +377,7 @@ public struct Dispatcher {
     ) {
         if !isDefinitionLogged { writer.append(.define(definition)) }
         // A consumer that stays idle needs counts in the log, from which to find its losses.
-        if !isDefinitionLogged, writer.statesOutcomes { tracker.raise(to: .whenever) }
+        if !isDefinitionLogged, writer.hasSecondLevel { tracker.raise(to: .whenever) }
         isDefinitionLogged = true
         guard tracker.urgency > .none else { return }
         refreshMarks(host)
@@ -396,7 +400,8 @@ public struct Dispatcher {
 
     /// Updates the marks that only the log needs.
     private mutating func refreshMarks(_ host: any DispatchHost) {
-        tracker.setActivity(activity(host).inWholeSeconds)
+        let activity = tracker.progress.activity.updated(with: (lastDelivery, lastAck), host)
+        tracker.setActivity(activity.inWholeSeconds)
         guard let backlog, !backlog.isChoosingLatest else { return }
         let first = backlog.candidates.first ?? backlog.scanPosition ?? host.nextSequence
         tracker.updateMarks(.none) { $0.scanFrom = first }

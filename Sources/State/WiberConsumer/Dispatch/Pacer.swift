@@ -1,6 +1,6 @@
 import WiberBase
 
-/// Delays deliveries for a rate limit, and for the replay policy `original`.
+/// Delays deliveries for rate limits, and for the replay policy `original`.
 struct Pacer {
     /// The bytes that may be sent at once after a pause: the largest message, as in nats-server.
     private static let burstBytes = Double(1 << 20)
@@ -9,6 +9,8 @@ struct Pacer {
     private let rate: Double
     private var credit = Self.burstBytes
     private var creditTime: Instant
+    private let messageRate: MessageRate?
+    private var limiter = RateLimiter()
     /// Messages before this sequence are replayed with their original intervals.
     private let replayEnd: Sequence
     private var previous: (stored: Timestamp, sent: Instant)?
@@ -17,19 +19,29 @@ struct Pacer {
     ///
     /// `end` follows the topic's last message.
     init?(_ configuration: ConsumerConfiguration, end: Sequence, now: Instant) {
-        guard configuration.push.rateMax > 0 || configuration.replayPolicy == .original else {
-            return nil
-        }
+        messageRate = configuration.scheduling.rate
+        guard
+            configuration.push.rateMax > 0 || configuration.replayPolicy == .original
+                || messageRate != nil
+        else { return nil }
         rate = Double(configuration.push.rateMax) / 8e9
         creditTime = now
         replayEnd = configuration.replayPolicy == .original ? end : .zero
     }
 
-    /// Returns the earliest time at which a message may be sent.
-    func earliest(for message: Message, isFirstDelivery: Bool) -> Instant {
-        var earliest = Instant.zero
+    var limitsMessages: Bool { messageRate != nil }
+
+    /// Whether the limit on messages has no token left.
+    func isExhausted(at now: Instant) -> Bool {
+        messageRate.map { limiter.earliest(at: $0, after: 0) > now } ?? false
+    }
+
+    /// Returns the earliest time at which a message may be sent, after `promised` reserved ones.
+    func earliest(for message: Message, isFirstDelivery: Bool, after promised: UInt64) -> Instant {
+        var earliest = messageRate.map { limiter.earliest(at: $0, after: promised) } ?? .zero
         if rate > 0, credit < 0 {
-            earliest = creditTime + Instant.Span(nanoseconds: UInt64(min(-credit / rate, 1e18)))
+            let wait = Instant.Span(nanoseconds: UInt64(min(-credit / rate, 1e18)))
+            earliest = max(earliest, creditTime + wait)
         }
         guard isFirstDelivery, message.sequence < replayEnd, let previous,
             message.time > previous.stored
@@ -43,6 +55,8 @@ struct Pacer {
         let earned = Double(now.since(creditTime).nanoseconds) * rate
         credit = min(Self.burstBytes, credit + earned) - Double(size)
         creditTime = now
+        if Mutant.retriesIgnoreRate.isOn, !isFirstDelivery { return }
+        if let messageRate { limiter.take(at: messageRate, now: now) }
         if isFirstDelivery { previous = (message.time, now) }
     }
 }

@@ -23,8 +23,12 @@ struct ProgressTracker {
     private var changedRoom = CapacityEstimate()
     /// The messages after the logged cursor that are already exhausted.
     private var newlyExhausted: [Sequence] = []
-    /// The messages that stopped being open since ``takeClosed()``; `nil` without order by key.
+    /// The messages that stopped being open since ``takeClosed()``; `nil` unless keys take turns.
     private var closed: [Sequence]?
+    /// The waiting messages before the logged cursor that were deleted in bulk.
+    private var removedWaiting = SequenceBitmap()
+    /// The number of waiting messages that this leader has seen deleted.
+    private(set) var deletedWaitingCount: UInt64 = 0
     /// The messages that have become done, or `nil` unless the topic's retention needs to know.
     var finished: [FinishedMessage]?
     /// The dead messages that the dispatcher's owner does not know yet.
@@ -33,9 +37,8 @@ struct ProgressTracker {
     private var loggedActivity: ConsumerActivity
     var counter: OutcomeCounter
 
-    init(_ progress: ConsumerProgress, ordersByKey: Bool) {
+    init(_ progress: ConsumerProgress) {
         self.progress = progress
-        closed = ordersByKey ? [] : nil
         logged = progress.marks
         newDeaths = progress.open.deadSequences
         loggedCounts = progress.deadLetterCounts
@@ -47,7 +50,7 @@ struct ProgressTracker {
     var loggedDelivery: UInt64 { logged.delivered.consumer }
 
     var memoryBytes: Int {
-        progress.open.memoryBytes + progress.exhausted.memoryBytes
+        progress.open.memoryBytes + progress.exhausted.memoryBytes + progress.waitingBytes
             + changedRoom.slots(for: changed.count) * 8
     }
 
@@ -60,19 +63,48 @@ struct ProgressTracker {
 
     mutating func raise(to urgency: LogUrgency) { self.urgency = max(self.urgency, urgency) }
 
-    /// Moves the cursor past a message, which stays open.
-    mutating func take(_ message: OpenMessage) {
-        progress.marks.cursor = message.sequence.next
-        progress.open.insert(message)
+    /// Moves the cursor past a message, which then waits for its turn.
+    ///
+    /// That needs no entry of its own, because a new leader reads the message again in any case.
+    mutating func hold(_ sequence: Sequence) {
+        progress.marks.cursor = sequence.next
+        progress.waiting.insert(sequence)
+        raise(to: .whenever)
+    }
+
+    /// Lets an open message that was never sent wait for its turn again.
+    mutating func giveBack(at position: Int) {
+        let message = progress.open[position]
+        if message.sequence < logged.cursor, !message.isChanged { changed.append(message.sequence) }
+        progress.open.remove(at: position)
+        progress.waiting.insert(message.sequence)
         raise(to: .soon)
     }
 
-    /// Moves the cursor past a message, which is done at once.
+    /// Opens a waiting message, or the next unread one.
+    mutating func take(_ message: OpenMessage) {
+        var message = message
+        message.isChanged = pass(message.sequence)
+        progress.open.insert(message)
+    }
+
+    /// Makes a waiting message done, or the next unread one.
     mutating func take(_ message: FinishedMessage, as outcome: Outcome) {
-        progress.marks.cursor = message.sequence.next
+        _ = pass(message.sequence)
         counter.add(outcome)
         finished?.append(message)
+    }
+
+    /// Moves the cursor past a message or ends its wait, and returns whether that is a listed change.
+    private mutating func pass(_ sequence: Sequence) -> Bool {
         raise(to: .soon)
+        guard sequence < progress.marks.cursor else {
+            progress.marks.cursor = sequence.next
+            return false
+        }
+        progress.waiting.remove(from: sequence, to: sequence.next)
+        if sequence < logged.cursor { changed.append(sequence) }
+        return sequence < logged.cursor
     }
 
     /// Changes an open message; with the urgency `none`, the change is only the leader's.
@@ -124,9 +156,9 @@ struct ProgressTracker {
 
     /// Updates the counts of outcomes; `unread` is `nil` for a consumer with filters.
     mutating func settleOutcomes(unread: UInt64?, _ host: any DispatchHost) {
-        let (cursor, open) = (progress.marks.cursor, UInt64(progress.open.count))
+        let (cursor, open) = (progress.marks.cursor, progress.unfinishedCount)
         let ended = unread.map { max(host.nextSequence, cursor).rawValue &- $0 &- open }
-        counter.settle(ended: ended, first: progress.open.first?.sequence ?? cursor, host)
+        counter.settle(ended: ended, first: progress.firstUnfinished ?? cursor, host)
         if let logged = progress.outcomeCounts { raise(to: counter.urgency(after: logged)) }
     }
 
@@ -169,13 +201,13 @@ struct ProgressTracker {
         }
     }
 
-    /// Drops the open and exhausted messages in `start..<end`, without listing them as finished.
+    /// Drops the open, waiting and exhausted messages in `start..<end`, without listing them as finished.
     ///
     /// A dead message among them counts as lost.
     ///
     /// - Returns: Whether there were any.
     mutating func forget(from start: Sequence, to end: Sequence, as outcome: Outcome) -> Bool {
-        let (count, first) = (progress.open.count, progress.open.first?.sequence)
+        let (count, first) = (progress.unfinishedCount, progress.firstUnfinished)
         let deadCount = progress.deadCount
         defer { progress.deadLetterCounts.lost &+= UInt64(deadCount - progress.deadCount) }
         progress.open.remove(from: start, to: end) { message in
@@ -184,13 +216,21 @@ struct ProgressTracker {
                 changed.append(message.sequence)
             }
         }
-        counter.add(outcome, UInt64(count - progress.open.count))
-        // A `done` run extends to the next open or exhausted message, so one sequence is enough.
+        // A `done` run extends to the next message that is not done, so one sequence is enough.
+        if !progress.waiting.isEmpty, let waiting = progress.waiting.first(from: start),
+            waiting < end
+        {
+            let before = progress.waiting.count
+            progress.waiting.remove(from: start, to: end)
+            deletedWaitingCount += before - progress.waiting.count
+            if waiting < logged.cursor { changed.append(waiting) }
+        }
+        counter.add(outcome, count - progress.unfinishedCount)
         let exhausted = progress.exhausted.isEmpty ? nil : progress.exhausted.first(from: start)
         if let exhausted, exhausted < end {
             progress.exhausted.remove(from: start, to: end)
             if exhausted < logged.cursor { changed.append(exhausted) }
-        } else if progress.open.count == count {
+        } else if progress.unfinishedCount == count {
             return false
         }
         if first.map({ start <= $0 }) ?? true { raiseFloor() }
@@ -198,26 +238,94 @@ struct ProgressTracker {
         return true
     }
 
+    /// Drops the messages in `range` that `deleted` lists for their word.
+    ///
+    /// - Returns: The number of words and messages that this has looked at.
+    mutating func forget(in range: Range<Sequence>, deleted: (UInt64) -> UInt64) -> Int {
+        var (steps, start) = (forgetWaiting(in: range, deleted: deleted), range.lowerBound)
+        while let first = progress.firstNotDone(from: start), first < range.upperBound {
+            let word = first.word
+            let held = progress.bitsNotDone(inWord: word) & ~progress.waiting.bits(inWord: word)
+            var bits = held == 0 ? 0 : held & deleted(word)
+            steps += 4 + held.nonzeroBitCount
+            while bits != 0 {
+                let sequence = Sequence(word << 6 | UInt64(bits.trailingZeroBitCount))
+                if Mutant.deletedStillOpen.isOn { break }
+                _ = forget(from: sequence, to: sequence.next, as: .deleted)
+                bits &= bits - 1
+            }
+            start = Sequence(word: word + 1)
+        }
+        return steps
+    }
+
+    private mutating func forgetWaiting(
+        in range: Range<Sequence>,
+        deleted: (UInt64) -> UInt64
+    ) -> Int {
+        var (gone, steps) = (SequenceBitmap(), 0)
+        progress.waiting.forEachWord(from: range.lowerBound, to: range.upperBound) { word, bits in
+            gone.insert(bits & deleted(word), inWord: word)
+            steps += 1
+        }
+        guard !gone.isEmpty else { return steps }
+        _ = progress.waiting.remove(from: range.lowerBound, to: range.upperBound, chosen: gone.bits)
+        gone.forEachWord(from: .zero, to: logged.cursor) { removedWaiting.insert($1, inWord: $0) }
+        counter.add(.deleted, gone.count)
+        deletedWaitingCount += gone.count
+        raiseFloor()
+        raise(to: .soon)
+        return steps
+    }
+
+    /// Starts a new list for ``takeClosed()``.
+    mutating func listClosed() { closed = [] }
+
     /// Returns the messages that have stopped being open since the last call.
     mutating func takeClosed() -> [Sequence] {
         defer { closed?.removeAll() }
         return closed ?? []
     }
 
-    /// Moves the ack floor up to the first open message.
+    /// Moves the positions up to `start`, or to an unfinished message before it.
+    mutating func skip(to start: Sequence) {
+        let start = min(start, progress.firstUnfinished ?? start)
+        guard start > progress.marks.ackFloor.stream.next else { return }
+        updateMarks(.soon) { marks in
+            marks.cursor = max(marks.cursor, start)
+            marks.delivered.stream = max(marks.delivered.stream, start.previous)
+        }
+        raiseFloor()
+    }
+
+    /// Drops the open messages that the topic deleted before the earlier leader could log that.
+    mutating func finishMissing(_ host: any DispatchHost) {
+        var deleted: [Sequence] = []
+        progress.open.visitAll { open in
+            if host.firstKept(from: open.sequence) != open.sequence {
+                deleted.append(open.sequence)
+            }
+        }
+        let outcome: Outcome = host.deletions.explainsGaps ? .deleted : .unknown
+        for sequence in deleted { finish(from: sequence, to: sequence.next, as: outcome) }
+    }
+
+    /// Moves the ack floor up to the first open or waiting message.
     mutating func raiseFloor() {
         let marks = progress.marks
-        guard let first = progress.open.first else {
+        guard let first = progress.firstUnfinished else {
             progress.marks.ackFloor = marks.delivered
             return
         }
-        let stream = min(first.sequence.previous, marks.delivered.stream)
+        let stream = min(first.previous, marks.delivered.stream)
         progress.marks.ackFloor.stream = max(marks.ackFloor.stream, stream)
         if progress.open.deliveredCount == 0 {
             progress.marks.ackFloor.consumer = marks.delivered.consumer
-        } else if marks.watermark == .zero, closed == nil, first.firstDelivery > 0 {
-            // In event-time or key order, the lowest sequence need not be the earliest delivery.
-            progress.marks.ackFloor.consumer = max(marks.ackFloor.consumer, first.firstDelivery - 1)
+        } else if marks.watermark == .zero, closed == nil,
+            let number = progress.open.first?.firstDelivery, number > 0
+        {
+            // In event-time order or in turns, the lowest sequence need not be the earliest delivery.
+            progress.marks.ackFloor.consumer = max(marks.ackFloor.consumer, number - 1)
         }
     }
 
@@ -243,20 +351,9 @@ struct ProgressTracker {
     /// Writes all changes since the last call.
     mutating func writeChanges(id: UInt64, to writer: inout RecordWriter) {
         guard urgency > .none else { return }
-        var runs = takeChangedRuns()
-        let oldCount = runs.count
-        progress.open.visitAll(from: logged.cursor) { message in
-            // An old run and a new one must stay apart, for the cursor of a partial record.
-            let run = ProgressRun(message, in: progress.open)
-            if runs.count == oldCount { runs.append(run) } else { runs.appendMerging(run) }
-        }
-        if !newlyExhausted.isEmpty {
-            for sequence in newlyExhausted where progress.exhausted.contains(sequence) {
-                runs.append(ProgressRun(.exhausted, first: sequence, end: sequence.next))
-            }
-            runs.sort { $0.first < $1.first }
-            newlyExhausted = []
-        }
+        // An old run and a new one must stay apart, for the cursor of a partial record.
+        var runs = takeChangedRuns(allowsMasks: writer.hasSecondLevel)
+        runs += takeNewRuns(allowsMasks: writer.hasSecondLevel)
         writer.append(id: id, progress.marks, runs) { [logged, marks = progress.marks] last in
             // The cursor must not pass an open message that only a later record lists.
             var partial = logged
@@ -268,7 +365,7 @@ struct ProgressTracker {
             return partial
         }
         // A leader that has just started may not know the feature level yet.
-        if writer.statesOutcomes || progress.outcomeCounts != nil {
+        if writer.hasSecondLevel || progress.outcomeCounts != nil {
             progress.outcomeCounts = counter.counts
             writer.appendToSamePiece(.outcomes(id: id, counter.counts))
         }
@@ -284,27 +381,55 @@ struct ProgressTracker {
         urgency = .none
     }
 
-    /// Describes the changed messages before the logged cursor, in order.
-    private mutating func takeChangedRuns() -> [ProgressRun] {
+    /// Describes the messages from the logged cursor on that are not done, in order.
+    private mutating func takeNewRuns(allowsMasks: Bool) -> [ProgressRun] {
         var runs: [ProgressRun] = []
+        progress.open.visitAll(from: logged.cursor) {
+            runs.appendMerging(ProgressRun($0, in: progress.open))
+        }
+        if !newlyExhausted.isEmpty {
+            for sequence in newlyExhausted where progress.exhausted.contains(sequence) {
+                runs.append(ProgressRun(.exhausted, first: sequence, end: sequence.next))
+            }
+            runs.sort { $0.first < $1.first }
+            newlyExhausted = []
+        }
+        return progress.addingWaiting(to: runs, from: logged.cursor, allowsMasks: allowsMasks)
+    }
+
+    /// Describes the changed messages before the logged cursor.
+    ///
+    /// Those that are no longer open come first, so that the log never has a key's next message without the
+    /// end of the one before.
+    private mutating func takeChangedRuns(allowsMasks: Bool) -> [ProgressRun] {
+        var (ended, open) = ([ProgressRun](), [ProgressRun]())
+        if !removedWaiting.isEmpty {
+            ended = removedWaiting.runs(.removed, from: .zero, to: logged.cursor)
+            removedWaiting = SequenceBitmap()
+            while !allowsMasks, let run = ended.popLast() {
+                run.forEachSequence { changed.append($0) }
+            }
+        }
         changed.sort()
-        for sequence in changed where runs.last.map({ $0.end <= sequence }) ?? true {
-            let next = progress.open.position(from: sequence)
-            let exhausted = progress.exhausted.first(from: sequence)
-            if let next, progress.open[next].sequence == sequence {
-                progress.open.update(at: next) { $0.isChanged = false }
-                runs.appendMerging(ProgressRun(progress.open[next], in: progress.open))
-            } else if exhausted == sequence {
-                runs.appendMerging(ProgressRun(.exhausted, first: sequence, end: sequence.next))
+        var end = Sequence.zero
+        for sequence in changed where sequence >= end {
+            end = sequence.next
+            if let position = progress.open.position(of: sequence) {
+                progress.open.update(at: position) { $0.isChanged = false }
+                open.appendMerging(ProgressRun(progress.open[position], in: progress.open))
+            } else if !progress.waiting.isEmpty, progress.waiting.contains(sequence) {
+                ended.appendMerging(ProgressRun(.open, first: sequence, end: end))
+            } else if !progress.exhausted.isEmpty, progress.exhausted.contains(sequence) {
+                ended.appendMerging(ProgressRun(.exhausted, first: sequence, end: end))
             } else {
-                let open = next.map { progress.open[$0].sequence }
-                let end = min(logged.cursor, open ?? logged.cursor, exhausted ?? logged.cursor)
-                runs.append(ProgressRun(.done, first: sequence, end: end))
+                end = min(logged.cursor, progress.firstNotDone(from: sequence) ?? logged.cursor)
+                ended.append(ProgressRun(.done, first: sequence, end: end))
             }
         }
         changedRoom.willShrink(from: changed.count)
         if changed.count > 4_096 { (changed, changedRoom) = ([], CapacityEstimate()) }
         changed.removeAll(keepingCapacity: true)
-        return runs
+        ended += open
+        return ended
     }
 }

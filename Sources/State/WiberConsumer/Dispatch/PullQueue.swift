@@ -47,6 +47,9 @@ struct PullQueue {
     /// The requests, starting with the one whose turn it is.
     private var pulls = RingBuffer<Pull>()
     private var noWaitCount = 0
+    private var byteLimitedCount = 0
+    /// The size of the last delivery in bytes, from which the demand of a byte limit is estimated.
+    private var lastSize = UInt64.max
     /// No request expires or needs a heartbeat before this time.
     private(set) var deadline = Instant.distantFuture
     private(set) var memoryBytes = 0
@@ -64,6 +67,23 @@ struct PullQueue {
     var inbox: [UInt8] { pulls[0].inbox }
     /// The bytes that this request may still receive, or 0 if it has no limit.
     var bytesLeft: UInt64 { pulls[0].remainder.bytes }
+
+    /// Estimates how many messages the requests can take now, up to `most`.
+    ///
+    /// With a `rank`, only the requests that have one are served.
+    mutating func servableDemand(most: UInt64, rank: ((PullRequest) -> UInt8?)?) -> UInt64 {
+        guard rank != nil || byteLimitedCount > 0 else { return min(most, demand) }
+        var sum: UInt64 = 0
+        for index in 0..<pulls.count {
+            guard sum < most else { break }
+            steps += 1
+            if let rank, rank(pulls[index].request) == nil { continue }
+            let left = pulls[index].remainder
+            let fitting = pulls[index].request.bytesMax > 0 ? max(1, left.bytes / lastSize) : most
+            sum += min(left.messages, fitting, most)
+        }
+        return min(sum, most)
+    }
 
     /// Adds a request behind all others.
     mutating func append(_ pull: Pull) {
@@ -161,15 +181,17 @@ struct PullQueue {
     }
 
     /// Charges a delivery of `size` bytes to the current request, and passes the turn on.
-    mutating func didDeliver(size: Int, at now: Instant, _ host: any DispatchHost) {
+    mutating func didDeliver(size: Int, keepsTurn: Bool, at now: Instant, _ host: any DispatchHost)
+    {
         let (remainder, hasByteLimit) = pulls[0].take(size: size, at: now)
+        lastSize = UInt64(max(1, size))
         if remainder.messages < Self.demandMax { demand -= 1 }
         if remainder.messages == 0 {
             if remainder.bytes > 0 { host.send(.batchCompleted(remainder), to: inbox) }
             removeCurrent()
         } else if hasByteLimit, remainder.bytes == 0 {
             removeCurrent()
-        } else {
+        } else if !keepsTurn {
             passTurn()
         }
     }
@@ -263,6 +285,7 @@ struct PullQueue {
     }
 
     private mutating func tally(_ pull: Pull, _ step: Int) {
+        if pull.request.bytesMax > 0 { byteLimitedCount += step }
         let messages = min(pull.remainder.messages, Self.demandMax)
         demand = step > 0 ? demand + messages : demand - messages
         if pull.request.isNoWait { noWaitCount += step }

@@ -28,6 +28,13 @@ struct Reservations {
 
     mutating func grant(before end: UInt64) { grantedEnd = max(grantedEnd, end) }
 
+    /// Removes all reservations, and returns their messages.
+    mutating func removeAll() -> [Sequence] {
+        var sequences: [Sequence] = []
+        while let sequence = popFirst() { sequences.append(sequence) }
+        return sequences
+    }
+
     @discardableResult
     mutating func popFirst() -> Sequence? {
         guard let first = queue.popFirst() else { return nil }

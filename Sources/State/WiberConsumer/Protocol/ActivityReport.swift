@@ -32,7 +32,7 @@ public struct ActivityReport: Equatable, Sendable {
     public var trend = Trend.unknown
     /// The time until the backlog is empty; `nil` unless it is empty or shrinks.
     public var drainMilliseconds: UInt64?
-    /// The unacknowledged message with the lowest sequence.
+    /// The unacknowledged message with the lowest sequence, or the one at which a key is stuck.
     public var oldestUnacked: UnackedMessage?
     /// Whether the consumer has a backlog, and makes no progress.
     public var isStuck = false

@@ -48,7 +48,7 @@ public enum ConsumerCondition: Equatable, Sendable {
     case flowControlStalled
     /// The connection to the client, or to its node, is full.
     case congested
-    /// The rate limit or the replay policy delays the next message.
+    /// A rate limit or the replay policy delays the next message.
     case throttled
     /// Messages are being sent.
     case delivering
@@ -78,6 +78,8 @@ public struct ConsumerInfo: Equatable, Sendable {
     public var pending: UInt64 = 0
     /// The number of messages that the consumer has dropped, because its backlog was full.
     public var dropped: UInt64 = 0
+    /// The number of pending messages that get no turns, because there is no space for their keys.
+    public var unscheduled: UInt64 = 0
     /// Whether a client subscribes to the deliver subject of a push consumer.
     public var isPushBound = false
     /// The pinned client, if there is one.

@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// The part of a message that is its key, for a consumer that orders by key.
+/// The part of a message that is its key, for a consumer whose keys take turns.
 public enum KeySource: Equatable, Sendable {
     /// The whole subject.
     case subject
@@ -34,6 +34,6 @@ public enum KeySource: Equatable, Sendable {
 }
 
 extension ConsumerConfiguration {
-    /// The key by which messages are ordered, or `nil` if any may be in flight together.
+    /// The key by which messages take turns, or `nil` if they have none.
     public var keySource: KeySource? { metadata[KeySource.metadataKey].flatMap { KeySource($0) } }
 }

@@ -6,8 +6,10 @@ public import WiberBase
 public struct CheckpointPiece: Sendable {
     /// The settings of the consumers that the piece defines.
     public private(set) var configurations: [ConsumerConfiguration] = []
-    /// The approximate memory that the piece's open and exhausted messages need, in bytes.
+    /// The approximate memory that the piece's unfinished and exhausted messages need, in bytes.
     public private(set) var memoryBytes = 0
+    /// Whether the piece has settings or records that need feature level 2.
+    public private(set) var needsSecondLevel = false
 
     /// IDs are below this limit, so that a leader can count on from the highest one.
     private static let idMax = UInt64.max / 2
@@ -15,7 +17,7 @@ public struct CheckpointPiece: Sendable {
     private let nextSequence: Sequence
     /// The consumer of the previous record.
     private var id: UInt64?
-    /// The sequences after that consumer's last open and last exhausted message.
+    /// The sequences after that consumer's last open or waiting, and last exhausted message.
     private var ends = (open: Sequence.zero, exhausted: Sequence.zero)
 
     /// Checks the records of a topic whose next message gets `nextSequence`.
@@ -58,17 +60,21 @@ public struct CheckpointPiece: Sendable {
             throw .invalid(field: "consumer setting", value: number)
         }
         configurations.append(settings)
+        if settings.secondLevelKey != nil { needsSecondLevel = true }
         (id, ends) = (definition.id, (.zero, .zero))
     }
 
     private mutating func add(_ run: ProgressRun, before limit: Sequence) throws(CodecError) {
         let isExhausted = run.kind == .exhausted
-        guard run.kind != .done, run.end <= limit,
+        guard run.kind != .done, run.kind != .removed, run.end <= limit,
             run.first >= (isExhausted ? ends.exhausted : ends.open)
         else { throw .invalid(field: "run", value: run.first.rawValue) }
         if isExhausted {
             ends.exhausted = run.end
             memoryBytes += Int(run.length) / 4
+        } else if run.kind == .waiting {
+            (ends.open, needsSecondLevel) = (run.end, true)
+            memoryBytes += 16 + Int(run.length) / 4
         } else {
             ends.open = run.end
             let each = MemoryLayout<OpenMessage>.stride + (run.cause?.memoryBytes ?? 0)

@@ -2,7 +2,7 @@ public import WiberBase
 
 /// The positions of a consumer, which every progress record states in full.
 struct ProgressMarks: Equatable, Sendable {
-    /// Every matching message before this sequence is open, exhausted or done.
+    /// Every matching message before this sequence is open, waiting, exhausted or done.
     var cursor: Sequence
     /// No message between the cursor and this sequence matches the filters.
     ///
@@ -54,7 +54,7 @@ struct ConsumerActivity: Equatable, Sendable {
 /// A statement about the consecutive sequences `first..<end`.
 struct ProgressRun: Equatable, Sendable {
     enum Kind: UInt8, Sendable {
-        /// The messages are neither open nor exhausted.
+        /// The messages are not open, waiting or exhausted.
         case done = 0
         /// The messages have used up their deliveries.
         case exhausted = 1
@@ -63,10 +63,18 @@ struct ProgressRun: Equatable, Sendable {
         case late = 3
         /// The messages are open, and wait for their copies in the dead-letter topic.
         case dead = 4
+        /// The messages in the ``ProgressRun/mask`` wait for their turn. Needs feature level 2.
+        case waiting = 5
+        /// The messages in the ``ProgressRun/mask`` no longer wait. Needs feature level 2.
+        case removed = 6
+
+        var hasMask: Bool { self == .waiting || self == .removed }
     }
 
-    /// The maximum number of messages in a run that is not ``Kind/done``.
+    /// The maximum number of messages in a run that is not ``Kind/done``, and has no mask.
     static let lengthMax: UInt64 = 4_096
+    /// The maximum number of sequences in a run that has a mask.
+    static let maskedLengthMax = UInt64(UInt16.max)
 
     var kind: Kind
     var first: Sequence
@@ -78,6 +86,8 @@ struct ProgressRun: Equatable, Sendable {
     var dueAt = Timestamp.zero
     /// The cause of a run that is ``Kind/dead``.
     var cause: DeathCause?
+    /// The sequences that the run is about, as the same bits in each of its words.
+    var mask = UInt64.max
 
     init(_ kind: Kind, first: Sequence, end: Sequence) {
         self.kind = kind
@@ -121,10 +131,15 @@ extension [ProgressRun] {
 
 /// How far a consumer has come.
 ///
-/// A message before the cursor that is neither open nor exhausted is done.
+/// A message before the cursor that is not open, waiting or exhausted is done.
 public struct ConsumerProgress: Sendable {
+    /// The most waiting messages at feature level 1, whose records state them as open ones.
+    static let firstLevelWaitingMax: UInt64 = 16_384
+
     var marks: ProgressMarks
     var open = OpenMessages()
+    /// The messages that wait for the turn of their key or their priority (decision 101).
+    var waiting = SequenceBitmap()
     /// The messages whose last permitted delivery was not acknowledged.
     var exhausted = SequenceBitmap()
     /// The numbers of dead messages that were copied or lost.
@@ -144,6 +159,44 @@ public struct ConsumerProgress: Sendable {
     /// The number of messages that are delivered and not acknowledged.
     public var ackPendingCount: Int { open.deliveredCount }
 
+    /// The number of messages that wait for the turn of their key or their priority.
+    public var waitingCount: UInt64 { waiting.count }
+    /// The approximate memory for them, which is also about the most that the log needs, in bytes.
+    public var waitingBytes: Int { waiting.memoryBytes }
+    /// The number of messages before the cursor that have not been delivered yet.
+    var heldCount: UInt64 { UInt64(open.heldCount) + waiting.count }
+    /// The number of open and waiting messages.
+    var unfinishedCount: UInt64 { UInt64(open.count) + waiting.count }
+
+    /// The first open or waiting message.
+    public var firstUnfinished: Sequence? {
+        guard let first = waiting.first else { return open.first?.sequence }
+        return min(first, open.first?.sequence ?? first)
+    }
+
+    /// Returns the first open, waiting or exhausted message from `start` on.
+    func firstNotDone(from start: Sequence) -> Sequence? {
+        var first = open.position(from: start).map { open[$0].sequence }
+        if !exhausted.isEmpty, let next = exhausted.first(from: start) {
+            first = min(next, first ?? next)
+        }
+        if !waiting.isEmpty, let next = waiting.first(from: start) {
+            first = min(next, first ?? next)
+        }
+        return first
+    }
+
+    /// Returns the bits of the open, waiting and exhausted messages in a word.
+    func bitsNotDone(inWord word: UInt64) -> UInt64 {
+        var bits = exhausted.bits(inWord: word) | waiting.bits(inWord: word)
+        var next = open.position(from: Sequence(word: word))
+        while let position = next, open[position].sequence.word == word {
+            bits |= open[position].sequence.bit
+            next = open.position(after: position)
+        }
+        return bits
+    }
+
     /// The number of messages that wait for their copy in the dead-letter topic.
     public var deadCount: Int { open.deadCount }
     /// The messages that wait for their copy, in order.
@@ -160,8 +213,11 @@ public struct ConsumerProgress: Sendable {
 
     /// Whether a message will never be delivered again.
     public func isFinished(_ sequence: Sequence) -> Bool {
-        sequence < marks.cursor && open.position(of: sequence) == nil
+        sequence < marks.cursor && open.position(of: sequence) == nil && !waiting.contains(sequence)
     }
+
+    /// Whether a message has been reserved or delivered, and is not finished.
+    public func isOpen(_ sequence: Sequence) -> Bool { open.position(of: sequence) != nil }
 
     /// Forgets what happened to the messages from `start` on, which are then delivered again.
     mutating func rewind(to start: Sequence) {
@@ -169,6 +225,7 @@ public struct ConsumerProgress: Sendable {
         guard start < marks.cursor else { return }
         open.remove(from: start, to: Sequence(.max)) { _ in }
         exhausted.remove(from: start, to: Sequence(.max))
+        waiting.remove(from: start, to: Sequence(.max))
         (marks.cursor, marks.scanFrom, marks.watermark) = (start, .zero, .zero)
         marks.delivered.stream = min(marks.delivered.stream, start.previous)
         marks.ackFloor.stream = min(marks.ackFloor.stream, start.previous)
@@ -177,8 +234,21 @@ public struct ConsumerProgress: Sendable {
     /// Whether a message has used up its deliveries without an acknowledgement.
     public func isExhausted(_ sequence: Sequence) -> Bool { exhausted.contains(sequence) }
 
-    mutating func apply(_ run: ProgressRun) {
-        switch run.kind {
+    /// Applies a run of a consumer that may deliver `inEventTimeOrder`.
+    mutating func apply(_ run: ProgressRun, inEventTimeOrder: Bool) {
+        if !waiting.isEmpty, !run.kind.hasMask { waiting.remove(from: run.first, to: run.end) }
+        let isUndelivered = run.kind == .open && run.deliveries == 0 && run.wait == .ack
+        switch isUndelivered && !inEventTimeOrder ? .waiting : run.kind {
+        case .waiting:
+            var start = run.first
+            while let position = open.position(from: start), open[position].sequence < run.end {
+                let sequence = open[position].sequence
+                if run.mask & sequence.bit != 0 { open.remove(at: position) }
+                start = sequence.next
+            }
+            _ = exhausted.remove(from: run.first, to: run.end) { _ in run.mask }
+            run.forEachWord { waiting.insert($1, inWord: $0) }
+        case .removed: _ = waiting.remove(from: run.first, to: run.end) { _ in run.mask }
         case .done:
             open.remove(from: run.first, to: run.end) { _ in }
             exhausted.remove(from: run.first, to: run.end)
@@ -201,10 +271,13 @@ public struct ConsumerProgress: Sendable {
         }
     }
 
-    /// The runs that describe all open and exhausted messages.
-    var allRuns: [ProgressRun] {
+    /// Returns the runs that describe all open, waiting and exhausted messages.
+    ///
+    /// They have masks if that is allowed, or if feature level 1 could not have so many messages.
+    func allRuns(allowsMasks: Bool) -> [ProgressRun] {
         var runs: [ProgressRun] = []
         open.visitAll { runs.appendMerging(ProgressRun($0, in: open)) }
+        runs = addingWaiting(to: runs, from: .zero, allowsMasks: allowsMasks)
         exhausted.forEachRun { first, end in
             for start in stride(
                 from: first.rawValue,

@@ -18,6 +18,7 @@ import WiberBase
 ///
 ///     run       kind u8, first u64, then for `done`: end u64
 ///                                   for `exhausted`: length u16
+///                                   for `waiting` and `removed`: length u16, mask u64; level 2
 ///                                   otherwise: length u16, deliveries u32, firstDelivery u64,
 ///                                              dueAt u64
 ///               and then for `dead`: 0 if exhausted, or 1 and the client's text as a blob
@@ -96,6 +97,7 @@ enum ConsumerRecord: Equatable {
         guard run.kind != .done else { return bytes.appendInteger(run.end.rawValue) }
         bytes.appendInteger(UInt16(run.length))
         guard run.kind != .exhausted else { return }
+        guard !run.kind.hasMask else { return bytes.appendInteger(run.mask) }
         bytes.appendInteger(run.deliveries)
         bytes.appendInteger(run.firstDelivery)
         bytes.appendInteger(run.dueAt.rawValue)
@@ -168,10 +170,10 @@ enum ConsumerRecord: Equatable {
             ? try sequence(&reader)
             : Sequence(first.rawValue + UInt64(try reader.integer(UInt16.self)))
         var run = ProgressRun(kind, first: first, end: end)
-        guard first < end, kind == .done || run.length <= ProgressRun.lengthMax else {
-            throw .invalid(field: "run", value: end.rawValue)
-        }
-        guard kind != .done, kind != .exhausted else { return run }
+        guard first < end, kind == .done || kind.hasMask || run.length <= ProgressRun.lengthMax
+        else { throw .invalid(field: "run", value: end.rawValue) }
+        if kind.hasMask { run.mask = try reader.integer() }
+        guard kind != .done, kind != .exhausted, !kind.hasMask else { return run }
         run.deliveries = try reader.integer()
         run.firstDelivery = try reader.integer()
         run.wait = wait
@@ -210,8 +212,8 @@ public struct RecordWriter {
     private let pieceBytes: Int
     /// The encoded records, which must be applied in order.
     public private(set) var pieces: [[UInt8]] = []
-    /// Whether progress comes with the counts of outcomes, which need feature level 2.
-    public var statesOutcomes = false
+    /// Whether the records may use feature level 2, for counts of outcomes and for masks.
+    public var hasSecondLevel = false
 
     /// Creates a writer whose pieces are closed once they have `pieceBytes` bytes.
     public init(pieceBytes: Int = 256 << 10) { self.pieceBytes = pieceBytes }
@@ -262,7 +264,8 @@ public struct RecordWriter {
     /// States everything about a consumer again.
     mutating func restate(_ definition: ConsumerDefinition, _ progress: ConsumerProgress) {
         append(.define(definition))
-        append(id: definition.id, progress.marks, progress.allRuns) { _ in progress.marks }
+        let runs = progress.allRuns(allowsMasks: hasSecondLevel)
+        append(id: definition.id, progress.marks, runs) { _ in progress.marks }
         if let counts = progress.outcomeCounts {
             appendToSamePiece(.outcomes(id: definition.id, counts))
         }

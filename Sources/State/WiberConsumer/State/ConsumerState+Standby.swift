@@ -6,13 +6,17 @@ public import WiberBase
 extension ConsumerState {
     /// The size at which a page is complete, in bytes.
     private static let pageBytes = 256 << 10
-    /// The most bytes for the open messages of one consumer.
+    /// The most bytes for the open and waiting messages of one consumer.
     private static let runBytesMax = 256 << 10
 
     /// Returns the records of the consumers from the name `start` on, and the first name after them.
     ///
-    /// The first page also has the positions, and the last one ends with an empty name.
-    public func page(from start: ByteString) -> (records: [UInt8], end: ByteString) {
+    /// The first page also has the positions, and the last one ends with an empty name. A page
+    /// `losesTurns` if it has no space for all that a consumer has finished behind its waiting messages.
+    public func page(
+        from start: ByteString
+    ) -> (records: [UInt8], end: ByteString, losesTurns: Bool) {
+        var losesTurns = false
         var (chosen, end): ([(id: UInt64, records: [UInt8])], ByteString) = ([], "")
         var size = start.isEmpty ? positions.restated.count : 0
         for name in names.filter({ !($0 < start) }).sorted() {
@@ -21,11 +25,13 @@ extension ConsumerState {
                 end = name
                 break
             }
-            chosen.append((consumer.definition.id, Self.records(of: consumer)))
+            let encoded = consumer.portableRecords(runBytesMax: Self.runBytesMax)
+            losesTurns = losesTurns || encoded.losesTurns
+            chosen.append((consumer.definition.id, encoded.records))
             size += chosen[chosen.count - 1].records.count
         }
         let records = chosen.sorted { $0.id < $1.id }.flatMap(\.records)
-        return (records + (start.isEmpty ? positions.restated : []), end)
+        return (records + (start.isEmpty ? positions.restated : []), end, losesTurns)
     }
 
     /// Returns the records that make the consumers from `start` to `end` those of a decoded page.
@@ -50,19 +56,7 @@ extension ConsumerState {
         return records
     }
 
-    /// Encodes a consumer, which goes back to the first open message for which there is no space.
     private static func records(of stored: StoredConsumer) -> [UInt8] {
-        var portable = stored
-        portable.dropLocalState()
-        var progress = portable.progress
-        var size = 0
-        let excess = progress.allRuns.sorted { $0.first < $1.first }.first { run in
-            size += 32 + (run.cause?.textLength ?? 0)
-            return size > runBytesMax
-        }
-        if let excess { progress.rewind(to: excess.first) }
-        var writer = RecordWriter()
-        writer.restate(portable.definition, progress)
-        return writer.pieces.flatMap { $0 }
+        stored.portableRecords(runBytesMax: runBytesMax).records
     }
 }

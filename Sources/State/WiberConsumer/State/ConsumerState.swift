@@ -63,11 +63,12 @@ public struct ConsumerState: Sendable {
         return state.checkpoint
     }
 
-    /// The approximate memory that the open and exhausted messages need, in bytes.
+    /// The approximate memory that the open, waiting and exhausted messages need, in bytes.
     public var memoryBytes: Int {
         consumers.values.reduce(0) { sum, consumer in
             sum + consumer.progress.open.count * MemoryLayout<OpenMessage>.stride
                 + Int(consumer.progress.exhausted.count) / 4 + consumer.progress.deathBytes
+                + consumer.progress.waitingBytes
         }
     }
 
@@ -116,7 +117,10 @@ public struct ConsumerState: Sendable {
             guard let index = consumers.index(forKey: id) else { return }
             consumers.values[index].progress.marks = marks
             consumers.values[index].progress.outcomeCounts?.isCurrent = false
-            for run in runs { consumers.values[index].progress.apply(run) }
+            let isOrdered = consumers.values[index].definition.configuration.reorderWindow > 0
+            for run in runs {
+                consumers.values[index].progress.apply(run, inEventTimeOrder: isOrdered)
+            }
         case .deadLetterCounts(let id, let counts):
             consumers[id]?.progress.deadLetterCounts = counts
         case .outcomes(let id, let counts): consumers[id]?.progress.outcomeCounts = counts

@@ -61,8 +61,8 @@ struct CoarseInstant: Sendable {
 
 /// A consumer's open messages, sorted by sequence.
 ///
-/// Messages are added at the end and mostly removed near the start, so this is an array with
-/// tombstones. A position is valid until the next removal.
+/// Messages are mostly added at the end and removed near the start, so this is an array with
+/// tombstones. A position is valid until the next removal or insertion.
 struct OpenMessages: Sendable {
     private var entries: [OpenMessage] = []
     private var room = CapacityEstimate()
@@ -108,6 +108,11 @@ struct OpenMessages: Sendable {
     /// The position of the open message that follows the one at `position`.
     func position(after position: Int) -> Int? { self.position(atOrAfter: position + 1) }
 
+    /// The first open message at or after `start` that meets a condition.
+    func first(from start: Sequence, where isWanted: (OpenMessage) -> Bool) -> OpenMessage? {
+        entries[lowerBound(start)...].first { $0.stage != .done && isWanted($0) }
+    }
+
     /// Calls `visit` for each open message at or after `start`, in order.
     func visitAll(from start: Sequence = .zero, _ visit: (OpenMessage) -> Void) {
         for entry in entries[lowerBound(start)...] where entry.stage != .done { visit(entry) }
@@ -117,11 +122,15 @@ struct OpenMessages: Sendable {
     mutating func insert(_ message: OpenMessage) {
         if entries.last.map({ $0.sequence < message.sequence }) ?? true {
             entries.append(message)
+        } else if head > 0, message.sequence < entries[head].sequence {
+            head -= 1
+            entries[head] = message
         } else {
-            if message.sequence < entries[head].sequence { compact() }
             let index = lowerBound(message.sequence)
-            if entries[index].sequence == message.sequence {
-                if entries[index].stage != .done { forget(entries[index]) }
+            if entries[index].stage == .done {
+                entries[index] = message
+            } else if entries[index].sequence == message.sequence {
+                forget(entries[index])
                 entries[index] = message
             } else {
                 entries.insert(message, at: index)

@@ -92,9 +92,43 @@ extension StoredConsumer {
         }
     }
 
+    /// Encodes the consumer for another cluster at feature level 2.
+    ///
+    /// It goes back to the first unfinished message that does not fit into `runBytesMax` bytes. If
+    /// that one waits for its turn, any number of later ones may be finished, and `losesTurns` is set.
+    public func portableRecords(runBytesMax: Int) -> (records: [UInt8], losesTurns: Bool) {
+        var portable = self
+        portable.dropLocalState()
+        var size = 0
+        let runs = portable.progress.allRuns(allowsMasks: true).sorted { $0.first < $1.first }
+        let excess = runs.first { run in
+            size += run.kind.hasMask ? 19 : 32 + (run.cause?.textLength ?? 0)
+            return size > runBytesMax
+        }
+        if let excess { portable.progress.rewind(to: excess.first) }
+        var writer = RecordWriter()
+        writer.hasSecondLevel = true
+        writer.restate(portable.definition, portable.progress)
+        return (writer.pieces.flatMap { $0 }, excess?.kind == .waiting)
+    }
+
+    /// Replaces the progress with that in ``portableRecords(runBytesMax:)``, which are not trusted.
+    ///
+    /// - Returns: The memory for it in bytes, or `nil` if that exceeds `memoryMax` or it is invalid.
+    public mutating func adoptProgress(from records: [UInt8], memoryMax: Int) -> Int? {
+        var state = ConsumerState()
+        let end = Sequence(PortableProgress.numberMax)
+        let piece = records.withUnsafeBytes { try? CheckpointPiece($0, nextSequence: end) }
+        guard let piece, piece.configurations.count == 1, piece.memoryBytes <= memoryMax,
+            records.withUnsafeBytes({ try? state.apply($0) }) != nil, let other = state.all.first
+        else { return nil }
+        progress = other.progress
+        return piece.memoryBytes
+    }
+
     /// Returns the progress for another server, whose oldest message has the sequence `first`.
     ///
-    /// The delivered position goes back to before the first message that is held for its order, or
+    /// The delivered position goes back to before the first message that is held for its turn, or
     /// that exceeds `pendingMax`. The later messages are then delivered again. Exhausted messages
     /// beyond `exhaustedMax` count as done.
     public func portableProgress(
@@ -103,8 +137,9 @@ extension StoredConsumer {
         exhaustedMax: Int
     ) -> PortableProgress {
         var (result, end) = (PortableProgress(), max(progress.marks.cursor, first))
+        end = progress.waiting.first(from: first) ?? end
         var position = progress.open.position(from: first)
-        while let found = position, case let open = progress.open[found] {
+        while let found = position, case let open = progress.open[found], open.sequence < end {
             guard open.deliveries > 0, result.pending.count < pendingMax else {
                 end = open.sequence
                 break

@@ -107,6 +107,19 @@ package struct SequenceBitmap: Sendable {
         return steps
     }
 
+    /// Calls `visit` for each word with members in `start..<end`, in order.
+    func forEachWord(
+        from start: Sequence,
+        to end: Sequence,
+        _ visit: (_ word: UInt64, _ bits: UInt64) -> Void
+    ) {
+        for word in words[position(of: start.word)...] {
+            guard word.key << 6 < end.rawValue else { return }
+            let bits = word.bits & Self.mask(word.key, from: start, to: end)
+            if bits != 0 { visit(word.key, bits) }
+        }
+    }
+
     /// Calls `visit` for each range of consecutive members, in order.
     func forEachRun(_ visit: (_ first: Sequence, _ end: Sequence) -> Void) {
         var run: (first: UInt64, end: UInt64)?
@@ -137,7 +150,13 @@ package struct SequenceBitmap: Sendable {
 
     /// The index of the first word from ``head`` on whose key is at least `key`.
     private func position(of key: UInt64) -> Int {
+        guard head < words.count, words[head].key < key else { return head }
         var (low, high) = (head, words.count)
+        // Without gaps, the distance between the keys is the answer.
+        if case let distance = key - words[head].key, distance < high - head {
+            high = head + Int(distance)
+            if words[high].key == key { return high }
+        }
         while low < high {
             let middle = (low + high) / 2
             if words[middle].key < key { low = middle + 1 } else { high = middle }

@@ -82,9 +82,35 @@ def test_the_command_line_does_the_same(cluster):
     until(lambda: not unacked(cluster), "the end of message 2")
 
 
+def test_an_operator_sees_the_keys_and_raises_their_limit(cluster, browser):
+    for line in [
+        "topic add jobs",
+        "consumer add jobs workers --key subject:2 --ack-wait 1h",
+        "pub jobs.acme report --count 30",
+        "pub jobs.initech report --count 2",
+        "consumer next jobs workers --no-ack --timeout 45s",
+    ]:
+        run(cluster, line)
+    first = run(cluster, "consumer keys jobs workers").splitlines()[1].split()
+    assert first[:3] + first[-1:] == ["acme", "29", "1", "--key-in-flight"], first
+
+    page = browser.log_in(cluster.console + "/#/consumers/jobs/workers", "sam")
+    panel = page.get_by_role("region", name="Keys")
+    row = panel.get_by_role("row").filter(has_text="acme")
+    expect(row).to_contain_text("In flight for each key")
+    expect(panel).to_contain_text("The oldest waiting message has sequence 2")
+    page.get_by_role("button", name="Edit").click()
+    page.get_by_role("dialog").get_by_label("In flight for each key").fill("5")
+    page.get_by_role("dialog").get_by_role("button", name="Save").click()
+    expect(row).to_contain_text("Nothing")
+    page.set_viewport_size(PHONE)
+    assert_no_horizontal_overflow(page)
+
+
 if __name__ == "__main__":
     with Cluster(1, CONFIG) as shared, Browser() as chromium:
         prepare(shared)
         test_a_reader_sees_the_message_without_buttons(shared, chromium)
         test_an_operator_retries_and_terminates_the_message(shared, chromium)
         test_the_command_line_does_the_same(shared)
+        test_an_operator_sees_the_keys_and_raises_their_limit(shared, chromium)

@@ -7,7 +7,7 @@ struct WiberFeatureTests {
         try await withJobs(.nats, count: 0) { topic in
             let changes: [(inout Consumer.Configuration) -> Void] = [
                 { $0.deadLetterTopic = "dead" }, { $0.keyOrder = .subject },
-                { $0.eventTimeWindow = .seconds(1) },
+                { $0.eventTimeWindow = .seconds(1) }, { $0.rate = .init(5) },
             ]
             for change in changes {
                 await expectError(.unsupported) {
@@ -108,6 +108,26 @@ struct WiberFeatureTests {
             #expect(try await consumer.info().explanation != nil)
             try await heads[0].ack()
             #expect(try await consumer.take().sequence == 2)
+        }
+    }
+
+    @Test func `limits and priorities reach the server`() async throws {
+        try await withJobs(.wiber, count: 0) { topic in
+            let consumer = try await topic.createConsumer(named: "worker") {
+                ($0.keyOrder, $0.maxInFlightPerKey, $0.hasMessagePriorities) = (.subject, nil, true)
+                ($0.ratePerKey, $0.rate) = (
+                    .init(2, per: .seconds(3_600)), .init(9, per: .milliseconds(10))
+                )
+            }
+            let settings = consumer.configuration
+            #expect(settings.maxInFlightPerKey == nil && settings.hasMessagePriorities)
+            #expect(settings.ratePerKey == .init(2, per: .seconds(3_600)))
+            #expect(settings.rate == .init(9, per: .milliseconds(10)))
+            for priority in [PublishOptions.Priority.low, .normal, .high] {
+                try await topic.jetStream.publish("jobs.a", options: .init(priority: priority))
+            }
+            #expect(try await consumer.fetch(2).map(\.sequence) == [3, 2])
+            #expect(try await consumer.next(within: .milliseconds(50)) == nil)
         }
     }
 }

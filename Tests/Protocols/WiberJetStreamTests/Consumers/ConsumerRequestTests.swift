@@ -76,25 +76,75 @@ struct ConsumerRequestTests {
         func config(_ key: String) -> String {
             #""ack_policy":"explicit","metadata":{"wiber.key":"\#(key)"}"#
         }
-        func hash(_ key: String, _ subject: String, _ header: String = "") throws -> UInt64? {
+        func find(_ key: String, _ subject: String, _ header: String = "") throws -> String? {
             let source = try #require(try create(config(key)).keySource)
             return Array(subject.utf8).withUnsafeBytes { subject in
                 Array("NATS/1.0\r\n\(header)\r\n\r\n".utf8).withUnsafeBytes {
-                    source.hash(subject: subject, headers: $0)
+                    source.key(subject: subject, headers: $0).map {
+                        String(decoding: $0, as: UTF8.self)
+                    }
                 }
             }
         }
-        let seven = try #require(try hash("subject", "7"))
-        #expect(try hash("subject", "8") != seven)
-        #expect(try hash("subject:2", "a.7.b") == seven)
-        #expect(try hash("subject:3", "a.b.7") == seven)
-        #expect(try hash("subject:3", "a.7") == nil)
-        #expect(try hash("header:User", "a", "User: 7") == seven)
-        #expect(try hash("header:User", "a", "Users: 7") == nil)
+        #expect(try find("subject", "a.7") == "a.7")
+        #expect(try find("subject:2", "a.7.b") == "7")
+        #expect(try find("subject:3", "a.b.7") == "7")
+        #expect(try find("subject:3", "a.7") == nil)
+        #expect(try find("header:User", "a", "User: 7") == "7")
+        #expect(try find("header:User", "a", "Users: 7") == nil)
         for key in ["", "subject:0", "subject:", "header:", "header:a b", "token:1"] {
             #expect(code(config(key)) == 10_003, "\(key)")
         }
         #expect(code(#""ack_policy":"all","metadata":{"wiber.key":"subject"}"#) == 10_003)
+    }
+
+    @Test func `metadata selects limits and priorities, and invalid ones are refused`() throws {
+        func config(_ pairs: String..., policy: String = "explicit") -> String {
+            let fields = pairs.map { "\"wiber." + $0.replacing("=", with: "\":\"") + "\"" }
+            return #""ack_policy":"\#(policy)","metadata":{\#(fields.joined(separator: ","))}"#
+        }
+        let all = config(
+            "key=subject",
+            "key.in_flight=5",
+            "key.rate=30/m",
+            "rate=1/10ms",
+            "priorities=true"
+        )
+        let scheduling = try create(all).scheduling
+        #expect(scheduling.keyInFlightMax == 5 && scheduling.hasPriorities)
+        #expect(scheduling.keyRate?.count == 30 && scheduling.keyRate?.period == 60_000_000_000)
+        #expect(scheduling.rate?.count == 1 && scheduling.rate?.period == 10_000_000)
+        #expect(try create(config("key=subject")).scheduling.keepsKeyOrder)
+        #expect(try !create(config("key=subject", "key.in_flight=unlimited")).scheduling.hasLimits)
+        #expect(
+            try create(config("rate=100", policy: "none")).scheduling.rate?.period == 1_000_000_000
+        )
+        #expect(try create(all).refusalAtFirstLevel != nil)
+        #expect(try create(config("key=subject")).refusalAtFirstLevel == nil)
+        let invalid =
+            ["", "0", "-1", "1.5", "5/", "/s", "5/0s", "5/25h", "5/2d", "1000001"].map {
+                config("rate=\($0)")
+            }
+            + ["", "0", "many"].map { config("key=subject", "key.in_flight=\($0)") } + [
+                config("key.in_flight=5"), config("key.rate=5"), config("priorities=yes"),
+                config("priorities=true", policy: "all"),
+                config("priorities=true", "order=event-time"),
+            ]
+        for settings in invalid { #expect(code(settings) == 10_003, "\(settings)") }
+    }
+
+    @Test func `filters can only be widened while messages wait for their turns`() throws {
+        func isRefused(_ old: [ByteString], _ new: [ByteString], waiting: UInt64 = 1) -> Bool {
+            var settings = (old: ConsumerConfiguration(), new: ConsumerConfiguration())
+            (settings.old.filterSubjects, settings.new.filterSubjects) = (old, new)
+            return settings.old.refusal(ofFiltersIn: settings.new, waitingCount: waiting) != nil
+        }
+        #expect(!isRefused(["a.x"], ["a.x", "b"]) && !isRefused(["a.x"], ["a.*"]))
+        #expect(!isRefused(["a.x"], []) && !isRefused([], [">"]))
+        #expect(
+            isRefused(["a.*"], ["a.x"]) && isRefused([], ["a.x"]) && isRefused(["a", "b"], ["a"])
+        )
+        #expect(!isRefused(["a.*"], ["a.x"], waiting: 0))
     }
 
     @Test func `metadata selects event-time order`() throws {

@@ -26,6 +26,22 @@ struct StuckConsumerTests {
         #expect(info.activity?.oldestUnacked.map { $0.ageMilliseconds / 1_000 } == 32)
     }
 
+    @Test func `a key that keeps failing is stuck, although an older job is still running`() throws
+    {
+        let harness = NodeHarness.stream()
+        harness.addConsumer(more: #""ack_wait":600000000000,"metadata":{"wiber.key":"subject"}"#)
+        harness.store(letters: "abb")
+        let worker = Worker(harness, on: 0)
+        worker.take()
+        for _ in 0..<12 {
+            worker.take()
+            worker.reply("-NAK")
+            harness.run(for: .seconds(5))
+        }
+        let activity = try harness.explained().activity
+        #expect(activity?.isStuck == true && activity?.oldestUnacked?.sequence == 2)
+    }
+
     @Test func `a long job with progress reports is not stuck`() throws {
         let harness = NodeHarness.stream()
         harness.addConsumer(more: #""max_ack_pending":1"#)

@@ -9,7 +9,7 @@ struct FailoverTests {
     ///
     /// No message may be lost, none that was confirmed
     /// may come again, and a checkpoint must restate exactly what the log says.
-    @Test(arguments: 1...24 as ClosedRange<UInt64>)
+    @Test(arguments: 1...48 as ClosedRange<UInt64>)
     func `the log keeps its promises`(seed: UInt64) throws {
         var random = RandomSource(seed: seed)
         let rig = Rig()
@@ -17,10 +17,12 @@ struct FailoverTests {
         rig.create { configuration in
             if seed % 2 == 0 { configuration.filterSubject = "a" }
             if seed % 3 == 0 { configuration.deliveriesMax = 3 }
-            if seed % 4 == 1 { configuration.reorderWindow = FakeHost.second }
+            if seed % 4 == 1, seed <= 24 { configuration.reorderWindow = FakeHost.second }
             if seed % 5 == 2 { configuration.ackPendingMax = 1 }
-            if seed % 8 == 3 { configuration.metadata["wiber.key"] = "subject" }
+            if seed % 8 == 3 || seed > 24 { configuration.metadata["wiber.key"] = "subject" }
+            if seed > 36 { configuration.metadata["wiber.key.in_flight"] = "3" }
         }
+        rig.writesMasks = seed > 24 && seed % 4 > 0
         try rig.flush()
         var (acked, confirmed) = (Set<UInt64>(), Set<UInt64>())
         var unflushed: [UInt64] = []
@@ -54,7 +56,7 @@ struct FailoverTests {
             let unread = rig.host.messages.count {
                 $0.key >= cursor && rig.matches($0.value.subject)
             }
-            #expect(rig.info.pending == unread + rig.dispatcher.progress.open.heldCount)
+            #expect(rig.info.pending == UInt64(unread) + rig.dispatcher.progress.heldCount)
         }
         let progress = rig.dispatcher.progress
         for (sequence, message) in rig.host.messages where rig.matches(message.subject) {

@@ -15,6 +15,11 @@ final class FakeHost: DispatchHost {
 
     var now = Instant(nanoseconds: second)
     var hasMemory = true
+    var memoryLimit = 256 << 20
+    var hasSpareMemory = true
+    var hasSecondLevel = true
+    /// The number of keys that were read.
+    var keyReads = 0
     var messages: [UInt64: Stored] = [:]
     var nextSequence = Sequence(1)
     var logTime = Timestamp.zero
@@ -34,13 +39,21 @@ final class FakeHost: DispatchHost {
     var time: Timestamp { Timestamp(epoch + now.nanoseconds) }
 
     func firstKept(from start: Sequence) -> Sequence {
-        Sequence(
+        if messages[start.rawValue] != nil { return start }
+        return Sequence(
             messages.keys.filter { $0 >= start.rawValue }.min() ?? max(start, nextSequence).rawValue
         )
     }
 
     func liveCount(from start: Sequence) -> UInt64 {
-        UInt64(messages.keys.count { $0 >= start.rawValue })
+        guard nextSequence.rawValue - min(start, nextSequence).rawValue > messages.count else {
+            return UInt64(
+                (min(start, nextSequence).rawValue..<nextSequence.rawValue).count {
+                    messages[$0] != nil
+                }
+            )
+        }
+        return UInt64(messages.keys.count { $0 >= start.rawValue })
     }
 
     func withMessage(at sequence: Sequence, readsAhead: Bool, _ body: (Message) -> Void) -> Bool {
@@ -55,10 +68,24 @@ final class FakeHost: DispatchHost {
         return true
     }
 
-    /// The key is the first byte of the subject, and `-` means none.
-    func key(of message: Message) -> UInt64? {
-        let subject = messages[message.sequence.rawValue]?.subject
-        return subject == "-" ? nil : subject?.utf8.first.map(UInt64.init)
+    /// The key is the subject, and `-` means none; a final `!` makes the priority high, and `?` low.
+    func withKey(at sequence: Sequence, readsAhead: Bool, _ body: (MessageKey) -> Void) -> Bool {
+        withMessage(at: sequence, readsAhead: readsAhead) { message in
+            var subject = messages[sequence.rawValue]?.subject ?? ""
+            let priority: MessagePriority =
+                subject.last == "!" ? .high : subject.last == "?" ? .low : .normal
+            if priority != .normal { subject.removeLast() }
+            keyReads += 1
+            Array(subject.utf8).withUnsafeBytes {
+                body(
+                    MessageKey(
+                        name: subject == "-" ? nil : $0,
+                        priority: priority,
+                        time: message.time
+                    )
+                )
+            }
+        }
     }
 
     func isForAnotherConsumer(_ message: Message) -> Bool { false }
@@ -98,6 +125,10 @@ final class Rig {
     var pieceBytes = 256 << 10
     /// Whether each run commits its reservations, and sends their messages.
     var commitsAtOnce = true
+    /// Whether the records use feature level 2.
+    var writesMasks = false
+    /// The size of all records that were written, in bytes.
+    private(set) var loggedBytes = 0
 
     var dispatcher: Dispatcher {
         get {
@@ -168,7 +199,9 @@ final class Rig {
     @discardableResult
     func run() -> [String] {
         let count = host.deliveries.count
-        repeat { dispatcher.run(host) } while dispatcher.stop == .yielded
+        repeat {
+            dispatcher.run(host)
+        } while dispatcher.stop == .yielded || dispatcher.hasKeysToRead
         if commitsAtOnce, dispatcher.uncommittedReservations != nil {
             #expect(throws: Never.self) { try commit() }
             run()
@@ -216,8 +249,10 @@ final class Rig {
     @discardableResult
     func flush(kept: Int = .max, isFinal: Bool = true) throws -> Int {
         var writer = RecordWriter(pieceBytes: pieceBytes)
+        writer.hasSecondLevel = writesMasks
         dispatcher.writeChanges(to: &writer, isFinal: isFinal, host)
         for piece in writer.pieces.prefix(kept) { try log.apply(piece) }
+        loggedBytes += writer.pieces.reduce(0) { $0 + $1.count }
         return writer.pieces.count
     }
 
@@ -253,4 +288,8 @@ extension ConsumerState {
 
 extension RandomSource {
     mutating func below(_ limit: UInt64) -> UInt64 { next() % limit }
+}
+
+extension ConsumerProgress {
+    var allRuns: [ProgressRun] { allRuns(allowsMasks: true) }
 }

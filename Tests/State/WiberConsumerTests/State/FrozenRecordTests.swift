@@ -65,6 +65,11 @@ struct FrozenRecordTests {
         let closed = [ProgressRun.Kind.done, .exhausted].map {
             ProgressRun($0, first: Sequence(2), end: Sequence(5))
         }
+        let masked = [ProgressRun.Kind.waiting, .removed].map { kind in
+            var run = ProgressRun(kind, first: Sequence(2), end: Sequence(5))
+            run.mask = 0b10100
+            return run
+        }
         let open = [
             run(.open, .progress), run(.late, .delay), run(.dead, .ack, .exhausted),
             run(.dead, .ack, .terminated("why")),
@@ -75,7 +80,7 @@ struct FrozenRecordTests {
             .deadLetterCounts(id: 1, counts),
             .activity(id: 1, ConsumerActivity(lastDelivery: Timestamp(2), lastAck: Timestamp(3))),
             .position(key: 1, position, awaitsChunk: true), .define(forLeaves),
-            .outcomes(id: 1, outcomes),
+            .outcomes(id: 1, outcomes), .progress(id: 1, marks, masked),
         ]
     }
 

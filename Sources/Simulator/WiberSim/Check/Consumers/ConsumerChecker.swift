@@ -72,7 +72,7 @@ final class ConsumerChecker {
         let topic = topic(view.name)
         if chunk.id.term > topic.messages.lastEntry.term {
             for consumer in topic.plans.compactMap({ topic.consumers[$0.name] }) {
-                consumer.leases.beginTerm(consumer.stored.progress)
+                consumer.beginTerm(at: world.now)
             }
         }
         topic.messages.apply(chunk)
@@ -132,6 +132,7 @@ final class ConsumerChecker {
             topic.consumers[plan.name] = LoggedConsumer(stored, plan, topic.messages)
         }
         topic.consumers[plan.name]?.advance(to: stored, topic.messages, world.checker)
+        topic.consumers[plan.name]?.checkTurns(topic.messages, world)
         let isLimited = world.settings.keysPolicy == .limits || plan.topic != RemovalChecker.topic
         topic.consumers[plan.name]?.checkOutcomes(
             isLimited: isLimited,

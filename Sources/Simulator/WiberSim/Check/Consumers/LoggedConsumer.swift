@@ -5,6 +5,7 @@ import WiberConsumer
 final class LoggedConsumer {
     let plan: PlannedConsumer
     let leases: LeaseChecker
+    let rates: RateChecker
     private(set) var stored: StoredConsumer
     /// The messages before `latestBefore` that were the last of their subject, or of all matches.
     private var latest: Set<UInt64> = []
@@ -14,11 +15,12 @@ final class LoggedConsumer {
     private(set) var examined: UInt64
     private var lateness: EventTimeModel?
     private var outcomes: OutcomeChecker
+    private var turns = TurnChecker()
 
     init(_ stored: StoredConsumer, _ plan: PlannedConsumer, _ messages: MessageLedger) {
         self.stored = stored
         self.plan = plan
-        leases = LeaseChecker(plan)
+        (leases, rates) = (LeaseChecker(plan), RateChecker(plan))
         let definition = stored.definition
         examined = definition.start.rawValue
         outcomes = OutcomeChecker(start: definition.start)
@@ -60,7 +62,7 @@ final class LoggedConsumer {
 
     /// Returns an earlier message that must keep this one from being delivered, in order by key.
     func unfinishedWithKey(of sequence: UInt64, _ messages: MessageLedger) -> UInt64? {
-        guard plan.configuration.keySource != nil else { return nil }
+        guard plan.keepsKeyOrder else { return nil }
         return (unfinished + messages.existing(examined..<max(examined, sequence))).first {
             $0 < sequence && messages[$0].subject == messages[sequence].subject
                 && messages[$0].isLive && mustDeliver($0, messages)
@@ -80,6 +82,21 @@ final class LoggedConsumer {
         var outcomes = self.outcomes
         outcomes.check(self, seesAllDeletions: isLimited && !plan.hadFilters, messages, checker)
         self.outcomes = outcomes
+    }
+
+    /// Notes the first entry of a term, which was committed at `now` in true time.
+    func beginTerm(at now: UInt64) {
+        leases.beginTerm(stored.progress)
+        rates.beginTerm(at: now)
+        turns = TurnChecker(inheriting: stored.progress)
+    }
+
+    /// Checks the messages in flight for each key, and the turns of the keys, after a state entry.
+    func checkTurns(_ messages: MessageLedger, _ world: World) {
+        guard world.checker.violation == nil else { return }
+        var turns = self.turns
+        turns.check(self, messages, world)
+        self.turns = turns
     }
 
     /// Checks and takes over the consumer's state after a state entry.

@@ -1,4 +1,6 @@
 import WiberBase
+import WiberConsumer
+import WiberJetStream
 
 /// A set of the subjects of one simulated topic.
 struct SubjectSet: OptionSet {
@@ -26,6 +28,7 @@ struct MessageLedger {
         let addedAt: LogIndex
         /// Whether the server has added the message, which may then be meant for one consumer.
         let isInternal: Bool
+        let priority: MessagePriority
         var deletedAt = LogIndex(.max)
 
         var isLive: Bool { deletedAt == LogIndex(.max) }
@@ -50,7 +53,10 @@ struct MessageLedger {
         chunk.forEachMessage { message in
             let subject = message.body.subject.map(SubjectSet.init) ?? SubjectSet(subject: [])
             let isInternal = message.body.internalID != nil
-            rows.append(Row(subject: subject, addedAt: index, isInternal: isInternal))
+            let priority = MessagePriority(headers: message.body.headers)
+            rows.append(
+                Row(subject: subject, addedAt: index, isInternal: isInternal, priority: priority)
+            )
             return true
         }
         let head = first..<max(first, chunk.header.firstSequence.rawValue)

@@ -96,6 +96,7 @@ final class RequestChecker {
         if plan.configuration.ackPolicy != .none {
             start.consumer.leases.check(delivery, start: sentAt, start.progress, world)
         }
+        start.consumer.rates.check(key: messages[sequence].subject, start: sentAt, world)
         if let expected = start.consumer.isLate(sequence, in: world.checker.eventLog) {
             checkOrder(delivery, isLate: isLate, expected: expected, world)
         }
@@ -137,10 +138,9 @@ final class RequestChecker {
 
     /// Counts the messages after `last` that were pending all the time, and at any time.
     ///
-    /// - Returns: `nil` in event-time or key order, where earlier messages may be pending too.
+    /// - Returns: `nil` in event-time order or with turns, where earlier messages may be pending too.
     private func pendingBounds(after last: Sequence, _ world: World) -> ClosedRange<UInt64>? {
-        guard let start, plan.configuration.reorderWindow == 0, plan.configuration.keySource == nil
-        else { return nil }
+        guard let start, plan.configuration.reorderWindow == 0, !plan.reorders else { return nil }
         let messages = world.checker.consumers.messages(of: plan.topic)
         var (least, most) = (UInt64(0), UInt64(0))
         for sequence in messages.existing(last.rawValue + 1..<UInt64.max) {

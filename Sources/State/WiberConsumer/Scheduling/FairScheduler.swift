@@ -1,0 +1,481 @@
+import WiberBase
+
+/// Decides which key's message is delivered next (decision 101).
+///
+/// The keys that have a message and are within their limits take turns, one message at a time. A key
+/// stands in the line of its most urgent message. At its turn, a redelivery goes first. Messages
+/// without a key take their turns together, and have no limits.
+struct FairScheduler {
+    /// A message whose turn it is.
+    struct Turn {
+        let sequence: Sequence
+        let isRetry: Bool
+        fileprivate let slot: Int
+        fileprivate let level: Int
+        /// The line in which the key stood; `nil` if only redeliveries were allowed.
+        fileprivate let line: Int?
+    }
+
+    private struct Key {
+        /// `false` for the messages without a key.
+        var hasLimits = false
+        var limiter = RateLimiter()
+        /// The time of the key's entry in ``timers``.
+        var wakeAt = Instant.distantFuture
+        /// The messages that are due again, and some that no longer are.
+        var retries = ListPool<Sequence>.List()
+        var inFlight: UInt32 = 0
+        /// The messages that have had their turn, and have yet to use their token.
+        var unsent: UInt32 = 0
+        var share = PriorityShare()
+        var isUsed = true
+        /// The round of the key's last turn.
+        var round: UInt32 = 0
+    }
+
+    /// A message that has had a turn, and is not finished.
+    private struct Taken {
+        let slot: Int32
+        let level: UInt8
+        /// The values that ``giveBack(_:now:)`` restores.
+        var before = (seconds: UInt32(0), share: PriorityShare(), ownShare: PriorityShare())
+        var isUnsent = false
+        var isListedAsRetry = false
+    }
+
+    private struct Timer: Comparable {
+        let time: Instant
+        let slot: Int
+
+        static func < (left: Self, right: Self) -> Bool {
+            (left.time, left.slot) < (right.time, right.slot)
+        }
+    }
+
+    /// The number of keys above which each round is sorted.
+    private static let sortedKeyCount = 1_024
+
+    private(set) var settings: Scheduling
+    private let levelCount: Int
+    private var keys: [Key] = []
+    private var slots = KeySlots()
+    private var queues = KeyQueues()
+    private var taken: [Sequence: Taken] = [:]
+    private var takenRoom = CapacityEstimate()
+    private var retries = ListPool<Sequence>()
+    /// The keys that may have a turn, by level, and those among them that have a redelivery.
+    private var ready = WaitingLines()
+    private var retrying = WaitingLines()
+    private var share = PriorityShare()
+    private var round = (number: UInt32(1), turnsLeft: FairScheduler.sortedKeyCount)
+    private var timers = Heap<Timer>()
+    /// The key that ``prune(steps:isWaiting:now:)`` examines next.
+    private var pruneSlot = 0
+    /// The number of listed redeliveries.
+    private(set) var retryCount = 0
+
+    init(_ settings: Scheduling) {
+        self.settings = settings
+        levelCount = settings.hasPriorities ? MessagePriority.allCases.count : 1
+    }
+
+    /// The number of keys that have messages, or whose rate limit still remembers a delivery.
+    var keyCount: Int { slots.count }
+    /// The number of keys for which memory is allocated.
+    var slotCount: Int { keys.count }
+    /// The number of waiting messages, including some deleted ones.
+    var waitingCount: UInt64 { queues.totalCount }
+    /// The time at which ``runTimers(at:)`` is due.
+    var deadline: Instant { timers.first?.time ?? .distantFuture }
+
+    var memoryBytes: Int {
+        CapacityEstimate().slots(for: keys.count) * MemoryLayout<Key>.stride + slots.memoryBytes
+            + takenRoom.slots(for: taken.count) * 32 + timers.count * MemoryLayout<Timer>.stride
+            + queues.memoryBytes + retries.memoryBytes + ready.memoryBytes + retrying.memoryBytes
+    }
+
+    /// Applies other limits, while the key and the use of priorities stay the same.
+    mutating func changeLimits(to new: Scheduling, now: Instant) {
+        let isNewRate = new.keyRate != settings.keyRate
+        settings = new
+        for slot in keys.indices where keys[slot].isUsed {
+            if isNewRate { keys[slot].limiter = RateLimiter() }
+            update(slot, now)
+        }
+    }
+
+    // MARK: Messages
+
+    /// Returns whether a message can be added without memory for another key.
+    mutating func hasSlot(for key: MessageKey) -> Bool {
+        slots.hasFree || slots.slot(of: key) != nil
+    }
+
+    /// Lets one queue take at most a small share of this many bytes.
+    mutating func limitQueues(toShareOf bytes: Int) { queues.lengthMax = bytes >> 17 }
+
+    /// Adds a waiting message that is newer than all others.
+    mutating func add(_ sequence: Sequence, _ key: MessageKey, now: Instant) {
+        let slot = makeSlot(for: key)
+        let queue = slot * levelCount + level(of: key)
+        queues.append(KeyQueues.Entry(sequence: sequence, seconds: key.seconds), to: queue)
+        if queues.count(of: queue) == 1 { update(slot, now) }
+    }
+
+    /// Adds a message that was in flight before the scheduler existed.
+    mutating func add(inFlight sequence: Sequence, _ key: MessageKey, now: Instant) {
+        let slot = makeSlot(for: key)
+        taken[sequence] = Taken(slot: Int32(slot), level: UInt8(level(of: key)))
+        keys[slot].inFlight += 1
+        update(slot, now)
+    }
+
+    /// Lets a message in flight have another turn.
+    mutating func retry(_ sequence: Sequence, now: Instant) {
+        guard var message = taken[sequence], !message.isListedAsRetry else { return }
+        let slot = Int(message.slot)
+        if message.isUnsent { keys[slot].unsent -= 1 }
+        (message.isUnsent, message.isListedAsRetry) = (false, true)
+        taken[sequence] = message
+        retries.append(sequence, to: &keys[slot].retries)
+        retryCount += 1
+        update(slot, now)
+    }
+
+    /// Notes that a message is no longer in flight.
+    mutating func close(_ sequence: Sequence, now: Instant) {
+        takenRoom.willShrink(from: taken.count)
+        guard let message = taken.removeValue(forKey: sequence) else { return }
+        if taken.isEmpty, takenRoom.slots(for: 0) > 4_096 { (taken, takenRoom) = ([:], .init()) }
+        let slot = Int(message.slot)
+        keys[slot].inFlight -= 1
+        if message.isUnsent { keys[slot].unsent -= 1 }
+        while let first = retries.first(of: keys[slot].retries), taken[first] == nil {
+            removeRetry(of: slot)
+        }
+        update(slot, now)
+    }
+
+    /// Returns whether a message in flight keeps others of its key waiting.
+    func isBlocking(_ sequence: Sequence) -> Bool {
+        guard let slot = taken[sequence].map({ Int($0.slot) }) else { return false }
+        return isFull(slot) && waitingLevels(of: slot) != 0
+    }
+
+    // MARK: Turns
+
+    /// Returns the message whose turn it is; without `allowsFirst`, only a redelivery has one.
+    ///
+    /// The message may have been deleted or acknowledged, in which case the caller discards it.
+    func next(allowsFirst: Bool) -> Turn? {
+        let line = allowsFirst && !ready.isEmpty ? share.choice(among: ready.occupied) : nil
+        guard let slot = line.flatMap(ready.first) ?? retrying.first() else { return nil }
+        if let sequence = retries.first(of: keys[slot].retries) {
+            return Turn(sequence: sequence, isRetry: true, slot: slot, level: 0, line: line)
+        }
+        return nextWaiting(of: slot).map {
+            Turn(sequence: $1.sequence, isRetry: false, slot: slot, level: $0, line: line)
+        }
+    }
+
+    /// Drops the message that `next` has just returned, and lets its key keep the turn.
+    mutating func discard(_ turn: Turn, now: Instant) {
+        if turn.isRetry {
+            removeRetry(of: turn.slot)
+        } else {
+            queues.removeFirst(of: turn.slot * levelCount + turn.level)
+        }
+        update(turn.slot, now)
+    }
+
+    /// Ends the turn that `next` has just returned, which ``didSend(_:now:)`` follows now or later.
+    mutating func take(_ turn: Turn, now: Instant) {
+        let slot = turn.slot
+        var message = Taken(slot: Int32(slot), level: UInt8(turn.level))
+        let seconds = queues.first(of: slot * levelCount + turn.level)?.seconds ?? 0
+        message.before = (seconds, share, keys[slot].share)
+        if let line = turn.line { share.didChoose(line, among: ready.occupied) }
+        if turn.isRetry {
+            removeRetry(of: slot)
+            message = taken[turn.sequence] ?? message
+        } else {
+            keys[slot].share.didChoose(turn.level, among: waitingLevels(of: slot))
+            queues.removeFirst(of: slot * levelCount + turn.level)
+            keys[slot].inFlight += 1
+        }
+        message.isUnsent = rate(of: slot) != nil
+        if message.isUnsent { keys[slot].unsent += 1 }
+        taken[turn.sequence] = message
+        leaveLines(slot)
+        update(slot, now)
+        if Mutant.keyKeepsTurn.isOn { ready.moveToFront(slot) }
+        keys[slot].round = round.number
+        round.turnsLeft -= 1
+        if round.turnsLeft <= 0 { beginRound() }
+    }
+
+    /// Undoes the last turn that is not a retry, because its message was never sent.
+    mutating func giveBack(_ sequence: Sequence, now: Instant) {
+        guard let message = taken[sequence] else { return }
+        let slot = Int(message.slot)
+        let entry = KeyQueues.Entry(sequence: sequence, seconds: message.before.seconds)
+        queues.prepend(entry, to: slot * levelCount + Int(message.level))
+        (share, keys[slot].share) = (message.before.share, message.before.ownShare)
+        close(sequence, now: now)
+        ready.moveToFront(slot)
+    }
+
+    /// Sorts the keys that have had their turn by their next message, if there are many.
+    ///
+    /// A round then reads the log from front to back, instead of jumping with each delivery.
+    private mutating func beginRound() {
+        round.turnsLeft = max(Self.sortedKeyCount, keyCount)
+        defer { round.number &+= 1 }
+        guard keyCount > Self.sortedKeyCount else { return }
+        for line in 0..<levelCount {
+            let served = ready.members(ofLine: line).filter { keys[$0].round == round.number }
+                .map { (start: nextWaiting(of: $0)?.entry.sequence ?? .zero, slot: $0) }
+            for (_, slot) in served.sorted(by: { $0.start < $1.start }) {
+                ready.remove(slot)
+                ready.add(slot, toLine: line)
+            }
+        }
+    }
+
+    /// Charges a delivery to the rate limit of its key.
+    mutating func didSend(_ sequence: Sequence, now: Instant) {
+        guard let rate = settings.keyRate, let message = taken[sequence], message.isUnsent else {
+            return
+        }
+        let slot = Int(message.slot)
+        taken[sequence]?.isUnsent = false
+        keys[slot].unsent -= 1
+        keys[slot].limiter.take(at: rate, now: now)
+        update(slot, now)
+    }
+
+    /// Gives up to 4,096 keys their place in line again, because their rate limits allow it.
+    mutating func runTimers(at now: Instant) {
+        for _ in 0..<4_096 {
+            guard let timer = timers.first, timer.time <= now else { return }
+            timers.popFirst()
+            guard keys[timer.slot].isUsed, keys[timer.slot].wakeAt == timer.time else { continue }
+            keys[timer.slot].wakeAt = .distantFuture
+            update(timer.slot, now)
+        }
+    }
+
+    /// Puts a key into the right lines, or forgets it if nothing is left of it.
+    private mutating func update(_ slot: Int, _ now: Instant) {
+        let retry = retries.first(of: keys[slot].retries)
+        var levels = waitingLevels(of: slot)
+        guard retry != nil || !isFull(slot) && nextWaiting(of: slot) != nil else {
+            leaveLines(slot)
+            guard levels == 0, keys[slot].inFlight == 0 else { return }
+            if Mutant.idleKeyForgetsRate.isOn { return release(slot) }
+            let fullAt = keys[slot].limiter.fullAt
+            return fullAt > now ? wake(slot, at: fullAt) : release(slot)
+        }
+        if let until = throttleEnd(of: slot), until > now {
+            leaveLines(slot)
+            return wake(slot, at: until)
+        }
+        if let retry {
+            levels |= 1 << (taken[retry]?.level ?? UInt8(levelCount - 1))
+            retrying.add(slot)
+        } else {
+            retrying.remove(slot)
+        }
+        ready.add(slot, toLine: levels.trailingZeroBitCount)
+    }
+
+    /// Returns the key's next waiting message, unless it has none or that must first be read.
+    private func nextWaiting(of slot: Int) -> (level: Int, entry: KeyQueues.Entry)? {
+        var level = 0
+        if levelCount > 1 {
+            let levels = waitingLevels(of: slot)
+            guard levels != 0 else { return nil }
+            var isOrdered = settings.keepsKeyOrder && keys[slot].hasLimits
+            if Mutant.priorityOvertakesInKey.isOn { isOrdered = false }
+            level = isOrdered ? oldestLevel(of: slot) : keys[slot].share.choice(among: levels)
+        }
+        return queues.first(of: slot * levelCount + level).map { (level, $0) }
+    }
+
+    private func waitingLevels(of slot: Int) -> UInt8 {
+        var levels: UInt8 = 0
+        for level in 0..<levelCount where queues.count(of: slot * levelCount + level) > 0 {
+            levels |= 1 << level
+        }
+        return levels
+    }
+
+    private func oldestLevel(of slot: Int) -> Int {
+        var oldest = (level: 0, sequence: Sequence(.max))
+        for level in 0..<levelCount where queues.count(of: slot * levelCount + level) > 0 {
+            let start = queues.start(of: slot * levelCount + level).sequence
+            if start < oldest.sequence { oldest = (level, start) }
+        }
+        return oldest.level
+    }
+
+    private func isFull(_ slot: Int) -> Bool {
+        guard var most = settings.keyInFlightMax, keys[slot].hasLimits else { return false }
+        if Mutant.keyLimitExceeded.isOn, most > 1 { most += 1 }
+        return keys[slot].inFlight >= most
+    }
+
+    private func rate(of slot: Int) -> MessageRate? {
+        keys[slot].hasLimits ? settings.keyRate : nil
+    }
+
+    private func throttleEnd(of slot: Int) -> Instant? {
+        rate(of: slot).map { keys[slot].limiter.earliest(at: $0, after: UInt64(keys[slot].unsent)) }
+    }
+
+    private mutating func wake(_ slot: Int, at time: Instant) {
+        guard time < keys[slot].wakeAt else { return }
+        keys[slot].wakeAt = time
+        timers.insert(Timer(time: time, slot: slot))
+    }
+
+    private mutating func leaveLines(_ slot: Int) {
+        ready.remove(slot)
+        retrying.remove(slot)
+    }
+
+    private mutating func removeRetry(of slot: Int) {
+        guard let sequence = retries.first(of: keys[slot].retries) else { return }
+        retries.removeFirst(of: &keys[slot].retries)
+        retryCount -= 1
+        taken[sequence]?.isListedAsRetry = false
+    }
+
+    // MARK: Keys
+
+    private func level(of key: MessageKey) -> Int {
+        levelCount > 1 ? Int(key.priority.rawValue) : 0
+    }
+
+    private mutating func makeSlot(for key: MessageKey) -> Int {
+        if let slot = slots.slot(of: key) { return slot }
+        let slot = slots.add(key)
+        if slot == keys.count {
+            keys.append(Key())
+            queues.addQueues(levelCount)
+        }
+        keys[slot] = Key(hasLimits: key.hash != nil)
+        return slot
+    }
+
+    private mutating func release(_ slot: Int) {
+        slots.remove(slot)
+        keys[slot] = Key(isUsed: false)
+    }
+}
+
+/// Refilling the queues, and removing deleted messages from them.
+extension FairScheduler {
+    /// Whether ``sweepStart()`` may have something to read.
+    var isSweeping: Bool { queues.isSweeping }
+
+    /// Returns the sequence from which the queues need the next waiting message, if they need one.
+    mutating func sweepStart() -> Sequence? { queues.sweepStart() }
+
+    /// Takes the first waiting message from ``sweepStart()`` on.
+    mutating func sweep(_ sequence: Sequence, _ key: MessageKey, now: Instant) {
+        let slot = slots.slot(of: key)
+        let queue = slot.map { $0 * levelCount + level(of: key) }
+        let wasDry = queue.map { queues.first(of: $0) == nil } ?? false
+        queues.sweep(KeyQueues.Entry(sequence: sequence, seconds: key.seconds), of: queue)
+        if let slot, wasDry { update(slot, now) }
+    }
+
+    /// Notes that no message that was added waits from ``sweepStart()`` on.
+    mutating func endSweep(now: Instant) {
+        while let queue = queues.endSweep() { update(queue / levelCount, now) }
+    }
+
+    /// Removes deleted messages from the front of the queues, so that keys without turns end too.
+    mutating func prune(steps: Int, isWaiting: (Sequence) -> Bool, now: Instant) {
+        var left = keys.isEmpty ? 0 : steps
+        while left > 0 {
+            let before = left
+            for queue in pruneSlot * levelCount..<(pruneSlot + 1) * levelCount {
+                while left > 0, let first = queues.first(of: queue), !isWaiting(first.sequence) {
+                    queues.removeFirst(of: queue)
+                    left -= 1
+                }
+            }
+            if left < before { update(pruneSlot, now) }
+            if left > 0 { pruneSlot = (pruneSlot + 1) % keys.count }
+            left -= 1
+        }
+    }
+}
+
+/// The operator's view.
+extension FairScheduler {
+    /// Describes the keys that have waiting messages or redeliveries.
+    func report(now: Instant, time: Timestamp) -> KeyReport {
+        var report = KeyReport()
+        var largest: [(count: UInt64, slot: Int)] = []
+        var oldest: (sequence: Sequence, slot: Int)?
+        for slot in keys.indices where keys[slot].isUsed {
+            let count = waitingCount(of: slot)
+            guard count > 0 || !keys[slot].retries.isEmpty else { continue }
+            report.count += 1
+            switch limit(of: slot, now) {
+            case .inFlight: report.heldByInFlight += 1
+            case .keyRate: report.heldByRate += 1
+            case .none, .ackPending, .rate: break
+            }
+            if largest.count < KeyReport.largestCount || count > largest[largest.count - 1].count {
+                largest.insert((count, slot), at: largest.count { $0.count >= count })
+                if largest.count > KeyReport.largestCount { largest.removeLast() }
+            }
+            if let first = oldestEntry(of: slot),
+                first.sequence < oldest?.sequence ?? Sequence(.max)
+            {
+                oldest = (first.sequence, slot)
+            }
+        }
+        report.largest = largest.map { backlog(of: $0.slot, now, time) }
+        report.oldest = oldest.map { backlog(of: $0.slot, now, time) }
+        return report
+    }
+
+    /// Whether a rate limit keeps any key from its turn.
+    func isThrottling(at now: Instant) -> Bool {
+        timers.unordered.contains { keys[$0.slot].isUsed && limit(of: $0.slot, now) == .keyRate }
+    }
+
+    private func backlog(of slot: Int, _ now: Instant, _ time: Timestamp) -> KeyBacklog {
+        var backlog = KeyBacklog()
+        backlog.key = slots.name(of: slot)
+        (backlog.waiting, backlog.inFlight) = (waitingCount(of: slot), UInt64(keys[slot].inFlight))
+        backlog.limit = limit(of: slot, now)
+        guard let first = oldestEntry(of: slot) else { return backlog }
+        let seconds = time.rawValue / 1_000_000_000
+        backlog.oldestSequence = first.sequence.rawValue
+        backlog.oldestAgeSeconds = seconds - min(seconds, UInt64(first.seconds))
+        return backlog
+    }
+
+    private func limit(of slot: Int, _ now: Instant) -> KeyBacklog.Limit {
+        if keys[slot].retries.isEmpty {
+            if waitingLevels(of: slot) == 0 { return .none }
+            if isFull(slot) { return .inFlight }
+        }
+        return throttleEnd(of: slot) ?? now > now ? .keyRate : .none
+    }
+
+    private func waitingCount(of slot: Int) -> UInt64 {
+        (0..<levelCount).reduce(0) { $0 + queues.count(of: slot * levelCount + $1) }
+    }
+
+    private func oldestEntry(of slot: Int) -> KeyQueues.Entry? {
+        guard waitingLevels(of: slot) != 0 else { return nil }
+        return queues.start(of: slot * levelCount + oldestLevel(of: slot))
+    }
+}

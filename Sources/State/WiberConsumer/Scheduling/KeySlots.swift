@@ -1,0 +1,63 @@
+/// Gives each key a small number, which is used again once the key is removed.
+///
+/// Keys are told apart by a hash. Two keys with the same hash share a number.
+struct KeySlots {
+    private struct Entry {
+        /// `nil` for the messages without a key.
+        let hash: UInt64?
+        let name: String
+    }
+
+    /// The bytes of a key's name that are kept for operators.
+    private static let nameLengthMax = 64
+
+    private var entries: [Entry?] = []
+    private var free: [Int32] = []
+    private var slots: [UInt64?: Int32] = [:]
+    /// The last key that was looked up, which spares a flood the hashing.
+    private var last: (hash: UInt64?, slot: Int)?
+    private var nameBytes = 0
+
+    /// The number of keys.
+    var count: Int { slots.count }
+    var hasFree: Bool { !free.isEmpty }
+
+    var memoryBytes: Int {
+        CapacityEstimate().slots(for: entries.count) * (MemoryLayout<Entry?>.stride + 28)
+            + nameBytes
+    }
+
+    /// The start of the key in a slot; empty for the messages without a key.
+    func name(of slot: Int) -> String { entries[slot]?.name ?? "" }
+
+    mutating func slot(of key: MessageKey) -> Int? {
+        if let last, last.hash == key.hash { return last.slot }
+        guard let slot = slots[key.hash].map(Int.init) else { return nil }
+        last = (key.hash, slot)
+        return slot
+    }
+
+    /// Adds a key, and returns its slot, which is a free one or else the next higher number.
+    mutating func add(_ key: MessageKey) -> Int {
+        var name = key.name.map { String(decoding: $0.prefix(Self.nameLengthMax), as: UTF8.self) }
+        if key.name?.count ?? 0 > Self.nameLengthMax { name?.append("...") }
+        if free.isEmpty { entries.append(nil) }
+        let slot = free.popLast().map(Int.init) ?? entries.count - 1
+        entries[slot] = Entry(hash: key.hash, name: name ?? "")
+        slots[key.hash] = Int32(slot)
+        nameBytes += Self.heapBytes(of: name ?? "")
+        return slot
+    }
+
+    mutating func remove(_ slot: Int) {
+        guard let entry = entries[slot].take() else { return }
+        (slots[entry.hash], last) = (nil, nil)
+        nameBytes -= Self.heapBytes(of: entry.name)
+        free.append(Int32(slot))
+    }
+
+    /// The approximate size of a string's allocation, which a short string does not have.
+    private static func heapBytes(of name: String) -> Int {
+        name.utf8.count < 16 ? 0 : 48 + name.utf8.count
+    }
+}

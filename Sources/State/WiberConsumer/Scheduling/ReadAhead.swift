@@ -1,0 +1,314 @@
+import WiberBase
+
+/// Reads the keys of a consumer's messages for its ``FairScheduler``, whether or not a client waits.
+///
+/// The consumer's cursor follows the end of the topic, and the messages that it passes are waiting.
+/// The log has no keys, so a new leader first reads those of the open and the waiting messages again.
+///
+/// This is a class so that a consumer without keys or priorities pays only for a reference.
+final class ReadAhead {
+    /// The reason why the reading has stopped.
+    private enum State {
+        case complete
+        /// The run has used its budget.
+        case unfinished
+        /// The next message is being read from disk.
+        case reading
+        /// There is no space for another key, or for another waiting message.
+        case full
+    }
+
+    /// The most keys of one consumer, and the number that it may have however short memory is.
+    private static let keyCounts = 1_024...262_144
+    /// The number of messages that one run reads for new keys, and again for a sweep.
+    private static let stepsMax = 8_192
+    /// The time for which a new leader delivers nothing new while it looks for urgent messages.
+    private static let headStart = Instant.Span.milliseconds(250)
+
+    var scheduler: FairScheduler
+    private var state = State.unfinished
+    /// The turn of the message that the dispatcher is about to send.
+    private var turn: FairScheduler.Turn?
+    /// The sequence from which the keys of open messages must still be read.
+    private var openFrom: Sequence? = .zero
+    /// The sequence from which the scheduler does not know the waiting messages.
+    private var knownEnd = Sequence.zero
+    private var isSweepReading = false
+    /// The number of messages that the sweep has read since it last skipped some.
+    private var sweepStreak = (count: 0, next: Sequence.zero)
+    /// The number of deleted messages that the scheduler has been searched for.
+    private var prunedCount: UInt64 = 0
+    private var headStartEnd: Instant?
+    private var retryAt = Instant.distantFuture
+    /// The last message that was sent, and its size in bytes.
+    private var lastSent = (sequence: Sequence.zero, size: 0)
+    /// No waiting message that the scheduler knows was stored before this time.
+    private(set) var oldestTime = Timestamp(.max)
+
+    init(_ settings: Scheduling, _ tracker: borrowing ProgressTracker, now: Instant) {
+        scheduler = FairScheduler(settings)
+        prunedCount = tracker.deletedWaitingCount
+        if settings.hasPriorities { headStartEnd = now + Self.headStart }
+    }
+
+    /// Whether a disk read must finish before further messages can have a turn.
+    private var isReading: Bool { state == .reading || isSweepReading }
+    /// Whether another run would find something to read.
+    var hasWork: Bool { state == .unfinished || scheduler.isSweeping && !isSweepReading }
+    var deadline: Instant { min(scheduler.deadline, retryAt, headStartEnd ?? .distantFuture) }
+
+    /// Whether most of the memory is for keys that are gone, and starting again would cost little.
+    func isOversized(_ progress: borrowing ConsumerProgress) -> Bool {
+        let (keys, slots, count) = (scheduler.keyCount, scheduler.slotCount, progress.waiting.count)
+        return slots > 4_096 && keys < slots / 16 && count < slots / 4 && state == .complete
+            && progress.open.heldCount == 0
+            && (keys == 0 || scheduler.settings.keyRate == nil)
+    }
+
+    /// Tells the scheduler of the messages that have ended, and reads as much as one run may.
+    func run(_ tracker: inout ProgressTracker, _ backlog: inout Backlog?, _ host: any DispatchHost)
+    {
+        let now = host.now
+        for sequence in tracker.takeClosed() { scheduler.close(sequence, now: now) }
+        scheduler.runTimers(at: now)
+        scheduler.limitQueues(toShareOf: host.hasSpareMemory ? host.memoryLimit : 0)
+        prune(tracker.progress, deletedCount: tracker.deletedWaitingCount, now)
+        sweep(tracker.progress, host)
+        state = readOpen(tracker.progress, host)
+        if state == .complete { state = readWaiting(&tracker, host) }
+        if state == .complete { state = readNew(&tracker, &backlog, host) }
+        retryAt = state == .full ? now + .seconds(1) : .distantFuture
+        let isBehind = state == .unfinished || state == .reading || backlog?.scanPosition != nil
+        if let end = headStartEnd, end <= now || !isBehind { headStartEnd = nil }
+    }
+
+    /// Applies other settings, or returns `false` if the keys must be read again for them.
+    func changeLimits(to new: Scheduling, now: Instant) -> Bool {
+        guard new.hasPriorities == scheduler.settings.hasPriorities else { return false }
+        scheduler.changeLimits(to: new, now: now)
+        return true
+    }
+
+    // MARK: Turns
+
+    /// Returns the next step, or `nil` if all messages have been read, and none may have a turn.
+    ///
+    /// An `obstacle` allows only redeliveries.
+    func nextStep(
+        _ progress: borrowing ConsumerProgress,
+        obstacle: Dispatcher.Stop?,
+        now: Instant
+    ) -> Dispatcher.Step? {
+        // Without the keys of all messages in flight, a turn could exceed a limit.
+        guard openFrom == nil else { return .stop(isReading ? .reading : .yielded) }
+        guard let turn = scheduler.next(allowsFirst: obstacle == nil && headStartEnd == nil) else {
+            if let obstacle { return .stop(obstacle) }
+            if hasWork || isReading { return .stop(hasWork ? .yielded : .reading) }
+            return state == .full ? .stop(.caughtUp) : nil
+        }
+        self.turn = turn
+        if !turn.isRetry {
+            if progress.waiting.contains(turn.sequence) { return .deliver(turn.sequence) }
+        } else if let position = progress.open.position(of: turn.sequence) {
+            if progress.open[position].stage == .due { return .deliverOpen(position) }
+        }
+        scheduler.discard(turn, now: now)
+        return Dispatcher.Step.none
+    }
+
+    /// Ends the turn of the last step, because its message is reserved or sent.
+    func endTurn(now: Instant) {
+        if let turn = turn.take() { scheduler.take(turn, now: now) }
+    }
+
+    /// Lets an open message that was never sent wait again, in the reverse order of the turns.
+    func giveBack(at position: Int, _ tracker: inout ProgressTracker, now: Instant) {
+        let sequence = tracker.progress.open[position].sequence
+        tracker.giveBack(at: position)
+        if sequence < knownEnd {
+            scheduler.giveBack(sequence, now: now)
+        } else {
+            scheduler.close(sequence, now: now)
+        }
+    }
+
+    /// Takes over a message that is due, which is a retry unless it has never been sent.
+    func take(due sequence: Sequence, _ tracker: inout ProgressTracker, now: Instant) {
+        guard let position = tracker.progress.open.position(of: sequence) else { return }
+        guard tracker.progress.open[position].deliveries == 0 else {
+            return scheduler.retry(sequence, now: now)
+        }
+        giveBack(at: position, &tracker, now: now)
+    }
+
+    func didSend(_ sequence: Sequence, size: Int, wasReserved: Bool, now: Instant) {
+        if !wasReserved { endTurn(now: now) }
+        scheduler.didSend(sequence, now: now)
+        lastSent = (sequence, size)
+    }
+
+    /// Returns whether the messages after this one will be sent before the cache drops them.
+    ///
+    /// That holds if a few keys are served from anywhere, or if the turns follow the log closely.
+    func readsAhead(for sequence: Sequence) -> Bool {
+        let distance = sequence.rawValue &- lastSent.sequence.rawValue
+        return scheduler.keyCount <= 16 || distance <= (64 << 10) / max(1, lastSent.size)
+    }
+
+    // MARK: Reporting
+
+    /// Returns why the keys give a client nothing, or `nil` if they may give it a message.
+    ///
+    /// Here and below, `unread` is the number of matching messages from the cursor on.
+    func condition(
+        _ progress: borrowing ConsumerProgress,
+        unread: UInt64,
+        now: Instant
+    ) -> ConsumerCondition? {
+        guard !hasWork, !isReading, headStartEnd == nil, unread == 0 || state == .full,
+            scheduler.next(allowsFirst: true) == nil
+        else { return nil }
+        let held = unread + progress.heldCount
+        return scheduler.isThrottling(at: now) ? .throttled : .keysBusy(held: held)
+    }
+
+    /// Returns the number of messages that get no turns, because there is no space for their keys.
+    func unscheduledCount(_ progress: borrowing ConsumerProgress, unread: UInt64) -> UInt64 {
+        guard state == .full else { return 0 }
+        return unread + progress.waiting.count(from: knownEnd, to: Sequence(.max))
+    }
+
+    /// Describes the keys, of which those without a limit of their own are held by `limit`.
+    func report(
+        _ progress: borrowing ConsumerProgress,
+        unread: UInt64,
+        _ limit: KeyBacklog.Limit,
+        _ host: any DispatchHost
+    ) -> KeyReport {
+        let known = progress.waiting.count(from: .zero, to: knownEnd)
+        if scheduler.waitingCount > known {
+            let steps = scheduler.slotCount + Self.stepsMax
+            scheduler.prune(steps: steps, isWaiting: progress.waiting.contains, now: host.now)
+        }
+        var report = scheduler.report(now: host.now, time: host.time)
+        (report.unread, report.isFull) = (unread + progress.waiting.count - known, state == .full)
+        report.includesDeleted = scheduler.waitingCount > known
+        func completed(_ backlog: KeyBacklog) -> KeyBacklog {
+            var backlog = backlog
+            backlog.waiting = min(backlog.waiting, known)
+            if backlog.limit == .none { backlog.limit = limit }
+            return backlog
+        }
+        (report.largest, report.oldest) = (
+            report.largest.map(completed), report.oldest.map(completed)
+        )
+        return report
+    }
+
+    // MARK: Reading
+
+    private func readOpen(_ progress: borrowing ConsumerProgress, _ host: any DispatchHost) -> State
+    {
+        for _ in 0..<Self.stepsMax {
+            if Mutant.keysForgottenOnFailover.isOn { openFrom = nil }
+            guard let start = openFrom, let position = progress.open.position(from: start) else {
+                openFrom = nil
+                return .complete
+            }
+            let open = progress.open[position]
+            let isRead = host.withKey(at: open.sequence, readsAhead: false) {
+                scheduler.add(inFlight: open.sequence, $0, now: host.now)
+            }
+            guard isRead else { return .reading }
+            if open.stage == .due { scheduler.retry(open.sequence, now: host.now) }
+            openFrom = open.sequence.next
+        }
+        return .unfinished
+    }
+
+    private func readWaiting(_ tracker: inout ProgressTracker, _ host: any DispatchHost) -> State {
+        for _ in 0..<Self.stepsMax {
+            guard let sequence = tracker.progress.waiting.first(from: knownEnd) else {
+                knownEnd = tracker.progress.cursor
+                return .complete
+            }
+            // The topic may have deleted messages before the earlier leader could log that.
+            if case let kept = host.firstKept(from: sequence), kept > sequence {
+                let outcome: Outcome = host.deletions.explainsGaps ? .deleted : .unknown
+                _ = tracker.forget(from: sequence, to: kept, as: outcome)
+            } else if let obstacle = add(sequence, readsAhead: true, host) {
+                return obstacle
+            }
+        }
+        return .unfinished
+    }
+
+    private func readNew(
+        _ tracker: inout ProgressTracker,
+        _ backlog: inout Backlog?,
+        _ host: any DispatchHost
+    ) -> State {
+        let (end, cursor) = (host.nextSequence, tracker.progress.cursor)
+        guard cursor < end else { return .complete }
+        let hasGaps =
+            backlog == nil && host.liveCount(from: cursor) < end.rawValue - cursor.rawValue
+        let readsAhead = backlog?.candidates.isDense(64, within: 256) ?? true
+        let waitingMax = host.hasSecondLevel ? .max : ConsumerProgress.firstLevelWaitingMax
+        for _ in 0..<Self.stepsMax {
+            let cursor = tracker.progress.cursor
+            let next =
+                backlog == nil ? (hasGaps ? host.firstKept(from: cursor) : cursor) : backlog?.next
+            guard let sequence = next, sequence < end else { return .complete }
+            guard tracker.progress.heldCount < waitingMax else { return .full }
+            if let obstacle = add(sequence, readsAhead: readsAhead, host) { return obstacle }
+            tracker.hold(sequence)
+            backlog?.remove(from: .zero, to: sequence.next)
+        }
+        return .unfinished
+    }
+
+    /// Gives the scheduler a waiting message, or returns why that is not possible.
+    private func add(_ sequence: Sequence, readsAhead: Bool, _ host: any DispatchHost) -> State? {
+        var obstacle: State? = .reading
+        _ = host.withKey(at: sequence, readsAhead: readsAhead) { key in
+            let count = scheduler.slotCount
+            guard
+                count < Self.keyCounts.lowerBound || scheduler.hasSlot(for: key)
+                    || count < Self.keyCounts.upperBound && host.hasSpareMemory
+            else {
+                obstacle = .full
+                return
+            }
+            scheduler.add(sequence, key, now: host.now)
+            (knownEnd, oldestTime, obstacle) = (sequence.next, min(oldestTime, key.time), nil)
+        }
+        return obstacle
+    }
+
+    private func sweep(_ progress: borrowing ConsumerProgress, _ host: any DispatchHost) {
+        isSweepReading = false
+        let now = host.now
+        for _ in 0..<Self.stepsMax {
+            guard let start = scheduler.sweepStart() else { return }
+            guard let sequence = progress.waiting.first(from: start), sequence < knownEnd else {
+                scheduler.endSweep(now: now)
+                continue
+            }
+            if start != sweepStreak.next { sweepStreak.count = 0 }
+            isSweepReading = !host.withKey(at: sequence, readsAhead: sweepStreak.count > 256) {
+                scheduler.sweep(sequence, $0, now: now)
+            }
+            if isSweepReading { return }
+            sweepStreak = (sweepStreak.count + 1, sequence.next)
+        }
+    }
+
+    /// Searches the scheduler for deleted messages, with an effort that follows their number.
+    private func prune(_ progress: borrowing ConsumerProgress, deletedCount: UInt64, _ now: Instant)
+    {
+        guard prunedCount < deletedCount else { return }
+        let count = min(deletedCount - prunedCount, UInt64(Self.stepsMax / 4))
+        prunedCount = max(prunedCount + count, deletedCount - min(deletedCount, 1 << 20))
+        scheduler.prune(steps: 4 * Int(count), isWaiting: progress.waiting.contains, now: now)
+    }
+}

@@ -66,8 +66,8 @@ extension EndToEnd {
                     ["ack_wait": "5000000000", "backoff": "[5000000000,6000000000]"]
                 ),
                 (
-                    "w", "--filter a --filter b",
-                    ["filter_subject": nil, "filter_subjects": #"["a","b"]"#]
+                    "w", "--filter orders.eu --filter b",
+                    ["filter_subject": nil, "filter_subjects": #"["orders.eu","b"]"#]
                 ),
                 (
                     "w", "--max-deliver none --max-ack-pending none",
@@ -103,6 +103,9 @@ extension EndToEnd {
                 """
                 wiber consumer edit orders w --dead-letters failed --metadata x=y
                 wiber consumer edit orders w --dead-letters none --metadata x=
+                wiber consumer edit orders w --key-in-flight 5 --key-rate 1/m --rate 9 --message-priorities
+                wiber consumer info orders w | grep 'Rate for each key .*1/m'
+                wiber consumer edit orders w --key-in-flight 1 --key-rate none --rate none --no-message-priorities
                 wiber consumer add orders q --priority pinned --priority-group main
                 wiber consumer edit orders q --priority none
                 """
@@ -130,6 +133,19 @@ extension EndToEnd {
                 )
                 #expect(reply.status == 400 && reply.text.contains(text), "\(reply.text)")
             }
+        }
+
+        @Test func `a reset names the skipped messages that wait for their key`() throws {
+            let cluster = try start()
+            try cluster.succeed(
+                """
+                wiber consumer add orders w --deliver new --key subject:2 --key-rate 1/h
+                wiber pub orders.a x --count 2
+                wiber pub orders.b x
+                wiber consumer next orders w --count 2 --timeout 45s
+                wiber consumer reset orders w --deliver new --dry-run | grep 'It skips'
+                """
+            )
         }
 
         @Test func `a reset says what it skips or repeats, and moves the consumer`() throws {

@@ -214,8 +214,41 @@ class Order(Feature):
         await (await pull(client, "keyed", "keys", 1))[0].ack_sync(timeout=20)
 
     async def use(self, client):
-        expect([message.data for message in await pull(client, "keyed", "keys", 2)], [b"2", b"3"])
+        expect(sorted(message.data for message in await pull(client, "keyed", "keys", 2)), [b"2", b"3"])
         expect((await pull(client, "keyed", "times", 1))[0].data, b"1")
+
+
+class Turns(Feature):
+    """Turns among keys, with limits for each key"""
+
+    is_in_nats = False
+    streams = {"tenants": {}}
+    limits = {"wiber.key.in_flight": "2", "wiber.key.rate": "100/s", "wiber.rate": "1000/s"}
+    consumers = {("tenants", "fair"): {"metadata": {"wiber.key": "subject:2"} | limits}}
+
+    async def fill(self, client):
+        for tenant, text in zip("aaaabb", "123456"):
+            await publish(client, f"tenants.{tenant}", text)
+        for message in await pull(client, "tenants", "fair", 2):
+            await message.ack_sync(timeout=20)
+
+    async def use(self, client):
+        expect([message.data for message in await pull(client, "tenants", "fair", 3)], [b"2", b"6", b"3"])
+
+
+class Priorities(Feature):
+    """Message priorities"""
+
+    is_in_nats = False
+    streams = {"ranked": {}}
+    consumers = {("ranked", "urgent"): {"metadata": {"wiber.priorities": "true"}}}
+
+    async def fill(self, client):
+        for level in "low", "normal", "high":
+            await publish(client, "ranked.a", level, Wiber_Priority=level)
+
+    async def use(self, client):
+        expect([message.data for message in await pull(client, "ranked", "urgent", 3)], [b"high", b"normal", b"low"])
 
 
 class DeadLetters(Feature):

@@ -22,35 +22,19 @@ struct ConsumerMover {
     /// Returns the consumers that will get acknowledged messages again.
     func run() async throws -> [ConsumerPlan] {
         guard let topic = plan.topic else { return [] }
-        let hasGaps = plan.consumers.contains { $0.unacknowledged > 0 }
-        let exact = hasGaps ? try? await readSnapshot(topic) : nil
+        let exact = plan.consumers.contains(where: \.hasGaps) ? try? await readSnapshot(topic) : nil
         var (state, inexact) = (ConsumerState(), [ConsumerPlan]())
         for (index, consumer) in plan.consumers.enumerated() {
             guard let settings = try consumer.configuration(in: topic) else { continue }
-            var progress = exact?[settings.name]?
-                .portableProgress(from: Sequence(1), pendingMax: .max, exhaustedMax: .max)
-            // The server that made the snapshot may have an older state than the consumer's leader.
-            if progress?.delivered.consumer != consumer.delivered.consumer
-                || UInt64(progress?.pending.count ?? 0) != consumer.unacknowledged
-            {
-                progress = nil
-            }
-            if progress == nil {
-                progress = try await estimate(consumer, settings)
-                if consumer.unacknowledged > 0 { inexact.append(consumer) }
-            }
-            let isLatest = settings.deliverPolicy == .lastPerSubject
-            state.insert(
-                StoredConsumer(
-                    id: UInt64(index + 1),
-                    configuration: settings,
-                    created: consumer.created,
-                    continuing: progress ?? PortableProgress(),
-                    latestBefore: isLatest
-                        ? try await copy.firstSequence(at: consumer.created) : .zero,
-                    now: Timestamp(UnixTime.now.nanoseconds)
-                )
+            let id = UInt64(index + 1)
+            let (moved, isExact) = try await move(
+                consumer,
+                settings,
+                id,
+                from: exact?[settings.name]
             )
+            state.insert(moved)
+            if !isExact { inexact.append(consumer) }
         }
         state.rewind(toEnd: plan.end, areRecordsLost: false)
         for (source, settings) in zip(plan.sources, topic.stream.copying.sources) {
@@ -64,15 +48,54 @@ struct ConsumerMover {
         return inexact
     }
 
+    /// Returns a consumer with its progress, and whether that has all of its acknowledgements.
+    private func move(
+        _ consumer: ConsumerPlan,
+        _ settings: ConsumerConfiguration,
+        _ id: UInt64,
+        from snapshot: StoredConsumer?
+    ) async throws -> (StoredConsumer, isExact: Bool) {
+        var known = snapshot?.portableProgress(
+            from: Sequence(1),
+            pendingMax: .max,
+            exhaustedMax: .max
+        )
+        // The server that made the snapshot may have an older state than the consumer's leader.
+        if known?.delivered.consumer != consumer.delivered.consumer
+            || UInt64(snapshot?.progress.ackPendingCount ?? 0) != consumer.unacknowledged
+        {
+            known = nil
+        }
+        let isLatest = settings.deliverPolicy == .lastPerSubject
+        let progress = if let known { known } else { try await estimate(consumer, settings) }
+        var moved = StoredConsumer(
+            id: id,
+            configuration: settings,
+            created: consumer.created,
+            continuing: progress,
+            latestBefore: isLatest ? try await copy.firstSequence(at: consumer.created) : .zero,
+            now: Timestamp(UnixTime.now.nanoseconds)
+        )
+        guard let known, let snapshot else { return (moved, !consumer.hasGaps) }
+        guard snapshot.progress.waitingCount > 0 else {
+            return (moved, !consumer.hasGaps || known.delivered.stream >= consumer.delivered.stream)
+        }
+        let records = snapshot.portableRecords(runBytesMax: .max).records
+        let isAdopted = moved.adoptProgress(from: records, memoryMax: .max) != nil
+        var alone = ConsumerState()
+        alone.insert(moved)
+        return (moved, isAdopted && !alone.page(from: "").losesTurns)
+    }
+
     /// Returns the progress that the description proves, which misses no open message.
     private func estimate(
         _ consumer: ConsumerPlan,
         _ settings: ConsumerConfiguration
     ) async throws -> PortableProgress {
-        var done = consumer.unacknowledged > 0 ? consumer.ackFloor : consumer.delivered
+        var done = consumer.hasGaps ? consumer.ackFloor : consumer.delivered
         // A position of 0 says nothing: it stays until the first acknowledgement, wherever the
         // consumer has started.
-        if done.stream == .zero || done.consumer == 0 && consumer.unacknowledged > 0 {
+        if done.stream == .zero || done.consumer == 0 && consumer.hasGaps {
             done.stream = max(done.stream, try await start(of: consumer, settings).previous)
         }
         var progress = PortableProgress()

@@ -14,11 +14,13 @@ struct ConsumerPlan {
     let pending: UInt64
     let delivered: ConsumerPosition
     let ackFloor: ConsumerPosition
+    /// Whether a message before the delivered position may be unfinished.
+    let hasGaps: Bool
     let created: Timestamp
     private var settings: RawSettings
 
-    /// Reads the response to `CONSUMER.INFO`.
-    init(_ info: EncodedObject, keepsReplicas: Bool) {
+    /// Reads the response to `CONSUMER.INFO`, from a server that may be Wiber.
+    init(_ info: EncodedObject, keepsReplicas: Bool, isWiber: Bool) {
         func position(_ field: String) -> ConsumerPosition {
             let (object, most) = (info.object(field), PortableProgress.numberMax)
             return ConsumerPosition(
@@ -38,6 +40,8 @@ struct ConsumerPlan {
         unacknowledged = info.number("num_ack_pending") ?? 0
         pending = min(info.number("num_pending") ?? 0, PortableProgress.numberMax)
         (delivered, ackFloor) = (position("delivered"), position("ack_floor"))
+        // With keys, priorities or event-time order, Wiber delivers messages before older ones.
+        hasGaps = unacknowledged > 0 || isWiber && pending > 0 && ackFloor.stream < delivered.stream
         created = info.text("created").flatMap(Timestamp.init(clampingRFC3339:)) ?? .zero
     }
 

@@ -48,7 +48,10 @@ struct MigrationOrigin {
         for consumer in try await jetStream.names("CONSUMER.NAMES.\(name)", field: "consumers") {
             do {
                 let info = try await describe("CONSUMER.INFO.\(name).\(consumer)")
-                consumers.append(ConsumerPlan(info, keepsReplicas: choices.replicas == nil))
+                let isWiber = jetStream.client.server.isWiber
+                consumers.append(
+                    ConsumerPlan(info, keepsReplicas: choices.replicas == nil, isWiber: isWiber)
+                )
             } catch let error as WiberError where error.code == .consumerNotFound {
                 continue
             }

@@ -86,7 +86,10 @@ struct MigrationReport {
         }
         say(plan, "Moved with \(Units.count(plan.consumers.count, "consumer")).")
         for consumer in inexact {
-            let open = Units.count(consumer.unacknowledged, "unacknowledged message")
+            let open =
+                consumer.unacknowledged > 0
+                ? Units.count(consumer.unacknowledged, "unacknowledged message")
+                : "messages that waited for their turn"
             say(
                 plan,
                 "Consumer \(consumer.name) had \(open). The origin does not reveal which,"

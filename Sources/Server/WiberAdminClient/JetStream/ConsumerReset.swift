@@ -33,7 +33,9 @@ package struct ConsumerReset: Equatable, Sendable {
         }
         let delivered = consumer.object("delivered")?.number("stream_seq") ?? 0
         let floor = consumer.object("ack_floor")?.number("stream_seq") ?? 0
-        let done = consumer.number("num_ack_pending") == 0 ? delivered : floor
+        // Wiber may have delivered messages before older ones, which are still pending.
+        let mayHold = consumer["wiber_condition"] != nil && consumer.number("num_pending") != 0
+        let done = consumer.number("num_ack_pending") == 0 && !mayHold ? delivered : floor
         self.sequence = sequence
         repeated = range(sequence, delivered)
         skipped = range(min(done, .max - 1) + 1, max(1, sequence) - 1)

@@ -54,6 +54,7 @@ extension EndToEnd {
 
         @Test(arguments: [
             ("waiting.py --part disk --nodes 1 --rounds 1", "64 KiB"),
+            ("fairness.py --nodes 1 --rounds 1", "all flood"),
             ("threads.py --rounds 1", "Longest turn"),
             ("costs.py --part idle", "Empty"),
         ])

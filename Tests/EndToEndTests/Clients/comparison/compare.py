@@ -5,6 +5,7 @@ with --rows, and then pass the saved files to --render.
 Set WIBER_BINARY to measure an existing binary. The exit status is 1 if a row failed to run.
 `./dev bench all` adds the other benchmarks of docs/benchmarks.md.
 `./dev bench neighbors` measures one account while another floods the cluster.
+`./dev bench fairness` measures the wait of a small tenant beside a flood.
 `./dev bench waiting` measures publishers that wait for each acknowledgement, also on a slow disk.
 `./dev bench costs` measures a lone commit, an idle node and a start.
 `./dev bench threads` measures the effect of I/O threads.

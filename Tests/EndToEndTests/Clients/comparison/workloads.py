@@ -93,7 +93,7 @@ class Bench:
         if target.cluster.is_secure:
             load |= {"tls": 1, "user": "shop", "password": PASSWORD}
         words = [f"{name}={value}" for name, value in load.items()]
-        return json.loads(run(self.generator, *words, timeout=seconds + 2 * PATIENCE))
+        return json.loads(run(self.generator, *words, timeout=seconds + 2 * PATIENCE + load.get("backlog", 0) / 2_000))
 
     def store(self, server, seconds=1, topics=1, stream=None, via_follower=False, **load):
         """Publishes to new streams. Deleting them keeps unsynced data from slowing the next server's disk."""

@@ -57,6 +57,7 @@ void figures_print(void) {
     // The publishers of a run with workers finish before the run does.
     print_rate("rate", progress.stored, options.workers ? last_stored_at - progress.started_at : duration);
     if (options.workers) print_rate("processed", progress.delivered, duration);
+    if (options.backlog) print_rate("drain_rate", options.backlog, progress.drained_at - progress.started_at);
     if (options.flow) printf(",\"granted\":%ld", progress.granted);
     print_worst_second(duration);
     if (options.span && progress.stored == options.messages) {

@@ -8,6 +8,7 @@
 struct options {
     const char *subject, *stream, *user, *password;
     long port, tls, topics, keys, size, ids, connections, window, messages, workers, span, lenient, flow;
+    long run, shuffle, backlog;
     double seconds, rate;
 };
 
@@ -19,7 +20,9 @@ struct progress {
     long allowed;
     // The number of messages per acknowledgement that the server last granted to a batch.
     long granted;
-    double started_at, received_at;
+    // The number of messages of the backlog that the workers have received, and the time of the last.
+    long drained;
+    double started_at, received_at, drained_at;
 };
 
 // A run fails after this many seconds without progress.

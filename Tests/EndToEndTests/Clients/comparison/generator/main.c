@@ -9,12 +9,16 @@
 //     size               The bytes of each payload.
 //     topics             Publish to SUBJECT.000, SUBJECT.001 and so on in turn.
 //     keys               Add one of this many tokens to each subject.
+//     run                Give this many consecutive messages the same key.
+//     shuffle=1          Choose each key at random, instead of giving all keys their turn.
 //     ids=1              Add a Nats-Msg-Id and a trace header. Every run has the same IDs.
 //     rate               Send this many messages per second on a fixed schedule. Latency then counts
 //                        from the time at which a message was due, so a stall also counts against
 //                        the messages that it holds back. This corrects for coordinated omission.
 //     workers, stream    This many more connections process the messages of that stream. Latency
 //                        then ends at the delivery instead of the acknowledgement.
+//     backlog            The workers also drain this many older messages. Each new one has a key of its own,
+//                        which starts with "small".
 //     flow, stream       Publish one batch to that stream with fast ingest, and ask for an acknowledgement
 //                        every `flow` messages. The window is twice the flow that the server grants.
 //     span               Also report the rates of the first and the last `span` of the `messages`.
@@ -35,7 +39,7 @@
 enum { REPLY_TIMEOUT = 5 };
 
 struct options options = {
-    .password = "", .topics = 1, .size = 128, .connections = 1, .window = 1,
+    .password = "", .topics = 1, .run = 1, .size = 128, .connections = 1, .window = 1,
     .messages = 1000000000, .seconds = 1,
 };
 struct progress progress;
@@ -60,6 +64,7 @@ static void parse_option(char *value) {
     OPTION(port, atol) OPTION(tls, atol) OPTION(topics, atol) OPTION(keys, atol) OPTION(size, atol)
     OPTION(ids, atol) OPTION(connections, atol) OPTION(window, atol) OPTION(messages, atol)
     OPTION(workers, atol) OPTION(span, atol) OPTION(lenient, atol) OPTION(flow, atol)
+    OPTION(run, atol) OPTION(shuffle, atol) OPTION(backlog, atol)
     OPTION(seconds, atof) OPTION(rate, atof)
     errx(2, "there is no option '%s'", name);
 }
@@ -95,10 +100,12 @@ static void run(struct connection **connections, unsigned count) {
     for (;;) {
         double time = now(), elapsed = time - progress.started_at;
         if (!options.rate && progress.sent > 0 && elapsed >= options.seconds) limit = progress.sent;
-        if (progress.settled >= limit && (!options.workers || progress.delivered >= limit)) return;
+        if (progress.settled >= limit && (!options.workers || progress.delivered >= limit)
+            && progress.drained >= options.backlog)
+            return;
 
         long before = done;
-        done = progress.stored + progress.duplicates + progress.delivered;
+        done = progress.stored + progress.duplicates + progress.delivered + progress.drained;
         if (done > before) advanced_at = time;
         if (time - advanced_at > PATIENCE)
             errx(1, "stalled with %ld messages sent, %ld stored and %ld delivered", progress.sent,

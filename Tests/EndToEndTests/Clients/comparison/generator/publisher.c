@@ -32,7 +32,8 @@ static void put_digits(char *text, int count, unsigned long value) {
 
 static void fill_in(char *publish, const struct fields *at, long number) {
     put_digits(publish + at->topic, TOPIC_DIGITS, number % options.topics);
-    if (at->key) put_digits(publish + at->key, at->key_digits, number * KEY_STRIDE % options.keys);
+    long key = options.shuffle ? random() : number / options.run * KEY_STRIDE;
+    if (at->key) put_digits(publish + at->key, at->key_digits, key % options.keys);
     put_digits(publish + at->reply, NUMBER_DIGITS, number);
     if (at->id) memcpy(publish + at->id, publish + at->reply, NUMBER_DIGITS);
     if (at->trace) memcpy(publish + at->trace, publish + at->reply, NUMBER_DIGITS);
@@ -96,8 +97,8 @@ static int write_head(char *head, struct fields *at, int id) {
     int used = at->topic = sprintf(head, "%s %.100s.", options.ids ? "HPUB" : "PUB", options.subject);
     used += sprintf(head + used, "%0*d", TOPIC_DIGITS, 0);
     if (options.keys) {
-        at->key = used + 1;
-        at->key_digits = sprintf(head + used, ".%ld", options.keys - 1) - 1;
+        at->key = used += sprintf(head + used, options.backlog ? ".small" : ".");
+        at->key_digits = sprintf(head + used, "%ld", options.keys - 1);
         used = at->key + at->key_digits;
     }
     at->reply = used += sprintf(head + used, " _INBOX.c%d.", id);

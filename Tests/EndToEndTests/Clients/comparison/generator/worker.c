@@ -53,6 +53,10 @@ static void consume(struct connection *c, struct message message) {
     enqueue(w, reply, strchr(reply, ' ') - reply);
     enqueue(w, " 0\r\n\r\n", 6);
     w->awaited--;
+    if (options.backlog && !memmem(message.line, reply - message.line, ".small", 6)) {
+        if (++progress.drained == options.backlog) progress.drained_at = now();
+        return;
+    }
     progress.delivered++;
     if (figures_time_deliveries()) {
         // A line end comes before the payload, so the number has no other digits in front of it.

@@ -42,6 +42,17 @@ final class ConsumerChecker {
         consumer(plan)?.remaining(messages(of: plan.topic)) ?? 0
     }
 
+    /// Whether a clock was set back without a leader, and has moved the end of a nak's delay.
+    func isPostponedByClock(_ plan: PlannedConsumer, _ world: World) -> Bool {
+        guard deadlines.clockSpread > PlannedConsumer.waitMax,
+            let time = world.machines.compactMap({ $0.core?.inspector.clocks.1.rawValue }).max()
+        else { return false }
+        let timers = consumer(plan)?.stored.progress.timers ?? []
+        return timers.contains {
+            $0.wait == .delay && $0.dueAt.rawValue > time + 2 * PlannedConsumer.waitMax
+        }
+    }
+
     /// The first sequence that a consumer has not taken yet; zero if it does not exist.
     func cursor(of plan: PlannedConsumer) -> UInt64 { consumer(plan)?.examined ?? 0 }
 

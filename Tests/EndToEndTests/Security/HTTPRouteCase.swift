@@ -97,7 +97,7 @@ struct HTTPRouteCase {
         Self("GET /api/consumers"), Self("GET /api/topics/{name}/consumers"),
         Self("GET /api/topics/{name}/consumers/{consumer}"),
         Self("GET /api/topics/{name}/consumers/{consumer}/unacked"),
-        Self("GET /api/topics/{name}/consumers/{consumer}/keys"),
+        Self("GET /api/topics/{name}/consumers/{consumer}/keys", isDenied: true),
         Self("GET /api/series"), Self("GET /api/series/part", query: "?key=0.0.0&end=1"),
         Self("GET /api/topics/{name}/series"),
         Self("GET /api/topics/{name}/consumers/{consumer}/series"),

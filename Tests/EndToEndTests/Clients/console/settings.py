@@ -57,7 +57,7 @@ class Steps:
         fields = {
             "Topic": "orders", "Name": "billing", "Filters": "orders.eu orders.us",
             "Start at": "A sequence", "Start sequence": "2",
-            "Order": "One message per key at a time", "Key": "subject:2",
+            "Order": "Keys take turns", "Key": "subject:2",
             "Backoff": "1m 5m", "Maximum deliveries": "5", "Dead-letter topic": "failed",
         }
         self.perform("Create consumer", fields, "Create")

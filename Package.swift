@@ -40,6 +40,7 @@ let libraries = [
     "async-http-client": ["AsyncHTTPClient"],
     "hdrhistogram-swift": ["Histogram"],
     "hummingbird": ["Hummingbird", "HummingbirdCore"],
+    "jwt-kit": ["JWTKit"],
     "swift-argument-parser": ["ArgumentParser"],
     "swift-asn1": ["SwiftASN1"],
     "swift-certificates": ["X509"],
@@ -184,6 +185,8 @@ targets += folder(
                 "WiberJetStream", "WiberSubject", "WiberTopic",
             ]
         ),
+        pure("WiberAppProtocol", ["WiberBase", "WiberJSON"]),
+        tests("WiberAppProtocolTests", ["WiberAppProtocol", "WiberBase", "WiberJSON"]),
         pure("WiberMQTT", ["WiberBase"]),
         tests("WiberMQTTTests", ["WiberMQTT"]),
         library("WiberNATSProtocol", settings: librarySettings),
@@ -321,6 +324,15 @@ targets += folder(
             ]
         ),
         pure(
+            "WiberAppService",
+            [
+                "WiberAppProtocol", "WiberAuth", "WiberBase", "WiberClientProtocols",
+                "WiberCluster", "WiberConsumer", "WiberDelivery", "WiberFrontend", "WiberJSON",
+                "WiberJetStream", "WiberJetStreamService", "WiberMeta", "WiberPeerProtocol",
+                "WiberReplica", "WiberShardContext", "WiberSubject", "WiberTransport",
+            ]
+        ),
+        pure(
             "WiberMQTTService",
             [
                 "WiberAuth", "WiberBase", "WiberBroker", "WiberClientProtocols", "WiberCluster",
@@ -336,6 +348,7 @@ targets += folder(
                 "WiberCluster", "WiberConsumer", "WiberDedup", "WiberDelivery", "WiberFrontend",
                 "WiberJSON", "WiberJetStream", "WiberJetStreamService", "WiberLeafService",
                 "WiberLog",
+                "WiberAppService",
                 "WiberMQTTService", "WiberMeta", "WiberMonitoring", "WiberPeerProtocol",
                 "WiberRaft", "WiberRepair", "WiberReplica", "WiberShardContext", "WiberStorage",
                 "WiberTextService", "WiberTime", "WiberTopic", "WiberTransport",
@@ -381,9 +394,17 @@ targets += folder(
         library("WiberProcess", ["CWiber"]),
         library("WiberTerminal", ["ArgumentParser"]),
         library(
+            "WiberIdentity",
+            [
+                "WiberAuth", "WiberBase", "WiberJSON", "AsyncHTTPClient", "Crypto", "JWTKit",
+                "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL",
+            ]
+        ),
+        library(
             "WiberCredentials",
             [
-                "CWiber", "WiberAuth", "WiberBase", "WiberClient", "WiberJSON", "WiberMeta",
+                "CWiber", "WiberAuth", "WiberBase", "WiberClient", "WiberIdentity", "WiberJSON",
+                "WiberMeta",
                 "WiberNATSProtocol", "WiberSubject", "Crypto", "CryptoExtras",
                 "NIOCore", "NIOSSL", "SwiftASN1", "X509",
             ]
@@ -427,7 +448,7 @@ targets += folder(
             [
                 "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
                 "WiberClient", "WiberConfig", "WiberConsumer", "WiberCredentials",
-                "WiberMeta", "WiberMonitoring",
+                "WiberIdentity", "WiberMeta", "WiberMonitoring",
                 "WiberJSON", "WiberJetStream", "WiberNIO", "WiberNode", "WiberShardContext",
                 "WiberClientProtocols", "WiberLog", "WiberPeerProtocol", "WiberRemote",
                 "WiberSeries",
@@ -449,7 +470,7 @@ targets += folder(
                 "CWiber", "WiberAdminClient", "WiberArchiveStore", "WiberAuth", "WiberBackup",
                 "WiberBase",
                 "WiberConfig", "WiberCredentials", "WiberDedup", "WiberMonitoring", "WiberHTTP",
-                "WiberJSON",
+                "WiberIdentity", "WiberJSON",
                 "WiberLog", "WiberNIO", "WiberNode", "WiberRemote", "WiberSeries",
                 "WiberShardContext",
                 "WiberSubject", "Hummingbird", "Logging", "UnixSignals",
@@ -567,7 +588,7 @@ targets += folder(
             [
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberConfig",
                 "WiberConsumer", "WiberDedup", "WiberJSON", "WiberJetStream", "WiberLog",
-                "WiberMQTT",
+                "WiberAppProtocol", "WiberMQTT",
                 "WiberNATSProtocol", "WiberNode", "WiberPeerProtocol", "WiberReplica",
                 "WiberShardContext", "WiberSim", "WiberSnapshot",
                 "WiberSubject", "WiberTopic",
@@ -710,6 +731,7 @@ let package = Package(
         .package(url: "https://github.com/jpsim/Yams", from: "6.2.0"),
         .package(url: "https://github.com/swift-server/async-http-client", from: "1.37.0"),
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
+        .package(url: "https://github.com/vapor/jwt-kit", from: "5.7.0"),
     ],
     targets: targets.filter { !$0.isTest || selectedTests?.contains($0.name) ?? true }
 )

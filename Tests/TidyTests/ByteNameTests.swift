@@ -7,7 +7,8 @@ struct ByteNameTests {
         "WiberBase", "WiberSubject", "WiberAuth", "WiberTopic", "WiberMeta", "WiberBackup",
         "WiberConsumer", "WiberJetStream", "WiberCluster", "WiberBroker", "WiberDelivery",
         "WiberJetStreamService", "WiberFrontend", "WiberSnapshot", "WiberMQTT", "WiberMQTTService",
-        "WiberLeafService", "WiberMonitoring", "WiberTextService",
+        "WiberLeafService", "WiberMonitoring", "WiberTextService", "WiberAppProtocol",
+        "WiberAppService",
     ]
 
     /// The files whose strings are ASCII: node IDs, tags, hosts, file names and constants.

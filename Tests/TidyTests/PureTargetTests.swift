@@ -34,6 +34,7 @@ struct PureTargetTests {
             ["WiberAuth", "WiberBase", "WiberJSON", "WiberPeerProtocol", "WiberTime"]
         ),
         PureTarget("WiberMQTT", ["WiberBase"]),
+        PureTarget("WiberAppProtocol", ["WiberBase", "WiberJSON"]),
         PureTarget("WiberConsumer", ["WiberBase", "WiberTime", "WiberSubject"]),
         PureTarget(
             "WiberJetStream",
@@ -68,6 +69,7 @@ struct PureTargetTests {
         "WiberBase", "WiberTime", "WiberRaft", "WiberLog", "WiberSubject", "WiberTopic",
         "WiberMeta", "WiberBackup", "WiberJSON", "WiberPeerProtocol", "WiberClientProtocols",
         "WiberConsumer", "WiberJetStream", "WiberAuth", "WiberDedup", "WiberSnapshot", "WiberMQTT",
+        "WiberAppProtocol",
     ]
 
     /// The layers of a shard, from the bottom up.
@@ -76,7 +78,8 @@ struct PureTargetTests {
     static let shardLayers = [
         "WiberShardContext", "WiberStorage", "WiberTransport", "WiberReplica", "WiberRepair",
         "WiberCluster", "WiberBroker", "WiberDelivery", "WiberJetStreamService", "WiberFrontend",
-        "WiberTextService", "WiberLeafService", "WiberMonitoring", "WiberMQTTService", "WiberNode",
+        "WiberTextService", "WiberLeafService", "WiberMonitoring", "WiberMQTTService",
+        "WiberAppService", "WiberNode",
     ]
 
     static let targets =

@@ -37,6 +37,8 @@ public struct TLSSettings: Equatable, Sendable {
         case mqtt
         /// The port for leaf nodes.
         case leaf = "leafnodes"
+        /// The HTTP port for applications.
+        case app
     }
 
     /// When a client starts its handshake (`handshake_first`).
@@ -71,6 +73,8 @@ public struct TLSSettings: Equatable, Sendable {
     public var mqtt: Port?
     /// The port for leaf nodes.
     public var leaf: Port?
+    /// The HTTP port for applications.
+    public var app: Port?
     /// When a leaf node starts its handshake.
     public var leafHandshake = Handshake.afterInfo
     /// When a client starts its handshake.
@@ -92,6 +96,7 @@ public struct TLSSettings: Equatable, Sendable {
         case .webSocket: webSocket
         case .mqtt: mqtt
         case .leaf: leaf
+        case .app: app
         }
     }
 }

@@ -144,25 +144,17 @@ public struct JSONReader {
 
     /// Reads a string in standard base64, and returns its bytes; `null` has none.
     public mutating func base64() throws(JSONError) -> [UInt8] {
-        let text = try byteString()?.utf8 ?? []
-        let padding = text.suffix(2).reversed().prefix { $0 == UInt8(ascii: "=") }.count
-        guard text.count.isMultiple(of: 4) else { throw error("base64") }
-        var (decoded, bits, count) = ([UInt8](), UInt32(0), 0)
-        decoded.reserveCapacity(text.count / 4 * 3)
-        for character in text.dropLast(padding) {
-            let digit: UInt8
-            switch character {
-            case 65...90: digit = character - 65
-            case 97...122: digit = character - 71
-            case 48...57: digit = character + 4
-            case UInt8(ascii: "+"): digit = 62
-            case UInt8(ascii: "/"): digit = 63
-            default: throw error("base64")
-            }
-            (bits, count) = (bits << 6 | UInt32(digit), count + 6)
-            guard count >= 8 else { continue }
-            count -= 8
-            decoded.append(UInt8(truncatingIfNeeded: bits >> count))
+        // A text without escapes, which can have many megabytes, needs no copy.
+        skipSpace()
+        let quote = UInt8(ascii: "\"")
+        if bytes[offset...].first == quote, let end = bytes[(offset + 1)...].firstIndex(of: quote),
+            let decoded = Base64.decode(.init(rebasing: bytes[(offset + 1)..<end]))
+        {
+            offset = end + 1
+            return decoded
+        }
+        guard let decoded = Base64.decode(try byteString()?.utf8 ?? []) else {
+            throw error("base64")
         }
         return decoded
     }

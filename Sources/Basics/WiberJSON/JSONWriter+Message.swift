@@ -14,28 +14,31 @@ extension JSONWriter {
             json.field("lamport", message.lamport)
             if let eventTime = message.body.eventTime { json.field("event_time", eventTime) }
             if let isLate { json.field("late", isLate) }
-            json.key("subject")
-            if let subject = message.body.subject, UTF8Check.isValid(subject) {
-                json.string(subject)
-            } else if let subject = message.body.subject {
-                json.string(String(decoding: subject, as: UTF8.self))  // Replaces invalid UTF-8.
-            } else {
-                json.string(subject)
-            }
-            if let id = message.body.id, UTF8Check.isValid(id) {
-                json.key("id")
-                json.string(id)
-            }
-            if let headers = message.body.headers { Self.write(headers, into: &json) }
-            // Escapes could make a large payload six times as long.
-            if message.body.payload.count <= MessageSize.large,
-                UTF8Check.isValid(message.body.payload)
-            {
-                json.key("data")
-                json.string(message.body.payload)
-            } else {
-                json.field("data_base64", base64: message.body.payload)
-            }
+            json.fields(of: message.body, subject: subject)
+        }
+    }
+
+    /// Writes a message's subject, ID, headers and payload as fields of the open object.
+    public mutating func fields(of body: MessageBody, subject: ByteString = "") {
+        key("subject")
+        if let subject = body.subject, UTF8Check.isValid(subject) {
+            string(subject)
+        } else if let subject = body.subject {
+            string(String(decoding: subject, as: UTF8.self))  // Replaces invalid UTF-8.
+        } else {
+            string(subject)
+        }
+        if let id = body.id, UTF8Check.isValid(id) {
+            key("id")
+            string(id)
+        }
+        if let headers = body.headers { Self.write(headers, into: &self) }
+        // Escapes could make a large payload six times as long.
+        if body.payload.count <= MessageSize.large, UTF8Check.isValid(body.payload) {
+            key("data")
+            string(body.payload)
+        } else {
+            field("data_base64", base64: body.payload)
         }
     }
 

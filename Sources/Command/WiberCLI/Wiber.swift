@@ -53,7 +53,7 @@ struct Wiber: AsyncParsableCommand {
                 name: "Security",
                 subcommands: [
                     AccountCommand.self, UserCommand.self, TLSCommand.self, PasswordCommand.self,
-                    NKeyCommand.self,
+                    NKeyCommand.self, ConsoleCommand.self,
                 ]
             ),
             CommandGroup(

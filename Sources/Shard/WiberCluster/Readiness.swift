@@ -65,7 +65,7 @@ package final class Readiness {
             if shard.configuration.routes != nil {
                 return "the cluster is not formed yet: the log says what this node is waiting for"
             }
-            if shard.configuration.onlyJoins {
+            if shard.configuration.bootstrap.onlyJoins {
                 return explained("no cluster to join has been found yet")
             }
             return explained(Bootstrap.reason(formation.obstacles))

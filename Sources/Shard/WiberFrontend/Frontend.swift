@@ -83,6 +83,9 @@ package final class Frontend {
     /// Adds leaf node connections, before any event.
     package func install(leaf adapter: any ClientAdapter) { sessions.adapters.leaf = adapter }
 
+    /// Adds HTTP for applications, before any event.
+    package func install(app adapter: any ClientAdapter) { sessions.adapters.app = adapter }
+
     /// Adds the system account, before any event.
     package func install(system: any SystemAPI) { router.system = system }
 
@@ -110,6 +113,29 @@ package final class Frontend {
         }
         let session = sessions.open(connection, address: address, port: port)
         gate.open(session, nonce: nonce)
+    }
+
+    /// Ends the session of a client whose unconsumed input has other credentials, and logs in again.
+    ///
+    /// The new session shares only the connection with the old one, which must await no reply.
+    package func logInAgain(_ session: Session) {
+        let connection = session.connection
+        guard let client = router.hub.clients[connection], client.session === session,
+            !client.isClosing
+        else { return }
+        let (input, hasEnded) = (client.inbox, client.hasInputEnded)
+        client.output.drain(to: connection, shard.emit)
+        closeSession(connection, .clientClosed)
+        shard.emit(.setReading(connection, true))
+        gate.open(
+            sessions.open(connection, address: session.address, port: session.port),
+            nonce: nil
+        )
+        if let identity = session.identity, let version = identity.tlsVersion {
+            gate.identified(connection, .client(version: version, names: identity.certificateNames))
+        }
+        _ = input.withUnsafeBytes { receive($0, on: connection) }
+        if hasEnded { inputEnded(connection) }
     }
 
     /// Handles bytes from a client.

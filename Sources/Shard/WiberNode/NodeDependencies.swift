@@ -1,3 +1,4 @@
+import WiberAppService
 import WiberBroker
 import WiberCluster
 import WiberDelivery
@@ -32,6 +33,7 @@ struct NodeDependencies {
     let leaves: LeafService?
     let monitoring: Monitoring
     let mqtt: MQTTService?
+    let app: AppService?
 
     /// A measurement of every budget, from the components that enforce them.
     var budgetUses: [BudgetUse] {

@@ -10,6 +10,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
     case accounts
     case leaf
     case mqtt
+    case http
 
     /// Passes an input to the target's probe, and traps if a property fails.
     package func check(_ bytes: UnsafeRawBufferPointer) {
@@ -24,6 +25,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
         case .accounts: AccountProbe.check(bytes)
         case .leaf: LeafProbe.check(bytes)
         case .mqtt: MQTTProbe.check(bytes)
+        case .http: HTTPProbe.check(bytes)
         }
     }
 }

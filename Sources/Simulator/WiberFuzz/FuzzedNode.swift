@@ -22,7 +22,8 @@ final class FuzzedNode {
     init(
         access: AccessPolicy = AccessPolicy(),
         leaves: LeafSettings? = nil,
-        mqtt: MQTTSettings? = nil
+        mqtt: MQTTSettings? = nil,
+        app: AppSettings? = nil
     ) throws(LogError) {
         let address = NodeAddress(
             name: "n1",
@@ -34,7 +35,7 @@ final class FuzzedNode {
         )
         var configuration = NodeConfiguration(cluster: "fuzz", nodeName: "n1", nodes: [address])
         (configuration.access, configuration.leaves, configuration.mqtt) = (access, leaves, mqtt)
-        self.access = access
+        (self.access, configuration.app) = (access, app)
         let id = UniqueID(high: 1, low: 1)
         var (options, limits) = (LogOptions(), NodeLimits())
         (options.firstWALFileSize, options.walFileSize) = (32 << 10, 1 << 20)

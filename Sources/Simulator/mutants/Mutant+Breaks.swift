@@ -122,6 +122,8 @@ extension Mutant {
             .recreatedOriginByTime, .standbyConsumes:
             "invariant: Copies between clusters"
         case .standbyAppliesAtOnce, .standbyLagTooLow: "invariant: A standby"
+        case .eventGapHidden, .laggingStreamSkips: "invariant: Event streams"
+        case .requestKeepsLogin: "invariant: Isolated accounts"
         case .expiryNotScheduled: "invariant: Idle topics"
         case .leafAcksNotAnnounced: "invariant: Acknowledgements from leaf nodes"
         }

@@ -164,6 +164,7 @@ extension Mutant {
             .recreatedOriginByTime, .standbyConsumes, .leafAcksNotAnnounced, .leafAccountLost,
             .standbyAppliesAtOnce, .standbyLagTooLow:
             .nodes(.regions)
+        case .eventGapHidden, .laggingStreamSkips, .requestKeepsLogin: .nodes(.http)
         default: .nodes(.swarm)
         }
     }

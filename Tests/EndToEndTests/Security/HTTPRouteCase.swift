@@ -31,7 +31,7 @@ struct HTTPRouteCase {
         guard role != nil else { return "shared" }
         guard parts.first == "api" else { return "cluster" }
         return switch parts[1] {
-        case "routes", "console": "shared"
+        case "routes", "console", "login": "shared"
         case "topics", "consumers", "buckets", "kv", "objects", "mqtt", "standby": "account"
         case "subscribe", "publish", "request", "users", "account", "doctor", "remotes": "account"
         case "backups": "account"
@@ -69,6 +69,7 @@ struct HTTPRouteCase {
         Self("GET /healthz"), Self("GET /livez"), Self("GET /readyz"),
         Self("GET /api/login"), Self("GET /api/login/nodes/{name}"), Self("POST /api/logout"),
         Self("POST /api/login", body: #"{"token":"SEEDED-reader"}"#),
+        Self("GET /api/login/start", status: 303), Self("GET /api/login/callback", status: 303),
     ]
 
     private static let reader: [Self] = [
@@ -111,7 +112,7 @@ struct HTTPRouteCase {
         Self("GET /api/objects/{name}/{object}", name: "files", status: 404, isDenied: true),
         Self("GET /api/topics/{name}/messages/{sequence}/payload", isDenied: true),
         Self("GET /api/subscribe", query: "?subject=orders.private&seconds=0", isDenied: true),
-        Self("GET /api/account"),
+        Self("GET /api/account"), Self("POST /api/login/link"),
         Self("GET /api/guides"), Self("GET /api/guides/{id}", status: 404),
         Self("POST /api/sandboxes", status: 400), Self("POST /api/sandboxes/{name}", status: 404),
         Self("DELETE /api/sandboxes/{name}", status: 204),

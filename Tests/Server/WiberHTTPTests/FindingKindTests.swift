@@ -115,6 +115,9 @@ struct FindingKindTests {
             case .archiveBehind:
                 orders.lateArchive = ArchiveStatus(objects: 0, bytes: 0, end: .zero)
             case .hubDisconnected: try report(#""hubs_disconnected":1"#)
+            case .providerUnreachable:
+                let provider = #"{"issuer":"https://a","reason":"it is down","has_keys":true}"#
+                try report(#""hubs_disconnected":0,"unreachable_providers":[\#(provider)]"#)
             case .topicsAhead: try report(#""hubs_disconnected":0,"topics_ahead":1"#)
             case .clockWrong: state.cluster.nodes[1].clock = .outlier
             case .diskSlow: try report(disk: #""sync_ms":700,"#)

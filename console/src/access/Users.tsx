@@ -16,6 +16,7 @@ const credentials: Record<User["credential"], string> = {
   nkey: "NKey",
   certificate: "Certificate",
   jwt: "JWT",
+  oidc: "Identity provider",
   callout: "Auth callout",
   none: "None",
 };

@@ -10,7 +10,7 @@ export interface User {
   /** The name in a JWT. */
   label?: string;
   account: string;
-  credential: "password" | "token" | "nkey" | "certificate" | "jwt" | "callout" | "none";
+  credential: "password" | "token" | "nkey" | "certificate" | "jwt" | "callout" | "oidc" | "none";
   role?: "reader" | "operator" | "admin";
   /** Absent if everything is allowed. */
   permissions?: { publish: SubjectRules; subscribe: SubjectRules; responses: boolean };

@@ -15,6 +15,8 @@ export interface ConsoleInfo {
 
 export interface Login {
   auth_required: boolean;
+  /** The identity providers with which a user can sign in. */
+  providers?: { id: number; label: string }[];
   /** Absent unless a user is logged in. */
   user?: string;
   role?: "reader" | "operator" | "admin";

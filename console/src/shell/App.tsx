@@ -49,8 +49,10 @@ const sections = [
 /** The sections for a user who is confined to one account. */
 const accountSections = ["topics", "consumers", "buckets", "subjects", "access", "edge"];
 
-export function App() {
-  const [needsLogin, setNeedsLogin] = useState(false);
+/** `loginError` is the reason why the login with which the browser has arrived has failed. */
+export function App({ loginError }: { loginError?: string }) {
+  const [needsLogin, setNeedsLogin] = useState(loginError !== undefined);
+  const [firstError, setFirstError] = useState(loginError);
   useEffect(() => {
     const ask = () => setNeedsLogin(true);
     apiEvents.addEventListener("unauthorized", ask);
@@ -58,7 +60,11 @@ export function App() {
   }, []);
   // Unmounting the pages discards the previous user's data.
   if (!needsLogin) return <Pages />;
-  return <Frame sections={[overview]} path={[]}><LoginPage onLogin={() => setNeedsLogin(false)} /></Frame>;
+  const enter = () => {
+    setFirstError(undefined);
+    setNeedsLogin(false);
+  };
+  return <Frame sections={[overview]} path={[]}><LoginPage firstError={firstError} onLogin={enter} /></Frame>;
 }
 
 function Pages() {

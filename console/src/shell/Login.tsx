@@ -1,19 +1,25 @@
-import { FormEvent, useState } from "react";
-import { change, endpoint } from "../api/client";
+import { FormEvent, useEffect, useState } from "react";
+import { change, endpoint, get } from "../api/client";
 import { Login } from "../api/types";
 import { Choice, Field, Segmented, TextInput } from "../components/Inputs";
 import { Notice } from "../components/Status";
 import { showToast } from "../components/Toasts";
+import { rememberPage } from "./arrival";
 
 type Method = "password" | "token";
 const methods: Choice<Method>[] = [["password", "Password"], ["token", "Token"]];
 
-export function LoginPage({ onLogin }: { onLogin: () => void }) {
+export function LoginPage({ firstError, onLogin }: { firstError?: string; onLogin: () => void }) {
   const [method, setMethod] = useState<Method>("password");
   const [user, setUser] = useState("");
   const [secret, setSecret] = useState("");
   const [isBusy, setBusy] = useState(false);
-  const [error, setError] = useState<string>();
+  const [error, setError] = useState(firstError);
+  const [providers, setProviders] = useState<Login["providers"]>();
+  useEffect(() => {
+    // Without an answer, the form remains, and reports the failure when it is used.
+    get<Login>(endpoint(["login"])).then((login) => setProviders(login.providers), () => {});
+  }, []);
 
   async function submit(event: FormEvent) {
     event.preventDefault();
@@ -32,6 +38,13 @@ export function LoginPage({ onLogin }: { onLogin: () => void }) {
   return (
     <form className="card login" onSubmit={submit}>
       <h1>Log in</h1>
+      {error && error === firstError && <Notice tone="bad">{error}</Notice>}
+      {providers?.map(({ id, label }) => (
+        <a key={id} className="button primary" href={endpoint(["login", "start"], { provider: id })}
+          onClick={rememberPage}>
+          Sign in with {label}
+        </a>
+      ))}
       <Segmented aria-label="Log in with" choices={methods} value={method} onChange={setMethod} />
       {method === "password" && (
         <Field label="User">
@@ -44,8 +57,11 @@ export function LoginPage({ onLogin }: { onLogin: () => void }) {
       {!window.isSecureContext && (
         <Notice tone="warn">This connection is not encrypted. Others on the network can read your {method}.</Notice>
       )}
-      {error && <Notice tone="bad">{error}</Notice>}
-      <button className="button primary" aria-busy={isBusy}>{isBusy && <span className="spinner" />}Log in</button>
+      {error && error !== firstError && <Notice tone="bad">{error}</Notice>}
+      <button className={providers ? "button" : "button primary"} aria-busy={isBusy}>
+        {isBusy && <span className="spinner" />}Log in
+      </button>
+      <p className="muted">With an NKey or a credentials file, run <code>wiber console</code> and open its link.</p>
     </form>
   );
 }

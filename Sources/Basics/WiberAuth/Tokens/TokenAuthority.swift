@@ -18,14 +18,24 @@ public struct TokenAuthority: Equatable, Sendable {
     public var callout: CalloutSettings?
     /// The accounts whose users may log in, in operator mode.
     public var issuers: [AccountName: AccountIssuer] = [:]
+    /// The identity providers whose tokens log in.
+    public var providers: [IdentityProvider] = []
     /// Whether ``issuers`` may be outdated.
     public var freshness = Freshness.current
 
     /// Creates an authority that accepts no JWT.
     public init() {}
 
-    /// Whether any user can have a JWT.
+    /// Whether any user can have a JWT of NATS.
     public var isUsed: Bool { operatorMode != nil || callout != nil }
+
+    /// Whether any user can have a JWT, of NATS or of an identity provider.
+    public var hasIssuers: Bool { isUsed || !providers.isEmpty }
+
+    /// The identity provider whose issuer is exactly this text.
+    public func provider(of issuer: String) -> IdentityProvider? {
+        providers.first { $0.issuer.utf8.elementsEqual(issuer.utf8) }
+    }
 
     /// The settings of the auth callout that subscribes in an account; `nil` if there is none.
     public func callout(in account: AccountName) -> CalloutSettings? {
@@ -40,7 +50,7 @@ public struct TokenAuthority: Equatable, Sendable {
 
 extension AccessPolicy {
     /// The longest first operation of a client, in bytes, which a JWT can make longer than usual.
-    public var greetingBytesMax: Int { tokens.isUsed ? 32 << 10 : Self.unauthenticatedBytesMax }
+    public var greetingBytesMax: Int { tokens.hasIssuers ? 32 << 10 : Self.unauthenticatedBytesMax }
 
     /// The ``anonymousUser``, unless an auth callout must decide about it.
     public var guest: User? {
@@ -49,6 +59,7 @@ extension AccessPolicy {
 
     /// Returns the user that a verified JWT stands for under this policy, whatever the time is.
     public func user(for token: UserToken) throws(TokenRefusal) -> User {
+        if let claims = token.claims { return try user(for: token, claims) }
         var token = token
         var permissions =
             try tokens.operatorMode == nil

@@ -26,6 +26,10 @@ public struct UserToken: Equatable, Sendable {
     public var checkedConditions: UserRights.Conditions?
     /// The account of the auth callout that issued the JWT; `nil` if the client presented it.
     public var calloutAccount: AccountName?
+    /// The claims of an identity provider's token; `nil` for a JWT of NATS.
+    ///
+    /// With them, ``key`` is the user's name, and ``issuer`` is the provider.
+    public var claims: ProviderClaims?
 
     /// Creates a token without restrictions.
     public init(key: String, issuer: String, account: AccountName) {
@@ -58,4 +62,14 @@ public enum TokenRefusal: String, Error, Sendable {
     case conditions = "the signing key's conditions for a login have changed"
     /// The auth callout is gone, or may not place users in this account.
     case callout = "the auth callout may not issue this user"
+    /// The identity provider is gone, or has issued the token for another service.
+    case audience = "the token's audience is not one that is configured for its issuer"
+    /// No rule of the identity provider matches, or another one than at the login.
+    case claims = "no rule gives access to a token with these claims"
+    /// The claim with the user's name is unusable.
+    case name = "the token's name claim is missing, too long or not a single line of text"
+    /// The user's name is an address that the provider has not verified.
+    case email = "the token's email address is not verified"
+    /// The configuration has a user of the same name.
+    case nameTaken = "a configured user has the token's name, so set name_prefix"
 }

@@ -12,6 +12,8 @@ public enum ClientPort: Hashable, Sendable, CaseIterable {
     case leaf
     /// The path `/leafnode` of the WebSocket port.
     case leafWebSocket
+    /// The HTTP port for applications.
+    case application
 
     /// Whether the clients use MQTT.
     public var isMQTT: Bool { self == .mqtt || self == .mqttWebSocket }

@@ -404,6 +404,15 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// A standby counts a topic as current before its mirror has the messages.
     case standbyLagTooLow
 
+    // MARK: The application port
+
+    /// An event stream does not report the messages that were deleted before it read them.
+    case eventGapHidden
+    /// An event stream that is behind continues with a page that was read for another one.
+    case laggingStreamSkips
+    /// A request with other credentials runs as the user of its connection's first request.
+    case requestKeepsLogin
+
     // MARK: Idle topics
 
     /// An idle topic sleeps although messages or IDs are about to expire.

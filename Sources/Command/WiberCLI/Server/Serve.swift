@@ -104,7 +104,7 @@ struct Serve: AsyncParsableCommand {
         let tags = try addingTags(to: cluster.tags[name] ?? [])
         do {
             var configuration = try cluster.node(name, onlyJoins: join)
-            configuration.forcesBootstrap = forceBootstrap
+            configuration.bootstrap.isForced = forceBootstrap
             configuration.tags = tags
             var runner = NodeRunner(
                 configuration: configuration,

@@ -5,6 +5,14 @@ public enum NATSReserved {
     /// The start of the subjects on which only the nodes of a cluster send and receive.
     public static let privatePrefix = "_W_."
 
+    /// The last byte of an import's reply subject that leads to a private subject.
+    public static let privateReplyMark = UInt8(ascii: "~")
+
+    /// Whether only a part of a node reads the replies to a subject, possibly through imports.
+    public static func isReadByNode(_ reply: UnsafeRawBufferPointer) -> Bool {
+        isPrivate(reply) || reply.last == privateReplyMark && reply.starts(with: "_R_.".utf8)
+    }
+
     /// Whether a subject starts with ``privatePrefix``.
     @inlinable
     public static func isPrivate(_ subject: UnsafeRawBufferPointer) -> Bool {

@@ -37,6 +37,7 @@ extension ConsumerStatus {
         case .bytesTooMany(let limit):
             block.status("409 Exceeded MaxRequestMaxBytes of ", "\(limit)")
         case .consumerDeleted: block.status("409 Consumer Deleted")
+        case .staleDelivery: block.status("410 Stale Delivery")
         case .pushBased: block.status("409 Consumer is push based")
         case .leadershipChange: block.status("409 Leadership Change")
         case .serverShutdown: block.status("409 Server Shutdown")

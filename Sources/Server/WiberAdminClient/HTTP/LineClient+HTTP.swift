@@ -76,6 +76,23 @@ extension LineClient {
         try await overHTTP { try await http().send("GET", path) }.text()
     }
 
+    /// The address of the server's console, with a link that logs the browser in if it must.
+    ///
+    /// - Returns: The URL, and the seconds for which its link is valid.
+    /// - Throws: ``ClientError``
+    package func consoleURL() async throws -> (url: String, lifetime: UInt64?) {
+        struct Status: JSONReply { let authRequired: Bool }
+        struct Link: JSONReply {
+            let link: String
+            let expiresIn: UInt64
+        }
+        let base = "\(info.https == true ? "https" : "http")://\(httpAddress)/"
+        guard try await Status(json: read("/api/login")).authRequired else { return (base, nil) }
+        let link = try await Link(json: post("/api/login/link"))
+        // A browser sends no fragment, so the link appears in no log of a proxy.
+        return ("\(base)#login=\(link.link)", link.expiresIn)
+    }
+
     /// A client of the server's HTTP port, with this client's credentials and TLS settings.
     func http(timeout: Int = Connection.replyWait) throws -> NodeHTTPClient {
         var client = NodeHTTPClient(httpAddress, timeout: timeout)

@@ -25,6 +25,13 @@ package struct UsageReport: JSONReply {
         package let impairedReplicas, divergedReplicas: UInt64
     }
 
+    /// An identity provider whose keys the node has failed to fetch.
+    package struct Provider: JSONReply {
+        package let issuer, reason: String
+        /// Whether the node has earlier keys.
+        package let hasKeys: Bool
+    }
+
     package let node: String
     package let disk: Disk
     package let budgets: [Budget]
@@ -35,4 +42,6 @@ package struct UsageReport: JSONReply {
     package let topicsAhead: UInt64?
     /// The configured hubs to which the node has no connection.
     package let hubsDisconnected: UInt64
+    /// `nil` if there are none.
+    package let unreachableProviders: [Provider]?
 }

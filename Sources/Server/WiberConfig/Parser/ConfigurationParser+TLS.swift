@@ -8,7 +8,7 @@ extension ConfigurationParser {
 
     mutating func parseTLS(_ node: Node?, hasWebSocket: Bool) -> TLSSettings {
         var tls = TLSSettings()
-        let ports = ["clients", "http", "peers", "websocket", "mqtt", "leafnodes"]
+        let ports = ["clients", "http", "peers", "websocket", "mqtt", "app", "leafnodes"]
         guard let node,
             let fields = reader.fields(node, "tls", known: Self.fileKeys + ["timeout"] + ports)
         else { return tls }
@@ -39,6 +39,10 @@ extension ConfigurationParser {
             edge.hasMQTTPort
         {
             tls.mqtt = parsePort("mqtt", own, shared: shared, at: node)
+        }
+        if let own = section(fields, "app", keys: ["verify"], isDefault: isDefault), edge.hasAppPort
+        {
+            tls.app = parsePort("app", own, shared: shared, at: node)
         }
         let leafKeys = ["verify", "handshake_first"]
         if let own = section(fields, "leafnodes", keys: leafKeys, isDefault: isDefault),

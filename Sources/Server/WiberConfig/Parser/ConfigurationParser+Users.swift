@@ -21,6 +21,7 @@ extension ConfigurationParser {
         policy.timeout = reader.timeout(fields["auth_timeout"], "auth_timeout") ?? policy.timeout
         policy.accounts = accounts
         policy.tokens.callout = parseCallout(fields["authorization"]?["auth_callout"], for: policy)
+        policy.tokens.providers = ProviderParser.parse(fields["authorization"], &self)
         return policy
     }
 
@@ -29,7 +30,9 @@ extension ConfigurationParser {
         tls: TLSSettings,
         guests: [String?]
     ) -> AccessPolicy {
-        let known = ["users", "users_file", "default_permissions", "no_auth_user", "auth_callout"]
+        let known = [
+            "users", "users_file", "default_permissions", "no_auth_user", "auth_callout", "oidc",
+        ]
         let fields = reader.fields(node, "authorization", known: known, hasSecrets: true) ?? [:]
         let anonymous = reader.text(fields["no_auth_user"], "no_auth_user")
         let standard = fields["default_permissions"].map {
@@ -67,7 +70,7 @@ extension ConfigurationParser {
                 users.append(user)
             }
         }
-        if entries.isEmpty, users.isEmpty {
+        if entries.isEmpty, users.isEmpty, fields["oidc"] == nil {
             reader.warn(node, "`authorization` has no users, so every client is refused.")
         }
         if let anonymous, !users.contains(where: { $0.name == anonymous }) {
@@ -114,7 +117,7 @@ extension ConfigurationParser {
         standard: Permissions?,
         _ completed: inout Set<ByteString>
     ) -> User? {
-        let known = ["user"] + ProofParser.keys + ["account", "role", "permissions"]
+        let known = ["user"] + ProofParser.keys + AccessParser.keys
         guard let fields = reader.fields(node, "a user", known: known, hasSecrets: true) else {
             return nil
         }
@@ -127,24 +130,12 @@ extension ConfigurationParser {
             listed = filed[ByteString(text)]
         }
         if let listed { completed.insert(listed.name) }
-        let role = Role.allCases.first { $0.name == fields["role"]?.scalar?.string }
-        if role == nil, let given = fields["role"] {
-            reader.error(given, "Invalid role: expected admin, operator or reader.")
-        }
-        let account: AccountName = knownAccount(fields["account"]) ?? listed?.account ?? .global
-        if role == .admin, !account.isGlobal, account != accounts.system {
-            reader.error(
-                fields["role"],
-                "An admin manages the whole cluster, so it cannot be in the account \(account). Use"
-                    + " `role: operator`, or move the user to the system account."
-            )
-        }
-        var permissions: Permissions? = listed?.permissions ?? standard
-        if let own = fields["permissions"] {
-            permissions = PermissionsParser.parse(own, role: role, &reader)
-        } else if role == .reader, permissions?.publish == SubjectRules() {
-            permissions?.publish = Permissions.readOnly.publish
-        }
+        let (account, role, permissions) = AccessParser.parse(
+            fields,
+            account: listed?.account,
+            permissions: listed?.permissions ?? standard,
+            &self
+        )
         if fields["user"] == nil { reader.error(node, "The user has no name. Add `user: NAME`.") }
         guard let name = reader.text(fields["user"], "user") else { return nil }
         // The text protocol ends a name at a space, and HTTP ends it at a colon.

@@ -30,11 +30,14 @@ struct ConfigurationParser {
             "clock", "lame_duck", "disk_reserve", "disk_quota", "feature_level_max", "archive",
             "dedup_memory", "subject_memory", "ttl_memory", "consumer_memory", "jetstream", "http",
             "topics", "tls", "insecure_peers", "websocket", "mqtt", "leafnodes", "backup_max_age",
-            "io_threads",
+            "io_threads", "app",
         ]
         let excluded =
             isEmbedded
-            ? ["nodes", "data_dir", "archive", "websocket", "mqtt", "leafnodes", "io_threads"] : []
+            ? [
+                "nodes", "data_dir", "archive", "websocket", "mqtt", "leafnodes", "io_threads",
+                "app",
+            ] : []
         let keys = known.filter { !excluded.contains($0) } + Self.reloadedKeys
         guard let fields = reader.fields(root, "the configuration", known: keys) else {
             return configuration

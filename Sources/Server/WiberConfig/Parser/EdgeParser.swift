@@ -3,10 +3,12 @@ import WiberBase
 import WiberShardContext
 import Yams
 
-/// Reads the sections `mqtt` and `leafnodes`, after the nodes, the accounts and the users.
+/// Reads the sections `mqtt`, `app` and `leafnodes`, after the nodes, the accounts and the users.
 struct EdgeParser {
     /// The keys of a node.
-    static let nodeKeys = ["mqtt_port", "mqtt_tls_port", "leafnode_port", "leafnode_advertise"]
+    static let nodeKeys = [
+        "mqtt_port", "mqtt_tls_port", "app_port", "leafnode_port", "leafnode_advertise",
+    ]
     private static let mqttKeys = [
         "max_ack_pending", "ack_wait", "replicas", "max_session_expiry", "reject_qos2_publish",
         "downgrade_qos2_subscribe", "max_queued_bytes", "ack_denied_publishes", "no_auth_user",
@@ -41,6 +43,7 @@ struct EdgeParser {
         var ports = EdgeSettings.Ports(
             mqtt: port("mqtt_port"),
             mqttTLS: port("mqtt_tls_port"),
+            app: port("app_port"),
             leaf: port("leafnode_port")
         )
         let advertised = fields["leafnode_advertise"]
@@ -55,7 +58,7 @@ struct EdgeParser {
         return ports
     }
 
-    /// Reads both sections of the top-level `fields`.
+    /// Reads the sections among the top-level `fields`.
     static func parse(
         _ fields: [String: Node],
         into configuration: inout ClusterConfiguration,
@@ -71,6 +74,7 @@ struct EdgeParser {
         }
         var edge = EdgeParser(parser: parser)
         if let node = fields["mqtt"] { edge.parseMQTT(node, into: &configuration) }
+        edge.parseApp(fields["app"], nodes: fields["nodes"], into: &configuration)
         edge.parseLeaves(fields["leafnodes"], into: &configuration)
         parser = edge.parser
     }
@@ -116,6 +120,37 @@ struct EdgeParser {
         for port in [ClientPort.mqtt, .mqttWebSocket] {
             configuration.access.setPolicy(policy, on: port)
         }
+    }
+
+    private mutating func parseApp(
+        _ node: Node?,
+        nodes: Node?,
+        into configuration: inout ClusterConfiguration
+    ) {
+        var settings = AppSettings()
+        let fields = node.flatMap { reader.fields($0, "app", known: ["allowed_origins"]) } ?? [:]
+        for entry in reader.list(fields["allowed_origins"], "app.allowed_origins") ?? [] {
+            let text = entry.scalar?.string ?? ""
+            if let origin = WebSocketSettings.Origin(text) {
+                settings.allowedOrigins.append(origin)
+            } else if text == "*" {
+                settings.allowsAnyOrigin = true
+            } else {
+                reader.error(entry, "Invalid origin: \(WebSocketSettings.Origin.syntax), or \"*\".")
+            }
+        }
+        let hosts = configuration.http.allowedHosts + configuration.nodes.flatMap(\.hosts)
+        settings.allowedHosts = hosts.map { ByteString($0.lowercased()) }
+        configuration.edge.app = settings
+        guard configuration.edge.hasAppPort else {
+            if let node { reader.warn(node, "`app` has no effect. Give the nodes an `app_port`.") }
+            return
+        }
+        guard !configuration.jetStream.isEnabled else { return }
+        reader.error(
+            nodes,
+            "`app_port` needs the JetStream API. Enable `jetstream`, or remove the port."
+        )
     }
 
     private mutating func parseLeaves(_ node: Node?, into configuration: inout ClusterConfiguration)

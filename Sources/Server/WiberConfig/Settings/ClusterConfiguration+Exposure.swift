@@ -21,6 +21,7 @@ extension ClusterConfiguration {
         var warnings = webSocketWarnings
         if edge.hasMQTTPort { warnings += edgeWarnings("MQTT", .mqtt, edge.mqtt.host, tls.mqtt) }
         if edge.hasBothMQTTPorts { warnings += plainMQTTWarnings }
+        if edge.hasAppPort { warnings += appWarnings }
         if edge.hasLeafPort {
             warnings += edgeWarnings("leaf node", .leaf, edge.leaves.host, tls.leaf)
         }
@@ -79,6 +80,15 @@ extension ClusterConfiguration {
         return warnings
     }
 
+    private var appWarnings: [String] {
+        let policy = access.on(.application)
+        let isOpen = edge.app.allowsAnyOrigin && (!policy.protectsData || policy.guest != nil)
+        let open =
+            "Any web page can use the application port through its visitors' browsers. List your"
+            + " pages in `app.allowed_origins`."
+        return (isOpen ? [open] : []) + edgeWarnings("application", .application, nil, tls.app)
+    }
+
     /// The warnings about an MQTT port without TLS, beside one with TLS.
     private var plainMQTTWarnings: [String] {
         let hosts: [String] = edge.mqtt.host.map { [$0] } ?? nodes.map(\.listen)
@@ -108,7 +118,8 @@ extension ClusterConfiguration {
         let hasUsers = access.on(port).protectsData
         let verifies = own?.requiresCertificate == true
         var warnings: [String] = []
-        if !hasUsers, verifies, !webSocketPorts.isEmpty, tls.webSocket?.requiresCertificate != true
+        if !hasUsers, verifies, port != .application, !webSocketPorts.isEmpty,
+            tls.webSocket?.requiresCertificate != true
         {
             warnings.append(
                 "The WebSocket port accepts \(name) connections without a certificate. Require TLS"

@@ -100,12 +100,12 @@ package struct ClusterConfiguration: Sendable {
         return configuration
     }
 
-    /// The ports of a node for WebSocket, MQTT and leaf nodes, as far as it has them.
+    /// The ports of a node for WebSocket, MQTT, applications and leaf nodes, as far as it has them.
     package func optionalPorts(of node: String) -> [(name: String, number: Int)] {
         let own = edge.ports[node]
         let ports: [(String, Int?)] = [
             ("WebSocket", webSocketPorts[node]), ("MQTT", own?.mqtt), ("MQTT TLS", own?.mqttTLS),
-            ("leaf node", own?.leaf),
+            ("application", own?.app), ("leaf node", own?.leaf),
         ]
         return ports.compactMap { name, number in number.map { (name, $0) } }
     }
@@ -287,7 +287,7 @@ package struct ClusterConfiguration: Sendable {
         node.archive = archive?.settings
         node.tags = tags[name] ?? []
         node.advertisesNodes = advertisesNodes
-        node.onlyJoins = onlyJoins
+        node.bootstrap.onlyJoins = onlyJoins
         node.formats.releaseLevels = Version.levels
         node.formats.levels = Version.levels.held(to: levelMax)
         return node

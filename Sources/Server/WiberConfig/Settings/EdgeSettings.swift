@@ -2,7 +2,7 @@ import WiberAuth
 package import WiberBase
 package import WiberShardContext
 
-/// The settings for MQTT and for leaf nodes, of all nodes of a cluster.
+/// The settings for MQTT, applications and leaf nodes, of all nodes of a cluster.
 package struct EdgeSettings: Sendable {
     /// The ports of one node.
     package struct Ports: Sendable {
@@ -10,6 +10,8 @@ package struct EdgeSettings: Sendable {
         package var mqtt: Int?
         /// The MQTT port for TLS, beside which ``mqtt`` is not encrypted; `nil` for none.
         package var mqttTLS: Int?
+        /// The HTTP port for applications; `nil` for none.
+        package var app: Int?
         /// The port for leaf nodes; `nil` for none.
         package var leaf: Int?
         /// The address at which leaves reach that port, if it differs from the bound one.
@@ -23,12 +25,15 @@ package struct EdgeSettings: Sendable {
     package var mqtt = MQTTSettings()
     /// The settings for leaf nodes, without the ports.
     package var leaves = LeafSettings()
+    /// The settings of the application port, without its number.
+    package var app = AppSettings()
     /// The ports of each node, by node ID.
     package var ports: [String: Ports] = [:]
 
     var hasMQTTPort: Bool { ports.values.contains { $0.mqtt != nil || $0.mqttTLS != nil } }
     /// Whether a node has an MQTT port without TLS beside one with TLS.
     var hasBothMQTTPorts: Bool { ports.values.contains { $0.mqtt != nil && $0.mqttTLS != nil } }
+    var hasAppPort: Bool { ports.values.contains { $0.app != nil } }
     var hasLeafPort: Bool { ports.values.contains { $0.leaf != nil } }
 
     /// A hash of ``leaves`` with its secrets, comparable within one process.
@@ -48,6 +53,12 @@ package struct EdgeSettings: Sendable {
             node.mqtt?.tlsPort = own.mqttTLS
         } else {
             node.tls.mqtt = nil
+        }
+        if let port = own.app {
+            node.app = app
+            node.app?.port = port
+        } else {
+            node.tls.app = nil
         }
         if own.leaf == nil { node.tls.leaf = nil }
         guard own.leaf != nil || !leaves.remotes.isEmpty else { return }

@@ -5,7 +5,7 @@ extension TLSSettings {
     /// The settings with a node's ID in place of `{node}` in each path.
     func resolved(for node: String) -> TLSSettings {
         var settings = self
-        for port in [\TLSSettings.clients, \.http, \.peers, \.webSocket, \.mqtt, \.leaf] {
+        for port in [\TLSSettings.clients, \.http, \.peers, \.webSocket, \.mqtt, \.app, \.leaf] {
             settings[keyPath: port]?.certificateFile.replace("{node}", with: node)
             settings[keyPath: port]?.keyFile.replace("{node}", with: node)
             settings[keyPath: port]?.authorityFile?.replace("{node}", with: node)

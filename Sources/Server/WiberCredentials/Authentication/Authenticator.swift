@@ -3,6 +3,7 @@ import Foundation
 import Synchronization
 public import WiberAuth
 import WiberBase
+public import WiberIdentity
 
 /// Checks credentials for all ports of a node, away from the event loops.
 ///
@@ -14,6 +15,9 @@ public final class Authenticator: Sendable {
         var accepted = RememberedLogins()
     }
 
+    /// The keys of the identity providers.
+    public let providers: IdentityProviders
+
     private let state: Mutex<State>
     private let key = SymmetricKey(size: .bits256)
     private let quickQueue = LoginQueue(threadCount: 1)
@@ -23,9 +27,15 @@ public final class Authenticator: Sendable {
     private let signer: CalloutSigner
 
     /// Creates an authenticator for the users of `policy`; auth callouts are told about `server`.
-    public init(_ policy: AccessPolicy, server: ServerFacts = ServerFacts()) {
+    public init(
+        _ policy: AccessPolicy,
+        server: ServerFacts = ServerFacts(),
+        providers: IdentityProviders = IdentityProviders()
+    ) {
         state = Mutex(State(policy: policy))
         signer = CalloutSigner(server)
+        self.providers = providers
+        providers.reload(policy.tokens.providers)
     }
 
     /// Creates an authenticator for a node without authentication.
@@ -40,6 +50,7 @@ public final class Authenticator: Sendable {
             state.policy = policy
             state.accepted.trim(to: policy)
         }
+        providers.reload(policy.tokens.providers)
     }
 
     /// Returns 128 random bits in hexadecimal, for a client to sign; `nil` if no user can sign.
@@ -61,7 +72,22 @@ public final class Authenticator: Sendable {
         from source: String,
         completion: @escaping @Sendable (Verdict) -> Void
     ) {
-        checkCredentials(login, from: source, isWanted: { true }, completion: completion)
+        let isWanted: @Sendable () -> Bool = { true }
+        checkProviderToken(login, from: source, isWanted: isWanted) { decision in
+            switch decision {
+            case .verdict(let verdict): completion(verdict)
+            case .refused(let reason):
+                self.providers.note(refusal: reason)
+                completion(.rejected)
+            case .callOut, nil:
+                self.checkCredentials(
+                    login,
+                    from: source,
+                    isWanted: isWanted,
+                    completion: completion
+                )
+            }
+        }
     }
 
     /// Checks a login from the IP address `source`.
@@ -75,6 +101,59 @@ public final class Authenticator: Sendable {
     ///
     /// The login ends as busy without a check if `isWanted` returns `false` when its turn comes.
     public func decide(
+        _ login: Login,
+        from source: String,
+        isWanted: @escaping @Sendable () -> Bool,
+        completion: @escaping @Sendable (LoginDecision) -> Void
+    ) {
+        checkProviderToken(login, from: source, isWanted: isWanted) { decision in
+            if let decision { return completion(decision) }
+            self.decideWithoutProviders(
+                login,
+                from: source,
+                isWanted: isWanted,
+                completion: completion
+            )
+        }
+    }
+
+    /// Decides about the token of an identity provider, and yields `nil` for any other login.
+    private func checkProviderToken(
+        _ login: Login,
+        from source: String,
+        isWanted: @escaping @Sendable () -> Bool,
+        mayFetch: Bool = true,
+        completion: @escaping @Sendable (LoginDecision?) -> Void
+    ) {
+        guard let secret = login.providerToken(under: policy) else { return completion(nil) }
+        let request = LoginQueue.Request(
+            login: login,
+            source: source,
+            isWanted: isWanted,
+            completion: { completion(.verdict($0)) }
+        )
+        let retry: @Sendable () -> Void = {
+            self.checkProviderToken(
+                login,
+                from: source,
+                isWanted: isWanted,
+                mayFetch: false,
+                completion: completion
+            )
+        }
+        quickQueue.submit(request) { _ in
+            guard let outcome = self.providers.check(secret, retry: mayFetch ? retry : nil) else {
+                return
+            }
+            let policy = self.policy
+            if case .foreign = outcome, policy.tokens.callout == nil {
+                self.providers.note(foreign: secret)
+            }
+            completion(LoginDecision(outcome, on: login.port, policy))
+        }
+    }
+
+    private func decideWithoutProviders(
         _ login: Login,
         from source: String,
         isWanted: @escaping @Sendable () -> Bool,
@@ -168,6 +247,7 @@ public final class Authenticator: Sendable {
 
     /// Ends the waiting logins as busy, and returns once no check is running.
     public func cancelAll() async {
+        providers.reload([])
         await quickQueue.cancelAll()
         await hashQueue.cancelAll()
         // A finished hash may have passed its login on.

@@ -27,6 +27,7 @@ public final class TLSContexts: Sendable {
         var webSocket: Port?
         var mqtt: Port?
         var leaf: Port?
+        var app: Port?
         var httpClient: TLSConfiguration?
         var peers: NIOSSLContext?
         /// The next time at which an authority becomes valid or expires, in seconds since 1970.
@@ -71,6 +72,9 @@ public final class TLSContexts: Sendable {
 
     /// The context of the port for leaf nodes, or `nil` if the port is not encrypted.
     public var leaf: NIOSSLContext? { choose(current.leaf) }
+
+    /// The context of the application port, or `nil` if the port is not encrypted.
+    public var app: NIOSSLContext? { choose(current.app) }
 
     /// The settings of requests to other nodes' HTTP ports, or `nil` if those are not encrypted.
     public var httpClient: TLSConfiguration? { current.httpClient }
@@ -153,6 +157,7 @@ public final class TLSContexts: Sendable {
         }
         if let port = files[.mqtt] { new.mqtt = try contexts(port, now, closeTime: .zero) }
         if let port = files[.leaf] { new.leaf = try contexts(port, now, closeTime: .zero) }
+        if let port = files[.app] { new.app = try contexts(port, now, closeTime: .zero) }
         if let port = files[.http] {
             new.http = try contexts(port, now, closeTime: .seconds(1))
             new.httpClient = client(port, now)

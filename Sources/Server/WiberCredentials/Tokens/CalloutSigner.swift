@@ -143,6 +143,7 @@ final class CalloutSigner: Sendable {
             case .standard: "nats"
             case .webSocket: "websocket"
             case .mqtt, .mqttWebSocket: "mqtt"
+            case .application: "http"
             case .leaf, .leafWebSocket: nil
             }
         json.object("client_info") { json in

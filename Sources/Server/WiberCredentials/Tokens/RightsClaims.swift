@@ -79,6 +79,7 @@ struct RightsClaims: Decodable {
         switch port {
         case .standard: "STANDARD"
         case .webSocket: "WEBSOCKET"
+        case .application: "HTTP"
         case .mqtt: "MQTT"
         case .mqttWebSocket: "MQTT_WS"
         case .leaf: "LEAFNODE"

@@ -51,9 +51,14 @@ struct Logins: Sendable {
     /// The text of the request that may be a session ID.
     func session(of request: Request) -> String? {
         guard request.headers[.authorization] == nil else { return request.credentials("bearer") }
+        return cookie(cookieName, of: request)
+    }
+
+    func cookie(_ name: String, of request: Request) -> String? {
         let cookies = request.headers[.cookie]?.split { $0 == ";" || $0 == " " }
-        return cookies?.first { $0.hasPrefix(cookieName + "=") }
-            .map { String($0.dropFirst(cookieName.count + 1)) }
+        return cookies?.first { $0.hasPrefix(name + "=") }.map {
+            String($0.dropFirst(name.count + 1))
+        }
     }
 
     /// `account` is the one in which the action applies, if it may differ from the user's.

@@ -24,7 +24,7 @@ struct RouteRule: Sendable {
                 (nil, false)
             } else if Self.reading.contains(route) || Self.natsPages.contains(route) {
                 (.reader, false)
-            } else if Self.exporting.contains(route) {
+            } else if Self.exporting.contains(route) || route == Self.link {
                 (.reader, true)
             } else if Self.writing.contains(route) || Self.inspecting.contains(route) {
                 (.operator, false)
@@ -35,11 +35,14 @@ struct RouteRule: Sendable {
 
     /// The scope of a route; an unlisted one is only for the users who oversee the cluster.
     static func scope(of route: String) -> Scope {
-        if open.contains(route) || shared.contains(route) { return .shared }
+        if open.contains(route) || shared.contains(route) || route == link { return .shared }
         if exporting.contains(route) || route == "GET /api/users" { return .account }
         return inAccount.contains(route) || writing.contains(route) || managing.contains(route)
             ? .account : .cluster
     }
+
+    /// The route with which a user passes its login on to a browser.
+    private static let link = "POST /api/login/link"
 
     /// Stands for every request that matches no route.
     static let notFound = "NotFound"
@@ -72,6 +75,7 @@ struct RouteRule: Sendable {
         "GET /healthz", "GET /livez", "GET /readyz",
         "GET /", "GET /console.js", "GET /console.css",
         "GET /api/login", "POST /api/login", "POST /api/logout", "GET /api/login/nodes/{name}",
+        "GET /api/login/start", "GET /api/login/callback",
     ]
 
     private static let reading = shared.union(inAccount).union([

@@ -9,24 +9,35 @@ final class Sessions: Sendable {
     /// The sessions of one user, so that no user can displace those of another.
     static let perUserMax = 256
 
+    private let lifetime: Duration
+
     private struct Session {
         let user: User
         let expiry: ContinuousClock.Instant
         var lastUse: ContinuousClock.Instant
+        let isFromLink: Bool
     }
 
     /// The sessions by the digests of their IDs.
     private let sessions = Mutex<[String: Session]>([:])
 
+    /// Creates a table whose sessions each last for `lifetime`.
+    init(lifetime: Duration = Sessions.lifetime) { self.lifetime = lifetime }
+
     /// Returns the ID of a new session, which may replace the user's least recently used one.
-    func open(for user: User, at now: ContinuousClock.Instant = .now) -> String {
+    func open(
+        for user: User,
+        isFromLink: Bool = false,
+        at now: ContinuousClock.Instant = .now
+    ) -> String {
         let id = Signer.random()
         sessions.withLock { sessions in
             for (key, session) in sessions where session.expiry <= now { sessions[key] = nil }
             // An account can issue any number of JWTs, so their users share one limit.
+            let isShared = user.token != nil && user.token?.claims == nil
             let own = sessions.lazy.filter {
                 $0.value.user.account == user.account
-                    && (user.token != nil || $0.value.user.name == user.name)
+                    && (isShared || $0.value.user.name == user.name)
             }
             if own.count >= Self.perUserMax,
                 let idlest = own.min(by: { $0.value.lastUse < $1.value.lastUse })
@@ -35,8 +46,9 @@ final class Sessions: Sendable {
             }
             sessions[Signer.digest(id)] = Session(
                 user: user,
-                expiry: now + Self.lifetime,
-                lastUse: now
+                expiry: now + lifetime,
+                lastUse: now,
+                isFromLink: isFromLink
             )
         }
         return id
@@ -63,5 +75,14 @@ final class Sessions: Sendable {
         }
     }
 
-    func close(_ id: String) { sessions.withLock { $0[Signer.digest(id)] = nil } }
+    /// Whether a session has begun with a link.
+    func isFromLink(_ id: String) -> Bool {
+        sessions.withLock { $0[Signer.digest(id)]?.isFromLink == true }
+    }
+
+    /// Ends a session, and returns whether it was this call that did.
+    @discardableResult
+    func close(_ id: String) -> Bool {
+        sessions.withLock { $0.removeValue(forKey: Signer.digest(id)) != nil }
+    }
 }

@@ -53,7 +53,9 @@ struct UserEntry: Codable, Sendable {
     }
 
     private static func credential(of user: User) -> String {
-        if let token = user.token { return token.calloutAccount == nil ? "jwt" : "callout" }
+        if let token = user.token {
+            return token.claims != nil ? "oidc" : token.calloutAccount == nil ? "jwt" : "callout"
+        }
         return switch user.proof {
         case .password: "password"
         case .token: "token"

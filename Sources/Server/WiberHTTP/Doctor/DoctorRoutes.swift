@@ -3,6 +3,9 @@ import WiberAdminClient
 import WiberAuth
 import WiberBase
 import WiberClientProtocols
+import WiberCredentials
+import WiberIdentity
+import WiberJSON
 import WiberJetStream
 import WiberNIO
 import WiberNode
@@ -29,7 +32,8 @@ struct DoctorRoutes: Sendable {
     }
 
     func add(to router: Router<BasicRequestContext>) {
-        router.get("/api/usage") { _, _ in Response.json(try await host.inspect { $0.usageJSON() })
+        router.get("/api/usage") { _, _ in
+            Response.json(host.completed(try await host.inspect { $0.usageJSON() }))
         }
         router.get("/api/doctor") { _, _ in Response.json(try await diagnose(for: Caller.current)) }
     }
@@ -40,7 +44,7 @@ struct DoctorRoutes: Sendable {
         let (snapshot, usage) = try await host.inspect {
             ($0.healthSnapshot(of: nil, withNodeDetails: true), $0.usageJSON())
         }
-        let report = try UsageReport(json: String(decoding: usage, as: UTF8.self))
+        let report = try UsageReport(json: String(decoding: host.completed(usage), as: UTF8.self))
         return Diagnosis(
             snapshot,
             // A scan that is still running would count the topics of other nodes as unchecked.
@@ -137,7 +141,8 @@ struct DoctorRoutes: Sendable {
                 group.addTask {
                     (
                         name,
-                        name == cluster.node ? own : await remote.document("/api/usage", from: name)
+                        name == cluster.node
+                            ? host.completed(own) : await remote.document("/api/usage", from: name)
                     )
                 }
             }
@@ -148,5 +153,22 @@ struct DoctorRoutes: Sendable {
                 reports.updateValue(report, forKey: answer.0)
             }
         }
+    }
+}
+
+extension ShardHost {
+    /// Adds the facts that only the host knows to the shard's document for `/api/usage`.
+    fileprivate func completed(_ usage: [UInt8]) -> [UInt8] {
+        let problems = authenticator.providers.problems
+        guard !problems.isEmpty else { return usage }
+        var json = JSONWriter()
+        json.array("unreachable_providers", problems) { json, problem in
+            json.object { json in
+                json.field("issuer", problem.issuer)
+                json.field("reason", problem.reason)
+                json.field("has_keys", problem.hasKeys)
+            }
+        }
+        return usage.dropLast() + ",".utf8 + json.bytes + "}".utf8
     }
 }

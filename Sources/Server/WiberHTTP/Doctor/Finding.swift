@@ -43,6 +43,7 @@ struct Finding: Sendable {
         case archiveBehind = "archive_behind"
         case deadLetters = "dead_letters"
         case hubDisconnected = "hub_disconnected"
+        case providerUnreachable = "provider_unreachable"
         case clockWrong = "clock_wrong"
         case topicsAhead = "topics_ahead"
         case diskSlow = "disk_slow"
@@ -175,6 +176,7 @@ extension Finding.Kind {
         case .archiveBehind: of("topic", "behind with archiving")
         case .deadLetters: of("topic", "with dead letters")
         case .hubDisconnected: of("node", "without a hub")
+        case .providerUnreachable: of("node", "without an identity provider")
         case .clockWrong: of("node", "with a wrong clock")
         case .diskLow: of("nearly full disk")
         case .budgetLow: of("nearly exhausted budget")

@@ -19,7 +19,7 @@ struct NodeFindings {
     private static let certificateWarning: UInt64 = 3 * 86_400 * 1_000_000_000
     private static let portNames = [
         "clients": "client", "http": "HTTP", "peers": "peer", "websocket": "WebSocket",
-        "mqtt": "MQTT", "leafnodes": "leaf node",
+        "mqtt": "MQTT", "app": "application", "leafnodes": "leaf node",
     ]
 
     private let node: ClusterStatus.Node
@@ -179,6 +179,7 @@ struct NodeFindings {
     private mutating func check(_ report: UsageReport) {
         for use in report.budgets { check(use) }
         check(report.corruption)
+        check(report.unreachableProviders ?? [])
         if let time = report.disk.syncMs, time >= Self.slowSync {
             add(
                 .warning,
@@ -216,6 +217,22 @@ struct NodeFindings {
             cause: "Messages cross only while one node of this cluster is connected to a hub.",
             remedy:
                 "Check the hub and the network. The node's log has the reason, and the node keeps trying."
+        )
+    }
+
+    private mutating func check(_ providers: [UsageReport.Provider]) {
+        guard let worst = providers.first(where: { !$0.hasKeys }) ?? providers.first else { return }
+        let effect =
+            worst.hasKeys
+            ? "Only tokens with the keys that it knows log in."
+            : "The provider's users cannot log in."
+        add(
+            worst.hasKeys ? .warning : .critical,
+            .providerUnreachable,
+            "Node \(node.id) cannot fetch the keys of \(Wording.list(providers.map(\.issuer)))",
+            cause: "\(effect) The reason: \(worst.reason).",
+            remedy:
+                "Check the provider, the network and `authorization.oidc`. The node keeps trying."
         )
     }
 

@@ -12,9 +12,13 @@ struct LoginRoutes: Sendable {
     /// Precedes the nonce in the signed text, so that the signature is useless on the client port.
     private static let signaturePrefix = "wiber-http:"
 
+    private static let linkSeconds: UInt64 = 120
+
     let logins: Logins
     let isEncrypted: Bool
     let nonces = Nonces()
+    /// The links that `wiber console` has printed, each of which opens one session.
+    let links = Sessions(lifetime: .seconds(Self.linkSeconds))
 
     private struct Credentials: Decodable {
         let user: String?
@@ -24,6 +28,7 @@ struct LoginRoutes: Sendable {
         let jwt: String?
         let nonce: String?
         let sig: String?
+        let link: String?
 
         var login: Login {
             var login = Login()
@@ -40,6 +45,8 @@ struct LoginRoutes: Sendable {
     func add(to router: Router<BasicRequestContext>) {
         router.get("/api/login") { request, _ in status(request) }
         router.post("/api/login") { request, _ in await logIn(request) }
+        router.post("/api/login/link") { request, _ in makeLink(request) }
+        SignInRoutes(sessions: self).add(to: router)
         router.post("/api/logout") { request, _ in logOut(request) }
     }
 
@@ -49,6 +56,7 @@ struct LoginRoutes: Sendable {
         json.object { json in
             json.field("auth_required", policy.protectsData)
             if policy.protectsData { json.field("nonce", nonces.make()) }
+            SignInRoutes.describe(policy.tokens.providers, into: &json)
             guard let user = Caller.current.user, let role = user.role else { return }
             json.field("user", user.name)
             json.field("role", role.name)
@@ -69,7 +77,9 @@ struct LoginRoutes: Sendable {
         }
         // The error never quotes the body, which may contain a password anywhere.
         guard request.headers[.contentType]?.hasPrefix("application/json") == true,
-            let body = try? await request.body.collect(upTo: AccessPolicy.unauthenticatedBytesMax),
+            let body = try? await request.body.collect(
+                upTo: logins.authenticator.policy.greetingBytesMax
+            ),
             let given = try? JSONDecoder().decode(
                 Credentials.self,
                 from: Data(body.readableBytesView)
@@ -81,6 +91,7 @@ struct LoginRoutes: Sendable {
                     + " password, with token, or with nkey or jwt, nonce and sig."
             )
         }
+        if let link = given.link { return redeem(link, request) }
         switch await logins.verify(given.login) {
         case .busy: return .tooManyLogins
         case .rejected:
@@ -95,10 +106,43 @@ struct LoginRoutes: Sendable {
         }
     }
 
-    private func openSession(for user: User, _ request: Request) -> Response {
+    private func makeLink(_ request: Request) -> Response {
+        guard let user = Caller.current.user else {
+            return .error(.badRequest, "This node has no users. Open the console without a link.")
+        }
+        // Otherwise a stolen session could renew itself for ever.
+        guard logins.session(of: request).map(logins.sessions.isFromLink) != true else {
+            return .error(
+                .forbidden,
+                "A session from a link cannot make another. Use your credentials."
+            )
+        }
+        var json = JSONWriter()
+        json.object { json in
+            json.field("link", links.open(for: user))
+            json.field("expires_in", Self.linkSeconds)
+        }
+        return .json(json.bytes)
+    }
+
+    private func redeem(_ link: String, _ request: Request) -> Response {
+        guard let user = links.user(of: link, in: logins.authenticator.policy), links.close(link)
+        else {
+            logins.record("login", nil, AuditRecord.unauthorized)
+            let text = "The link is used or has expired. Run `wiber console` for a new one."
+            return .unauthorized(request, text)
+        }
+        return openSession(for: user, request, isFromLink: true)
+    }
+
+    private func openSession(
+        for user: User,
+        _ request: Request,
+        isFromLink: Bool = false
+    ) -> Response {
         logins.record("login", user, user.role == nil ? AuditRecord.forbidden : AuditRecord.ok)
         guard let role = user.role else { return .forbidden(user, needs: .reader) }
-        let id = logins.sessions.open(for: user)
+        let id = logins.sessions.open(for: user, isFromLink: isFromLink)
         var json = JSONWriter()
         json.object { json in
             // The console has the cookie, and its scripts never see the ID.
@@ -119,7 +163,8 @@ struct LoginRoutes: Sendable {
         return response
     }
 
-    private func cookie(_ value: String, lifetime: Duration) -> String {
+    /// The field that gives the browser its session.
+    func cookie(_ value: String, lifetime: Duration) -> String {
         "\(logins.cookieName)=\(value); Path=/; Max-Age=\(lifetime.components.seconds); HttpOnly;"
             + " SameSite=Strict" + (isEncrypted ? "; Secure" : "")
     }

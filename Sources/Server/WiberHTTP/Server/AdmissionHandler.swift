@@ -27,8 +27,6 @@ final class AdmissionHandler: ChannelDuplexHandler {
         case discarding
     }
 
-    /// The size of a request's headers if authentication is on, with space for foreign cookies.
-    static let headerBytesMax = 8 << 10
     /// The time for the body of a login, and for the check of the credentials.
     private static let loginTime = TimeAmount.seconds(30)
     /// Closing a socket with unread input resets it, and the reset may overtake the response.
@@ -41,13 +39,22 @@ final class AdmissionHandler: ChannelDuplexHandler {
     private var isReadPending = false
     private var deadline: Scheduled<Void>?
 
+    /// The size of a request's headers: its credentials, and space for foreign cookies.
+    static func headerBytesMax(credentialBytes: Int) -> Int { credentialBytes + (4 << 10) }
+
     /// `handshakeTime` is `nil` without TLS, and `requestTime` is `nil` without authentication.
-    init(_ connection: HTTPConnection, handshakeTime: TimeAmount?, requestTime: TimeAmount?) {
+    init(
+        _ connection: HTTPConnection,
+        handshakeTime: TimeAmount?,
+        requestTime: TimeAmount?,
+        credentialBytes: Int = AccessPolicy.unauthenticatedBytesMax
+    ) {
         self.connection = connection
         self.handshakeTime = handshakeTime
         self.requestTime = requestTime
         if requestTime != nil {
-            state = .limited(bytesLeft: Self.headerBytesMax + AccessPolicy.unauthenticatedBytesMax)
+            let headerBytes = Self.headerBytesMax(credentialBytes: credentialBytes)
+            state = .limited(bytesLeft: headerBytes + credentialBytes)
         }
     }
 

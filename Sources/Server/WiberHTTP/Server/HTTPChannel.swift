@@ -24,7 +24,7 @@ struct HTTPChannel: ServerChildChannel {
     func setup(channel: any Channel, logger: Logger) -> EventLoopFuture<Value> {
         let connection = HTTPConnection(channel)
         let policy = host?.authenticator.policy ?? AccessPolicy()
-        let http = http(for: connection, limitsHeaders: policy.protectsData)
+        let http = http(for: connection, policy)
         return channel.eventLoop.makeCompletedFuture {
             var handshakeTime: TimeAmount?
             if let tls = host?.tls, let context = tls.http {
@@ -37,7 +37,8 @@ struct HTTPChannel: ServerChildChannel {
                 AdmissionHandler(
                     connection,
                     handshakeTime: handshakeTime,
-                    requestTime: policy.protectsData ? Self.amount(policy.timeout) : nil
+                    requestTime: policy.protectsData ? Self.amount(policy.timeout) : nil,
+                    credentialBytes: policy.greetingBytesMax
                 )
             )
         }
@@ -56,7 +57,7 @@ struct HTTPChannel: ServerChildChannel {
         }
     }
 
-    private func http(for connection: HTTPConnection, limitsHeaders: Bool) -> HTTP1Channel {
+    private func http(for connection: HTTPConnection, _ policy: AccessPolicy) -> HTTP1Channel {
         var configuration = HTTP1Channel.Configuration(
             additionalChannelHandlers: [
                 HTTPConnections.Handler(connections, connection),
@@ -64,10 +65,11 @@ struct HTTPChannel: ServerChildChannel {
             ],
             idleTimeout: HTTPServer.idleTimeout
         )
-        if limitsHeaders {
+        if policy.protectsData {
+            let limit = AdmissionHandler.headerBytesMax(credentialBytes: policy.greetingBytesMax)
             configuration.httpDecoder = .init(
-                maxHeaderFieldSize: AdmissionHandler.headerBytesMax,
-                maxHeaderListSize: AdmissionHandler.headerBytesMax,
+                maxHeaderFieldSize: limit,
+                maxHeaderListSize: limit,
                 maxHeaderFieldCount: 100
             )
         }

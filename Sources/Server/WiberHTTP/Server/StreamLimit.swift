@@ -42,7 +42,12 @@ final class StreamLimit: Sendable {
 
     /// Takes a place, or throws a ``ClientError`` with the code `LIMIT`.
     func enter(_ user: User?) throws -> Place {
-        let owner = user.map { Owner(account: $0.account, name: $0.token == nil ? $0.name : nil) }
+        let owner = user.map {
+            Owner(
+                account: $0.account,
+                name: $0.token == nil || $0.token?.claims != nil ? $0.name : nil
+            )
+        }
         let isAdmitted = owners.withLock { owners in
             let own = owner == nil ? 0 : owners.count { $0 == owner }
             guard owners.count < perNode, own < perUser else { return false }

@@ -21,6 +21,8 @@ public struct ListenAddress: Sendable, CustomStringConvertible {
         case secureMQTT
         /// Leaf nodes.
         case leaves
+        /// Applications that use plain HTTP.
+        case applications
 
         /// The key of a node's port in the configuration.
         var key: String {
@@ -32,6 +34,7 @@ public struct ListenAddress: Sendable, CustomStringConvertible {
             case .mqtt, .plainMQTT: "mqtt_port"
             case .secureMQTT: "mqtt_tls_port"
             case .leaves: "leafnode_port"
+            case .applications: "app_port"
             }
         }
     }

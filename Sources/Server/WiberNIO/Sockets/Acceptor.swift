@@ -99,6 +99,7 @@ final class Acceptor: @unchecked Sendable {
             switch purpose {
             case .mqtt, .secureMQTT: (.mqtt, .mqtt, sockets.tlsPort(.mqtt))
             case .plainMQTT: (.mqtt, .mqtt, nil)
+            case .applications: (.application, .app, sockets.tlsPort(.app))
             case .leaves: (.leaf, .leaf, sockets.tlsPort(.leaf))
             case .webSocket: (.webSocket, .webSocket, webSocket?.tls)
             case .clients, .nodes, .http: (.standard, .client, sockets.tlsPort(.clients))

@@ -20,12 +20,13 @@ final class TLSGate: ChannelDuplexHandler {
         case client
         case webSocket
         case mqtt
+        case app
         case leaf
         case peer
         /// This node has dialed the node with this ID, or with routes this host.
         case dialed(String)
 
-        var isClient: Bool { sendsInfo || self == .webSocket || self == .mqtt }
+        var isClient: Bool { sendsInfo || self == .webSocket || self == .mqtt || self == .app }
 
         /// Whether the protocol lets INFO precede the handshake.
         var sendsInfo: Bool { self == .client || self == .leaf }
@@ -227,6 +228,7 @@ final class TLSGate: ChannelDuplexHandler {
             case .client: port.contexts.clients
             case .webSocket: port.contexts.webSocket
             case .mqtt: port.contexts.mqtt
+            case .app: port.contexts.app
             case .leaf: port.contexts.leaf
             case .peer, .dialed: port.contexts.peers
             }
@@ -235,7 +237,8 @@ final class TLSGate: ChannelDuplexHandler {
         do {
             let handler: NIOSSLHandler =
                 switch role {
-                case .client, .webSocket, .mqtt, .leaf, .peer: NIOSSLServerHandler(context: tls)
+                case .client, .webSocket, .mqtt, .app, .leaf, .peer:
+                    NIOSSLServerHandler(context: tls)
                 case .dialed: try NIOSSLClientHandler(context: tls, serverHostname: nil)
                 }
             ssl = handler

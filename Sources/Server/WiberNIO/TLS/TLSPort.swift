@@ -51,6 +51,7 @@ final class TLSPort {
             case .client: ("port", "client")
             case .webSocket: ("port", "websocket")
             case .mqtt: ("port", "mqtt")
+            case .app: ("port", "app")
             case .leaf: ("port", "leafnodes")
             case .peer: ("port", "peer")
             case .dialed(let node): ("node", node)

@@ -9,6 +9,7 @@ package import WiberConfig
 import WiberCredentials
 import WiberDedup
 package import WiberHTTP
+import WiberIdentity
 package import WiberLog
 import WiberMonitoring
 import WiberNIO
@@ -239,7 +240,7 @@ package struct NodeRunner: Sendable {
         for warning in warnings {
             logger.warning("check the configuration", metadata: ["what": "\(warning)"])
         }
-        if configuration.forcesBootstrap {
+        if configuration.bootstrap.isForced {
             logger.warning(
                 "remove --force-bootstrap after the first start: it can form a second cluster"
             )
@@ -335,7 +336,7 @@ package struct NodeRunner: Sendable {
             clientsMax: clientsMax,
             ioThreads: listeners.ioThreads,
             clock: clock,
-            authenticator: Authenticator(configuration.access, server: serverFacts),
+            authenticator: authenticator(configuration.access, data, logger),
             tls: tls,
             callbacks: callbacks
         )
@@ -346,6 +347,7 @@ package struct NodeRunner: Sendable {
             listeners: listeners,
             webSocket: configuration.webSocket,
             mqtt: configuration.mqtt,
+            appPort: configuration.app?.port,
             leaves: configuration.leaves,
             host: host,
             certificates: CertificateWatch(host: host, logger: logger),
@@ -365,6 +367,21 @@ package struct NodeRunner: Sendable {
         let key = opened.key == .plain ? "none" : "\(opened.key)"
         logger.info("archive configured", metadata: ["at": "\(archive)", "key_id": "\(key)"])
         return opened
+    }
+
+    private func authenticator(
+        _ policy: AccessPolicy,
+        _ data: DataDirectory,
+        _ logger: Logger
+    ) -> Authenticator {
+        let providers = IdentityProviders(cacheDirectory: data.path) { isWarning, message, facts in
+            logger.log(
+                level: isWarning ? .warning : .info,
+                "\(message)",
+                metadata: facts.mapValues { "\($0)" }
+            )
+        }
+        return Authenticator(policy, server: serverFacts, providers: providers)
     }
 
     private var serverFacts: ServerFacts {

@@ -57,6 +57,8 @@ struct RunningNode: Sendable {
     let webSocket: WebSocketSettings?
     /// `nil` if the node has no MQTT port.
     let mqtt: MQTTSettings?
+    /// `nil` if the node has no port for applications.
+    let appPort: Int?
     /// `nil` if the node neither accepts leaves nor is one.
     let leaves: LeafSettings?
     let host: ShardHost
@@ -154,6 +156,11 @@ struct RunningNode: Sendable {
         }
         if let webSocket { try await listenForWebSockets(webSocket) }
         if let mqtt { try await listenForMQTT(mqtt) }
+        if let appPort {
+            let bound = try await listen(nil, appPort, for: .applications)
+            let scheme = host.tls.settings.app == nil ? "http" : "https"
+            logger.info("Listening for applications on \(scheme)://\(bound)")
+        }
         if let port = leaves?.port {
             let bound = try await listen(leaves?.host, port, for: .leaves)
             logger.info("Listening for leafnode connections on \(bound)")

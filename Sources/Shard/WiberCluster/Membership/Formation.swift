@@ -59,7 +59,7 @@ package final class Formation {
         Bootstrap.obstacles(
             among: peers.filter { $0.isPresent && $0.id != shard.selfID },
             isLogEmpty: groups.meta.lastEntry.index == .zero,
-            isForced: shard.configuration.forcesBootstrap,
+            isForced: shard.configuration.bootstrap.isForced,
             at: shard.now
         )
     }
@@ -172,7 +172,7 @@ package final class Formation {
         // With routes, only a founder can have a log before it has a cluster ID.
         let isFounder =
             shard.configuration.routes == nil
-            ? !shard.configuration.onlyJoins : discovery.isFounding || !log.isEmpty
+            ? !shard.configuration.bootstrap.onlyJoins : discovery.isFounding || !log.isEmpty
         return self.log.superblock.clusterID == .zero && isFounder
             ? Self.metaConfiguration(of: shard.configuration.nodes.count)
             : Configuration(voters: [])

@@ -151,7 +151,7 @@ final class Copier: Job, OriginCopier {
         request.committed = committed(from: created)
         request.mayWait = status.lastContact > .zero && status.lag == 0 && status.problem == nil
         enter(.requesting(request, created: created))
-        client.send(request, to: groups[originSlot].leader, for: self)
+        client.send(request, to: groups[originSlot].leader) { self.receive($0) }
     }
 
     /// Returns the request for the next messages, or for a start by time.

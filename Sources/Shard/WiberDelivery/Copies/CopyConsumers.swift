@@ -32,7 +32,8 @@ final class CopyConsumers {
     ///
     /// If the request names a consumer, it gets that consumer's filters and position.
     func follow(_ request: inout OriginRequest, _ topic: TopicConsumers) -> OriginStatus.Problem? {
-        request.consumer.isEmpty ? followKept(request, topic) : followNamed(&request, topic)
+        guard request.copy != OriginRequest.noCopy else { return nil }
+        return request.consumer.isEmpty ? followKept(request, topic) : followNamed(&request, topic)
     }
 
     private func followNamed(

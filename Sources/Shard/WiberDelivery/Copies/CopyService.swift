@@ -136,6 +136,28 @@ package final class CopyService: TopicComponent {
         (copiers[slot]?.first as? Supervisor)?.status
     }
 
+    /// Reads a topic's committed messages from its leader, without any effect on the topic.
+    ///
+    /// With `start` zero, the reply has only the topic's next sequence. If the request `mayWait`,
+    /// the leader holds it until there are messages. `completion` is called once, possibly at once
+    /// or in the middle of another component's work.
+    package func read(
+        _ slot: GroupSlot,
+        from start: Sequence,
+        mayWait: Bool,
+        completion: @escaping (OriginReply) -> Void
+    ) {
+        var request = OriginRequest(
+            request: context.shard.token(),
+            origin: groups[slot].id,
+            copy: OriginRequest.noCopy,
+            key: context.shard.random.next()
+        )
+        (request.from, request.mayWait, request.filters) = (start, mayWait, [">"])
+        if start == .zero { request.since = Timestamp(.max) }
+        client.send(request, to: groups[slot].leader, completion: completion)
+    }
+
     // MARK: - Peers
 
     package func receive(_ request: OriginRequest, from node: NodeID) {

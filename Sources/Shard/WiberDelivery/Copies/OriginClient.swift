@@ -4,7 +4,7 @@ import WiberReplica
 import WiberShardContext
 import WiberTransport
 
-/// Sends the requests of this node's mirrors and sources, and passes each reply to its copier.
+/// Sends the requests of this node's mirrors, sources and event streams, and passes on the replies.
 final class OriginClient {
     private let shard: ShardContext
     private let peers: PeerTable
@@ -16,7 +16,7 @@ final class OriginClient {
     private static let timeout = OriginRequest.waitMax.scaled(by: 2)
 
     private struct Outstanding {
-        let copier: Copier
+        let completion: (OriginReply) -> Void
         let node: NodeID
         let deadline: Instant
     }
@@ -34,13 +34,21 @@ final class OriginClient {
 
     /// Sends a request to the origin's leader.
     ///
-    /// The copier gets one reply unless it cancels the request, possibly before this call returns.
-    func send(_ request: OriginRequest, to node: NodeID?, for copier: Copier) {
+    /// `completion` is called once unless the request is cancelled, possibly before this returns.
+    func send(
+        _ request: OriginRequest,
+        to node: NodeID?,
+        completion: @escaping (OriginReply) -> Void
+    ) {
         guard let node, node == shard.selfID || peers.isConnected(node) else {
-            return copier.receive(OriginReply(request: request.request, problem: .unavailable))
+            return completion(OriginReply(request: request.request, problem: .unavailable))
         }
         let deadline = shard.now + peers.adapted(Self.timeout)
-        requests[request.request] = Outstanding(copier: copier, node: node, deadline: deadline)
+        requests[request.request] = Outstanding(
+            completion: completion,
+            node: node,
+            deadline: deadline
+        )
         if node == shard.selfID {
             server.receive(request, from: node)
         } else if let index = peers.index(of: node) {
@@ -51,7 +59,7 @@ final class OriginClient {
     func cancel(_ request: UInt64) { requests[request] = nil }
 
     func receive(_ reply: OriginReply) {
-        requests.removeValue(forKey: reply.request)?.copier.receive(reply)
+        requests.removeValue(forKey: reply.request)?.completion(reply)
     }
 
     /// Accounts for a reply that a copier keeps, or returns `false` if there is no memory for it.

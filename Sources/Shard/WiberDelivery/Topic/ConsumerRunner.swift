@@ -1,4 +1,5 @@
 package import WiberBase
+import WiberClientProtocols
 package import WiberConsumer
 package import WiberJetStream
 import WiberPeerProtocol
@@ -184,6 +185,11 @@ package final class ConsumerRunner: Job {
 
     /// Applies an acknowledgement, and confirms it to `reply` once it is committed.
     package func acknowledge(_ verdict: Acknowledgement, of delivery: Delivery, reply: [UInt8]?) {
+        // A NATS client would take a refusal for a confirmation, but a node's own inbox reads it.
+        let inbox = reply.flatMap { $0.withUnsafeBytes(NATSReserved.isReadByNode) ? $0 : nil }
+        if let inbox, progress.isStale(verdict, of: delivery) {
+            return context.output[topic.account].send(.staleDelivery, to: inbox)
+        }
         context.counters.acknowledgements += 1
         meter.note(verdict, at: context.shard.now)
         let isKnown = dispatcher.acknowledge(verdict, of: delivery, host)
@@ -191,6 +197,7 @@ package final class ConsumerRunner: Job {
         context.scheduler.wake(self)
         guard let reply else { return }
         if case .next(let request) = verdict { return pull(request, inbox: reply) }
+        if !isKnown, let inbox { context.output[topic.account].send(.staleDelivery, to: inbox) }
         guard isKnown else { return }
         if Mutant.ackConfirmedAtOnce.isOn { return context.output[topic.account].send(to: reply) }
         topic.whenCommitted([self]) { [output = context.output[topic.account]] isCommitted in

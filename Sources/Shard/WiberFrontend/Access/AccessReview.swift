@@ -61,7 +61,7 @@ final class AccessReview {
 
     /// Disconnects the clients whose JWT has expired.
     func sweep() {
-        guard sessions.policy.tokens.isUsed else { return }
+        guard sessions.policy.tokens.hasIssuers else { return }
         let time = Int64(shard.time.wall.rawValue / 1_000_000_000)
         let expired = sessions.values.filter {
             $0.identity?.user?.token?.isExpired(at: time) == true
@@ -103,7 +103,8 @@ final class AccessReview {
             case .expired: ("User Authentication Expired", .expired)
             case .account: ("Account Authentication Expired", .expired)
             case .revoked: ("User Authentication Revoked", .revoked)
-            case .issuer, .scope, .rule, .bearer, .conditions, .callout, nil:
+            case .issuer, .scope, .rule, .bearer, .conditions, .callout, .audience, .claims, .name,
+                .email, .nameTaken, nil:
                 ("Authorization Violation", .authentication)
             }
         sessions.accessLog.authenticationFailed(

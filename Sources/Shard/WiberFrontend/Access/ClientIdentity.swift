@@ -17,6 +17,8 @@ package struct ClientIdentity {
     package var origin = Origin.anonymous
     /// `nil` if the connection is not encrypted.
     package var tlsVersion: String?
+    /// The names in the certificate of a client that may log in again.
+    var certificateNames: [CertificateName] = []
     /// The client ID that an MQTT client has sent with its credentials, for its permissions.
     var clientID: [UInt8]?
 

@@ -24,6 +24,8 @@ final class Gatekeeper {
     private static let pipelinedBytesMax = 8 << 20
     /// The longest CONNECT packet of MQTT, whose credentials follow a will of up to 64 KiB.
     private static let mqttGreetingBytesMax = 128 << 10
+    /// The least time for the first HTTP request, because browsers connect before they have one.
+    private static let requestTimeMin = Instant.Span.seconds(10)
 
     private final class Candidate {
         let session: Session
@@ -65,6 +67,8 @@ final class Gatekeeper {
         case tooLong = "too much input before authentication. Wait for the reply to the credentials"
         case late = "no credentials arrived within auth_timeout. Send them sooner, or raise it"
         case busy = "too many logins are waiting. Try again in a moment"
+        case unverified =
+            "the identity provider is unreachable, or too many logins are waiting. Try again later"
         case syncing =
             "the node has not confirmed its account JWTs yet. Try again, or use another node"
         case unanswered = "the auth callout did not reply. Check that its service is running"
@@ -98,7 +102,7 @@ final class Gatekeeper {
 
     func open(_ session: Session, nonce: String?) {
         session.identity = ClientIdentity()
-        let deadline = endOfHandshakes(on: session.port) + sessions.policy(of: session).timeout
+        let deadline = endOfHandshakes(on: session.port) + timeout(of: session)
         let candidate = Candidate(session, nonce: nonce, deadline: deadline)
         candidate.awaitsPath = session.port == .webSocket
         candidates[session.connection] = candidate
@@ -116,12 +120,19 @@ final class Gatekeeper {
         admit(session, [], false)
     }
 
+    /// The time that a connection has to send its credentials.
+    private func timeout(of session: Session) -> Instant.Span {
+        let timeout = sessions.policy(of: session).timeout
+        return session.port == .application ? max(timeout, Self.requestTimeMin) : timeout
+    }
+
     /// The latest time at which a new connection becomes able to send credentials.
     private func endOfHandshakes(on port: ClientPort) -> Instant {
         if port == .webSocket, let settings = shard.configuration.webSocket {
             return shard.now + settings.handshakeTimeout
         }
         let tls = shard.configuration.tls
+        if port == .application { return shard.now + tls.timeout }
         let own = port == .mqtt ? tls.mqtt : port == .leaf ? tls.leaf : tls.clients
         let end = own == nil ? shard.now : shard.now + tls.timeout
         if case .firstOrAfter(let delay) = port == .leaf ? tls.leafHandshake : tls.handshake {
@@ -134,10 +145,13 @@ final class Gatekeeper {
         switch identity {
         case .client(let version, let names):
             sessions[connection]?.identity?.tlsVersion = version
+            if sessions[connection]?.port == .application {
+                sessions[connection]?.identity?.certificateNames = names
+            }
             guard let candidate = candidates[connection] else { return }
             candidate.certificateNames = names
             guard !candidate.awaitsPath else { return }
-            candidate.deadline = shard.now + sessions.policy(of: candidate.session).timeout
+            candidate.deadline = shard.now + timeout(of: candidate.session)
         case .webSocket(let cookies, let port):
             guard let candidate = candidates[connection], candidate.awaitsPath else { return }
             (candidate.cookies, candidate.session.port, candidate.awaitsPath) = (
@@ -164,7 +178,9 @@ final class Gatekeeper {
         guard candidate.greeting == nil else { return }
         let policy = sessions.policy(of: candidate.session)
         let isMQTT = candidate.session.port.isMQTT
-        let limit = isMQTT ? Self.mqttGreetingBytesMax : policy.greetingBytesMax
+        // The reader of an HTTP request refuses a head that is too long by itself.
+        let hasOwnLimit = isMQTT || candidate.session.port == .application
+        let limit = hasOwnLimit ? Self.mqttGreetingBytesMax : policy.greetingBytesMax
         // A long line is searched only once it is complete.
         guard
             isMQTT || candidate.pipelinedBytes == 0 || candidate.input.count >= limit
@@ -176,6 +192,7 @@ final class Gatekeeper {
             if candidate.input.count >= limit { reject(candidate, .tooLong) }
             return
         }
+        guard !greeting.isPublic else { return close(candidate, CloseNotice(.clientClosed)) }
         candidate.greeting = greeting
         // Reads that are under way still arrive, and count as pipelined.
         shard.emit(.setReading(connection, false))
@@ -234,8 +251,8 @@ final class Gatekeeper {
         } else if verdict == .busy, candidate.freshness != .current {
             candidate.awaitsAccounts = true
         } else if verdict == .busy {
-            reject(candidate, .busy)
-        } else if case .accepted = verdict, policy.tokens.isUsed {
+            reject(candidate, policy.tokens.providers.isEmpty ? .busy : .unverified)
+        } else if case .accepted = verdict, policy.tokens.hasIssuers {
             reject(candidate, .wrong)
         } else if login.isAnonymous, let user = policy.guest {
             accept(candidate, as: user, .anonymous)
@@ -275,7 +292,10 @@ final class Gatekeeper {
             let policy = sessions.policy(of: candidate.session)
             // These protocols start with credentials, which a guest's session would ignore.
             let mustGreet = candidate.session.port.isMQTT || candidate.session.port.isLeaf
-            if policy.isEnabled, policy.guest == nil || mustGreet {
+            if policy.isEnabled, candidate.session.port == .application {
+                // An unused connection of a browser or a proxy is no failure.
+                close(candidate, CloseNotice(.stale))
+            } else if policy.isEnabled, policy.guest == nil || mustGreet {
                 reject(candidate, .late)
             } else {
                 accept(candidate, as: policy.guest, .anonymous)
@@ -319,7 +339,7 @@ final class Gatekeeper {
         let reason = detail ?? String(failure.rawValue.prefix { $0 != "." })
         sessions.accessLog.authenticationFailed(session, user: user, reason: reason)
         // NATS clients retry after a timeout, and give up after a violation.
-        let isTimeout = [.late, .busy, .syncing, .unanswered].contains(failure)
+        let isTimeout = [.late, .busy, .unverified, .syncing, .unanswered].contains(failure)
         let title = isTimeout ? "Authentication Timeout" : "Authorization Violation"
         let code: ErrorCode = isTimeout && failure != .late ? .overloaded : .unauthorized
         // The host must read on to notice when the client closes its side.

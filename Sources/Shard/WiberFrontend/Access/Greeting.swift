@@ -12,6 +12,15 @@ package struct Greeting {
 
     /// The length of the `AUTH` or `AUTHKEY` line, or 0 if the client began with something else.
     private(set) var commandLength = 0
+    /// Whether the operation needs no user, so that the adapter's `refusal` answers it.
+    private(set) var isPublic = false
+
+    /// An operation that any client may send, and after which the connection ends.
+    package static var open: Greeting {
+        var greeting = Greeting(login: nil)
+        greeting.isPublic = true
+        return greeting
+    }
 
     /// Creates the greeting of a protocol that has parsed it.
     package init(login: Login?, name: String = "", clientID: [UInt8]? = nil) {

@@ -1,5 +1,6 @@
 import WiberAuth
 import WiberBase
+import WiberClientProtocols
 import WiberConsumer
 import WiberShardContext
 import WiberSubject
@@ -191,7 +192,9 @@ final class AccountBridge: MessageHandler {
         for subject: UnsafeRawBufferPointer,
         in space: AccountSpace
     ) -> (token: UInt64, entry: ReplyTable.Entry)? {
-        let digits = String(decoding: subject.dropFirst(replyPrefix.count), as: UTF8.self)
+        let markLength = subject.last == NATSReserved.privateReplyMark ? 1 : 0
+        let text = subject.dropFirst(replyPrefix.count).dropLast(markLength)
+        let digits = String(decoding: text, as: UTF8.self)
         guard let token = UInt64(digits, radix: 36), let entry = replies[token],
             entry.responder == space.name,
             partners.contains([entry.account, space.name]) || space.name == shard.accounts.system
@@ -228,7 +231,9 @@ final class AccountBridge: MessageHandler {
         _ body: (NATSPublish) -> Value
     ) -> Value {
         guard let token else { return body(message) }
-        return (replyPrefix + String(token, radix: 36).utf8).withUnsafeBytes { reply in
+        let isMarked = message.reply.map(NATSReserved.isReadByNode) == true
+        let mark = isMarked ? [NATSReserved.privateReplyMark] : []
+        return (replyPrefix + String(token, radix: 36).utf8 + mark).withUnsafeBytes { reply in
             var message = message
             message.reply = reply
             return body(message)

@@ -77,7 +77,8 @@ final class AccountSpace {
     ) -> Bool {
         switch target {
         case .node, .handler: NATSReserved.isPrivate(subject)
-        case .client, .leaf, .topic, .link: false
+        case .client(let client, _): client.hasPrivateInbox && NATSReserved.isPrivate(subject)
+        case .leaf, .topic, .link: false
         }
     }
 

@@ -8,12 +8,13 @@ final class AdapterTable {
     /// `nil` while the protocol is off.
     unowned var mqtt: (any ClientAdapter)?
     unowned var leaf: (any ClientAdapter)?
+    unowned var app: (any ClientAdapter)?
 
-    var all: [any ClientAdapter] { [nats, text, mqtt, leaf].compactMap { $0 } }
+    var all: [any ClientAdapter] { [nats, text, mqtt, leaf, app].compactMap { $0 } }
 
     /// The only protocol of a port; `nil` if the port has several, or is off.
     func only(on port: ClientPort) -> (any ClientAdapter)? {
-        port.isMQTT ? mqtt : port.isLeaf ? leaf : nil
+        port.isMQTT ? mqtt : port.isLeaf ? leaf : port == .application ? app : nil
     }
 
     /// The adapter that handles a session, which is the text protocol's until that is known.

@@ -1,4 +1,5 @@
 package import WiberBase
+package import WiberTransport
 
 /// The parser and the writer of one ``RoutedClient``.
 package protocol ClientCodec: AnyObject {
@@ -23,6 +24,11 @@ package protocol ClientCodec: AnyObject {
         into output: inout [UInt8]
     ) -> Bool
 
+    /// Takes the outcome of messages from ``RoutedClient/store(_:)``, and calls no other component.
+    ///
+    /// `topic` is the name of the topic that has captured them.
+    func didStore(_ outcome: PublishReply, in topic: ByteString, isDelayed: Bool)
+
     /// Writes the last bytes of a connection that is ending, and is called once.
     ///
     /// It must call no other component either.
@@ -37,4 +43,5 @@ package protocol ClientCodec: AnyObject {
 
 extension ClientCodec {
     package var server: (any ServerCodec)? { nil }
+    package func didStore(_ outcome: PublishReply, in topic: ByteString, isDelayed: Bool) {}
 }

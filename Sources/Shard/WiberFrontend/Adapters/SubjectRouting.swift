@@ -1,3 +1,4 @@
+import WiberAuth
 package import WiberBase
 package import WiberClientProtocols
 import WiberCluster
@@ -170,6 +171,16 @@ package final class SubjectRouting {
     /// Whether an account imports a service on a subject.
     package func isImported(_ subject: UnsafeRawBufferPointer, in account: AccountName) -> Bool {
         router.isImported(subject, in: router.hub.spaces[account])
+    }
+
+    /// Whether an account imports a service on a subject that may reply only once to each request.
+    package func isSingleReply(_ subject: UnsafeRawBufferPointer, in account: AccountName) -> Bool {
+        let space = router.hub.spaces[account]
+        return space.importsServices
+            && space.match(subject).plain.contains {
+                guard case .link(let link)? = router.hub[$0]?.target else { return false }
+                return link.value.rule.kind == .service && !link.value.export.allowsSeveralReplies
+            }
     }
 
     /// The patterns of an account's mappings.

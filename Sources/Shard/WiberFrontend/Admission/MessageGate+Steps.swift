@@ -76,7 +76,8 @@ extension MessageGate {
         switch draft.origin.kind {
         case .client, .text, .will:
             isReserved = isReserved || NATSReserved.isSubject(subject)
-            isReplyReserved = draft.message.reply.map(NATSReserved.isReply) == true
+            isReplyReserved =
+                draft.message.reply.map(NATSReserved.isReply) == true && !draft.origin.hasOwnReply
         case .server:
             isReserved =
                 isReserved || !Subject.isValid(subject) || NATSReserved.isPrivate(subject)
@@ -123,7 +124,7 @@ extension MessageGate {
         guard draft.shownSubject == nil else {
             return try checkDelivery(&draft, permit.permissions)
         }
-        guard let client = origin.sender,
+        guard let client = origin.sender, !origin.hasOwnReply,
             !router.admitsReply(of: draft.message, from: client, permit)
         else { return }
         try refuseReply(&draft, isLogged: true)

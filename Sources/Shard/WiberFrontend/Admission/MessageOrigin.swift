@@ -8,7 +8,7 @@ import WiberShardContext
 struct MessageOrigin {
     /// The last step of the message's way.
     enum Kind {
-        /// A client has published the message with NATS or MQTT.
+        /// A client has published the message with NATS, MQTT or HTTP.
         case client
         /// A leaf node or a hub has sent it.
         case server
@@ -61,6 +61,8 @@ struct MessageOrigin {
     var isOversized = false
     /// Whether this node has set the header `Nats-Request-Info`.
     var hasRequestInfo = false
+    /// Whether the client's adapter has chosen the reply subject, which then needs no permission.
+    private(set) var hasOwnReply = false
 
     private init(_ kind: Kind, _ space: AccountSpace, hops: UInt8?) {
         (self.kind, self.space, self.hops) = (kind, space, hops)
@@ -70,6 +72,12 @@ struct MessageOrigin {
     static func client(_ client: NATSClient) -> Self {
         var origin = Self(client.leaf == nil ? .client : .server, client.space, hops: 0)
         (origin.sender, origin.permit, origin.waiter) = (client, client.session.permit, .sender)
+        return origin
+    }
+
+    static func request(of client: NATSClient) -> Self {
+        var origin = Self.client(client)
+        origin.hasOwnReply = true
         return origin
     }
 

@@ -67,6 +67,9 @@ package final class InfoAnnouncer {
     package func refusalOfClient(on port: ClientPort) -> [UInt8] {
         // The form of a refusal depends on the version of MQTT, which is not known yet.
         guard !port.isMQTT else { return [] }
+        if port == .application {
+            return router.sessions.adapters.app?.refusal(CloseNotice(.connections), after: []) ?? []
+        }
         var bytes: [UInt8] = []
         let own = info(ConnectionID(rawValue: 0), "", on: port)
         if port == .leaf {

@@ -65,6 +65,10 @@ extension NATSFrontend {
     ) {
         let pending = client.acknowledgements
         let group = pending.group(of: numbers.lowerBound)
+        if let codec = client.codec, codec.server == nil {
+            let isDelayed = pending.isDelayed(numbers.lowerBound)
+            return codec.didStore(reply, in: name(of: group), isDelayed: isDelayed)
+        }
         guard case .stored(let first, _) = reply else {
             return pending.visitReplies(numbers) { number, inbox in
                 // An unknown outcome gets no reply.

@@ -49,8 +49,12 @@ extension NATSRouter {
         guard let interest = hub[id]?.interest else { return false }
         let (permissions, message, target) = (permit.permissions, fanOut.message, fanOut.target)
         shard.work.charge(steps: permissions.subscribe.deny.count * (1 + target.count / 64))
-        guard !permit.denies(target, queue: interest.queue) else { return false }
-        let isDenied = permit.denies(message.subject, queue: nil)
+        // A private inbox is the adapter's own, so no rule of its user applies to that subject.
+        func denies(_ subject: UnsafeRawBufferPointer, queue: [UInt8]?) -> Bool {
+            !NATSReserved.isPrivate(subject) && permit.denies(subject, queue: queue)
+        }
+        guard !denies(target, queue: interest.queue) else { return false }
+        let isDenied = denies(message.subject, queue: nil)
         if isDenied || fanOut.hasDeniedOrigin(permit, shard.work) {
             report(interest, to: client)
             // A consumer stops when its subscriber is gone, and so does not skip messages.
@@ -122,7 +126,7 @@ extension NATSRouter {
     }
 
     /// Whether a node may answer a message, because a topic captures it or a service imports it.
-    private func isCaptured(_ subject: UnsafeRawBufferPointer, in space: AccountSpace) -> Bool {
+    func isCaptured(_ subject: UnsafeRawBufferPointer, in space: AccountSpace) -> Bool {
         space.match(subject).plain.contains {
             switch hub[$0]?.target {
             case .topic: true

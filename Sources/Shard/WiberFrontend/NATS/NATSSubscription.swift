@@ -50,7 +50,7 @@ final class NATSSubscription {
     /// Whether the other nodes must send the matching messages to this one.
     var isAnnounced: Bool {
         switch target {
-        case .client: !interest.isPrivate
+        case .client(let client, _): !interest.isPrivate || client.hasPrivateInbox
         case .leaf, .handler: true
         case .node, .topic, .link: false
         }

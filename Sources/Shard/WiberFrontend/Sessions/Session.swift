@@ -133,6 +133,6 @@ extension [UInt8] {
 extension ClientPort {
     /// The type of a client in nats-server's reports; `nil` if the port does not decide it.
     package var clientType: StaticString? {
-        isMQTT ? "mqtt" : self == .webSocket ? "websocket" : nil
+        isMQTT ? "mqtt" : self == .webSocket ? "websocket" : self == .application ? "http" : nil
     }
 }

@@ -1,4 +1,5 @@
 package import WiberBase
+import WiberFrontend
 import WiberJetStreamService
 import WiberReplica
 package import WiberShardContext

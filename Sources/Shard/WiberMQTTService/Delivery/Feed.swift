@@ -1,5 +1,6 @@
 import WiberBase
 import WiberConsumer
+import WiberFrontend
 import WiberJetStream
 import WiberMQTT
 import WiberShardContext

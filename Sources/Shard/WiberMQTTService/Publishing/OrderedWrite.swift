@@ -1,4 +1,5 @@
 import WiberBase
+import WiberFrontend
 import WiberMQTT
 
 /// Stores the messages of a burst in one topic, so that their first copies are in order.

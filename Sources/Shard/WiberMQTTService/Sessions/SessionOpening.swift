@@ -37,7 +37,7 @@ final class SessionOpening {
         self.connect = connect
         let user = Self.owner(session.identity?.user, connect)
         self.user = user?.utf8 ?? []
-        author = WillAuthor(session.identity?.user, on: session.port)
+        author = WillAuthor(session.identity?.user, on: session.port, space.context.sessions.policy)
         self.space = space
         self.isWanted = isWanted
         self.completion = completion

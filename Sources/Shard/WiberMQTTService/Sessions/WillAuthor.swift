@@ -9,9 +9,10 @@ struct WillAuthor {
     /// The part of the user's JWT that decides about publishes; `nil` for any other user.
     private var token: UserToken?
 
-    init(_ user: User?, on port: ClientPort) {
+    init(_ user: User?, on port: ClientPort, _ access: AccessPolicy) {
         isWebSocket = port.isWebSocket
-        token = user?.token
+        // Others can read the record, so it gets no claim that the rights do not depend on.
+        token = user?.token.map(access.on(port).essentials)
     }
 
     /// Returns whether the owner of a record may publish to `subject` now.
@@ -32,7 +33,7 @@ struct WillAuthor {
         } else {
             user = policy[ByteString(bytes: record.user)]
             // The record of release 0.1 has no JWT, which its node has checked at CONNECT.
-            if author == nil, user == nil, policy.tokens.isUsed { return true }
+            if author == nil, user == nil, policy.tokens.hasIssuers { return true }
         }
         guard let user, user.account == account else { return false }
         let permissions = user.permissions.filled(user: user.name.utf8, clientID: record.clientID)
@@ -42,8 +43,13 @@ struct WillAuthor {
     // MARK: Encoding
 
     /// Appends flags, and for a JWT its time of issue, its names, its tags and its rules.
+    ///
+    /// The token of an identity provider has pairs of a claim and a value in place of tags.
     func encode(into bytes: inout [UInt8]) {
-        let flags = [isWebSocket, token != nil, token?.isBare, token?.rights.hasPermissions]
+        let flags = [
+            token?.claims != nil, isWebSocket, token != nil, token?.isBare,
+            token?.rights.hasPermissions,
+        ]
         bytes.append(flags.reduce(0) { $0 << 1 | ($1 == true ? 1 : 0) })
         guard let token else { return }
         bytes.appendInteger(token.issuedAt)
@@ -52,7 +58,9 @@ struct WillAuthor {
         let rules = token.rights.publish
         // With `allow_responses` and no rules, a user may publish only replies.
         let allow = rules.allow.isEmpty && token.rights.responses != nil ? ["$MQTT"] : rules.allow
-        for texts in [names + origin, token.tags, allow, rules.deny] {
+        let claims = token.claims?.values.sorted { $0.key < $1.key }
+        let tags = claims?.flatMap { name, values in values.flatMap { [name.text, $0.text] } }
+        for texts in [names + origin, tags ?? token.tags, allow, rules.deny] {
             bytes.appendInteger(UInt32(texts.count))
             for text in texts { bytes.appendBlob(Array(text.utf8)) }
         }
@@ -73,6 +81,14 @@ struct WillAuthor {
         (found.name, found.issuedAt, found.isBare) = (names[2], issuedAt, flags & 2 != 0)
         found.calloutAccount = names.dropFirst(4).first.map { AccountName($0) ?? .global }
         found.tags = try Self.texts(&reader)
+        if flags & 16 != 0 {
+            var claims = ProviderClaims([:])
+            for index in stride(from: 1, to: found.tags.count, by: 2) {
+                let name = ByteString(found.tags[index - 1])
+                claims.values[name, default: []].append(ByteString(found.tags[index]))
+            }
+            (found.claims, found.tags) = (claims, [])
+        }
         found.rights.publish.allow = try Self.texts(&reader)
         found.rights.publish.deny = try Self.texts(&reader)
         // Any rule keeps the default permissions of the account from applying.

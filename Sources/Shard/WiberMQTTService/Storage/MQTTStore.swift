@@ -1,6 +1,7 @@
 import WiberBase
 import WiberBroker
 import WiberCluster
+import WiberFrontend
 import WiberJSON
 import WiberMQTT
 import WiberMeta

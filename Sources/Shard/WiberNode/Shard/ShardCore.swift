@@ -1,3 +1,4 @@
+import WiberAppService
 import WiberAuth
 public import WiberBase
 import WiberBroker
@@ -43,6 +44,7 @@ public final class ShardCore {
     let leaves: LeafService?
     let monitoring: Monitoring
     let mqtt: MQTTService?
+    private let app: AppService?
     let applier: MetaApplier
     let shutdown: Shutdown
     let topics: TopicComponents
@@ -90,21 +92,14 @@ public final class ShardCore {
         consumers = ConsumerService(shard, storage, transport, replicas, cluster, broker)
         copies = CopyService(consumers)
         jetStream = .init(shard, storage, transport, replicas, cluster, broker, consumers, copies)
-        let services = FrontendDependencies(
-            shard,
-            storage,
-            transport,
-            replicas,
-            repair,
-            cluster,
-            broker,
-            jetStream
-        )
+        let services: FrontendDependencies =
+            .init(shard, storage, transport, replicas, repair, cluster, broker, jetStream)
         frontend = Frontend(services, consumers, seed: seed)
         text = TextService(services, frontend)
         leaves = LeafService(services, frontend)
         monitoring = Monitoring(services, frontend, leaves)
         mqtt = MQTTService(shard, replicas, cluster, broker, jetStream, frontend)
+        app = AppService(services, copies, frontend)
         let lower = NodeDependencies(
             shard: shard,
             storage: storage,
@@ -121,7 +116,8 @@ public final class ShardCore {
             text: text,
             leaves: leaves,
             monitoring: monitoring,
-            mqtt: mqtt
+            mqtt: mqtt,
+            app: app
         )
         applier = MetaApplier(lower)
         shutdown = Shutdown(lower)
@@ -244,6 +240,7 @@ public final class ShardCore {
             if consumers.hasWork { shard.work.perform(.deliveries) { consumers.run() } }
             broker.internalPublisher.flush()
             if let mqtt { shard.work.perform(.clients) { mqtt.run() } }
+            if let app { shard.work.perform(.clients) { app.run() } }
             if transport.clients.hasTouched {
                 shard.work.perform(.clients) { frontend.flushSessions() }
             }
@@ -267,8 +264,11 @@ public final class ShardCore {
         guard !hasUnfinishedTurn, !frontend.hasLeftovers, !jetStream.hasLeftovers else {
             return shard.now
         }
-        let clients = min(frontend.nextDeadline, mqtt?.nextDeadline ?? .distantFuture)
-        return min(sweeper.nextDeadline, consumers.nextDeadline, clients)
+        let adapters = min(
+            mqtt?.nextDeadline ?? .distantFuture,
+            app?.nextDeadline ?? .distantFuture
+        )
+        return min(sweeper.nextDeadline, consumers.nextDeadline, frontend.nextDeadline, adapters)
     }
 
     private func start(_ recovery: Recovery, _ ids: IDDirectory) {
@@ -298,6 +298,6 @@ public final class ShardCore {
 
     private var hasUnfinishedTurn: Bool {
         replicas.groups.hasDirty || transport.clients.hasTouched || consumers.hasWork
-            || mqtt?.hasWork == true
+            || mqtt?.hasWork == true || app?.hasWork == true
     }
 }

@@ -1,3 +1,4 @@
+import WiberAppService
 import WiberBase
 import WiberBroker
 import WiberCluster
@@ -19,8 +20,10 @@ struct TopicComponents {
     init(_ lower: NodeDependencies) {
         let (replicas, cluster, broker) = (lower.replicas, lower.cluster, lower.broker)
         let (subscriptions, consumers) = (lower.text.subscriptions, lower.consumers)
-        broker.idle.hasSubscribers = { [unowned subscriptions, unowned consumers] slot in
+        let (app, groups) = (lower.app, replicas.groups)
+        broker.idle.hasSubscribers = { [unowned subscriptions, unowned consumers, weak app] slot in
             !subscriptions.subscribers(slot).isEmpty || consumers[slot]?.hasReaders == true
+                || app?.hasStreams(of: groups[slot].id) == true
         }
         let withoutSweep: [any TopicComponent] = [
             lower.jetStream.leader, lower.repair.eraser, cluster.leadership, broker.commits,

@@ -1,3 +1,4 @@
+import WiberAppService
 import WiberAuth
 import WiberBase
 import WiberBroker
@@ -271,6 +272,7 @@ final class NodeStatus {
             transport.metrics, storage.metrics, turns.metrics,
             shard.budgets.metrics(of: lower.budgetUses), shard.tenancy.metrics,
             lower.mqtt?.metrics ?? [],
+            lower.app?.metrics ?? [],
         ]
         return layers.flatMap { $0 } + topicMetrics() + healthMetrics()
     }

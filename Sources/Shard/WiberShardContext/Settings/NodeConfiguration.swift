@@ -18,12 +18,10 @@ public struct NodeConfiguration: Sendable {
     ///
     /// A founding node's number is its position in this list, counted from 1.
     public var nodes: [NodeAddress]
-    /// Whether the node only joins an existing cluster, and never helps to form one.
-    public var onlyJoins = false
+    /// The node's part in forming a new cluster.
+    public var bootstrap = BootstrapOptions()
     /// How the node finds the other nodes; `nil` if ``nodes`` lists them.
     public var routes: RouteSettings?
-    /// Whether the node may form a new cluster while some of the configured nodes are missing.
-    public var forcesBootstrap = false
     /// Why nodes on other machines cannot connect to this one; `nil` if no cause is known.
     public var listenProblem: String?
     /// The topics to create if they are missing.
@@ -62,6 +60,8 @@ public struct NodeConfiguration: Sendable {
     public var webSocket: WebSocketSettings?
     /// The settings of the MQTT port; `nil` if the node has none.
     public var mqtt: MQTTSettings?
+    /// The settings of the HTTP port for applications; `nil` if the node has none.
+    public var app: AppSettings?
     /// The settings for leaf nodes; `nil` if the node neither accepts leaves nor is one.
     public var leaves: LeafSettings?
     /// The settings for the archive of tiered topics; `nil` if the node has none.

@@ -61,6 +61,8 @@ final class SimClient {
     weak var tenant: TextTenant?
     /// Like ``session``, for an MQTT client.
     weak var device: Device?
+    /// Like ``session``, for a client of the application port.
+    weak var app: AppConnection?
     /// The client's account; `nil` for the global one.
     var team: Team?
     /// The input after the last line feed, which ``IsolationChecker`` has yet to scan.
@@ -117,7 +119,7 @@ final class SimClient {
         link = world.network.connect(
             self,
             to: machineIndex,
-            port: device == nil ? .standard : .mqtt
+            port: device != nil ? .mqtt : app != nil ? .application : .standard
         )
         if speaksNATS { sendNATSHandshake(world) }
     }
@@ -237,6 +239,7 @@ final class SimClient {
         if let session { return session.receive(bytes, world) }
         if let tenant { return tenant.receive(bytes, world) }
         if let device { return device.receive(bytes, world) }
+        if let app { return app.receive(bytes, world) }
         rest += bytes
         var start = 0
         while let end = rest[start...].position(of: UInt8(ascii: "\n")) {

@@ -77,7 +77,8 @@ package enum Simulation {
         if settings.scenario == .features {
             for number in 1...4 { FeatureClient(name: "f\(number)", in: world).live(world) }
         }
-        let tenants = world.sharing.map { TenantWorkload($0, in: world) }
+        let apps = settings.scenario == .http ? AppWorkload(in: world) : nil
+        let tenants = apps == nil ? world.sharing.map { TenantWorkload($0, in: world) } : nil
         let fleet = settings.scenario == .mqtt ? Fleet(in: world) : nil
         let edge = settings.region == nil ? nil : EdgeSite(beside: world)
         world.run(until: FaultPlan.end)
@@ -88,6 +89,7 @@ package enum Simulation {
         edge?.finish(world)
         tenants?.finish(world)
         fleet?.finish(world)
+        apps?.finish(world)
         world.checker.copies.finish(world)
         world.checker.features.timers.finish(world)
         world.checker.archive.finish(world)

@@ -8,6 +8,9 @@ package struct Statistics: Sendable {
         package var atomicBatches = 0
         package var increments = 0
         package var ingested = 0
+        /// The numbers of messages and of gaps that event streams have reported.
+        package var events = 0
+        package var gaps = 0
     }
 
     /// The numbers of accepted MQTT connections, of acknowledged publishes, and of wills that arrived.

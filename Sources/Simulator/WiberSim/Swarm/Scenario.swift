@@ -81,6 +81,11 @@ package enum Scenario: String, CaseIterable, Sendable {
     /// one is reinstalled with a wrong clock. `./dev check` also runs this scenario.
     case regions
 
+    /// Clients of several accounts publish, pull and follow topics through the application port.
+    ///
+    /// `./dev check` also runs this scenario.
+    case http
+
     /// The kinds of fault, weighted by how often each is listed, or `nil` if the seed chooses them.
     var kinds: [Fault.Kind]? {
         switch self {
@@ -173,7 +178,7 @@ package enum Scenario: String, CaseIterable, Sendable {
                 .isolate, .pause, .powerCut, .powerCutAll, .crashAtEffect, .crashInWrite, .shutdown,
                 .transfer, .cutAtInstall,
             ]
-        case .features, .accounts, .regions:
+        case .features, .accounts, .regions, .http:
             [
                 .kill, .kill, .powerCut, .powerCutAll, .crashAtEffect, .shutdown, .pause, .isolate,
                 .isolate, .oneWay, .split, .partial, .reset, .stall, .hungDisk, .fullDisk,
@@ -204,7 +209,7 @@ package enum Scenario: String, CaseIterable, Sendable {
     /// Whether topics move between a fixed set of nodes.
     var hasMoves: Bool {
         [.moves, .repairs, .copies, .metadata, .features, .accounts, .mqtt, .regions].contains(self)
-            || hasConsumers
+            || hasConsumers || self == .http
     }
 
     /// Whether NATS clients use consumers.
@@ -230,7 +235,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             .relocations, .handovers:
             700_000_000
         case .leaders, .wipes, .absences, .consumers, .queues, .copies, .features, .accounts, .mqtt,
-            .regions:
+            .regions, .http:
             1_000_000_000
         }
     }
@@ -254,7 +259,8 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .leaders, .wipes, .moves, .repairs, .removals, .nodes, .turnover, .upgrades,
             .operations, .clocks, .relocations, .handovers:
             2_000_000_000
-        case .idleExpiry, .consumers, .queues, .copies, .metadata, .features, .accounts, .regions:
+        case .idleExpiry, .consumers, .queues, .copies, .metadata, .features, .accounts, .regions,
+            .http:
             4_000_000_000
         case .mqtt: 6_000_000_000
         case .absences: 8_000_000_000
@@ -321,7 +327,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .regions:
             settings.drawForFeatures(&random)
             settings.region = .hub
-        case .accounts, .mqtt:
+        case .accounts, .mqtt, .http:
             settings.drawForConsumers(&random)
             settings.workload.clients = 2
         }

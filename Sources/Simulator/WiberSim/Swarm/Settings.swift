@@ -95,6 +95,9 @@ package struct Settings {
             return Team.topics(replicas: 1).map(\.qualifiedName.description) + ["ids"]
         }
         if scenario == .mqtt { return MQTTChecker.topics }
+        if scenario == .http {
+            return AppChecker.topics(replicas: 1).map(\.qualifiedName.description)
+        }
         if let region {
             return region.topics(seed: seed, replicas: 1).map(\.qualifiedName.description)
         }
@@ -313,8 +316,8 @@ package struct Settings {
             nodes: (others + [own]).sorted { $0.name < $1.name },
             topics: topicConfigurations
         )
-        configuration.onlyJoins = machine.index >= nodes && sparesOnlyJoin
-        configuration.forcesBootstrap = forcesBootstrap && machine.index < nodes
+        configuration.bootstrap.onlyJoins = machine.index >= nodes && sparesOnlyJoin
+        configuration.bootstrap.isForced = forcesBootstrap && machine.index < nodes
         configuration.tags = tags(of: machine)
         configuration.formats.levels = machine.levels
         configuration.formats.releaseLevels = machine.levels
@@ -327,6 +330,7 @@ package struct Settings {
             configuration.mqtt = MQTTSettings()
             configuration.mqtt?.ackWait = .seconds(4)
         }
+        if scenario == .http { configuration.app = AppSettings() }
         region?.adjust(&configuration)
         return configuration
     }
@@ -386,6 +390,7 @@ package struct Settings {
             return region == .hub ? common + Team.topics(replicas: replicas) + own : own
         }
         if scenario == .accounts { return common + Team.topics(replicas: replicas) }
+        if scenario == .http { return common + AppChecker.topics(replicas: replicas) }
         guard scenario.hasKeys else { return common }
         var keys = TopicConfiguration(name: "keys", replicas: replicas)
         keys.retention.maxPerSubject = keysMax

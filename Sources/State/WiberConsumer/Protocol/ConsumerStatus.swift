@@ -42,6 +42,8 @@ public enum ConsumerStatus: Equatable, Sendable {
     case consumerDeleted
     /// `409 Consumer is push based`.
     case pushBased
+    /// A verdict is about a delivery that no longer counts; NATS clients never get this status.
+    case staleDelivery
     /// `409 Leadership Change`.
     case leadershipChange
     /// `409 Server Shutdown`.

@@ -227,7 +227,7 @@ final class NodeHarness {
         if options.hasPeerTLS {
             configuration.tls.peers = TLSSettings.Port(certificateFile: "", keyFile: "")
         }
-        configuration.forcesBootstrap = machines[nodeIndex].forcesBootstrap
+        configuration.bootstrap.isForced = machines[nodeIndex].forcesBootstrap
         configuration.mqtt = options.mqtt
         configuration.tags = machines[nodeIndex].tags
         configuration.diskQuota = options.diskQuota

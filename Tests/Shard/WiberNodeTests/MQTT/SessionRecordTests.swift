@@ -41,7 +41,7 @@ struct SessionRecordTests {
         policy.tokens.operatorMode = OperatorSettings()
         policy.tokens.issuers[account] = AccountIssuer()
         var record = SessionRecord()
-        let author = WillAuthor(try policy.user(for: token), on: .mqtt)
+        let author = WillAuthor(try policy.user(for: token), on: .mqtt, policy)
         record.will = SessionRecord.Will(
             publish: Publish(topic: [97]),
             delay: 0,
@@ -55,5 +55,25 @@ struct SessionRecordTests {
         #expect(permits("status.a") && !permits("other"))
         policy.tokens.issuers[account]?.revocations = Revocations(["UKEY": 100])
         #expect(!permits("status.a"))
+    }
+
+    @Test func `a will keeps only the claims that its rule depends on`() throws {
+        var (provider, rule) = (IdentityProvider(issuer: "https://idp"), IdentityProvider.Rule())
+        rule.conditions = ["groups": ["devices"]]
+        (provider.audiences, provider.rules) = (["wiber"], [rule])
+        var policy = AccessPolicy(users: [])
+        policy.tokens.providers = [provider]
+        let claims = ProviderClaims([
+            "aud": ["wiber"], "sub": ["d1"], "groups": ["a", "devices"], "email": ["private"],
+        ])
+        let user = try policy.user(with: claims, from: "https://idp", until: 1)
+        var record = SessionRecord()
+        let author = WillAuthor(user, on: .mqtt, policy)
+        record.will = .init(publish: Publish(topic: [97]), delay: 0, number: 1, author: author)
+        #expect(record.encode().firstRange(of: "private".utf8) == nil)
+        let stored = try #require(SessionRecord.decode(record.encode()))
+        #expect(WillAuthor.permits([97], stored, in: .global, policy))
+        policy.tokens.providers[0].rules[0].conditions = ["groups": ["others"]]
+        #expect(!WillAuthor.permits([97], stored, in: .global, policy))
     }
 }

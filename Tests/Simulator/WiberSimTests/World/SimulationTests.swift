@@ -65,6 +65,15 @@ struct SimulationTests {
         #expect(counts.importedMarks > 20 && counts.accountCounts > 200)
     }
 
+    @Test func `the http scenario has events, gaps and confirmed receipts`() {
+        let report = Simulation.run(seed: 9, SimulationOptions(.http))
+        let counts = report.statistics
+        #expect(report.violation == nil)
+        #expect(
+            counts.features.events > 100 && counts.features.gaps > 0 && counts.confirmedAcks > 0
+        )
+    }
+
     @Test func `the consumers scenario has confirmed acks, checkpoints and dead letters`() {
         // Not every seed has a consumer with dead letters.
         let hasAll = (3...8).contains { (seed: UInt64) in

@@ -1,12 +1,12 @@
-import WiberBase
-import WiberShardContext
+package import WiberBase
+package import WiberShardContext
 
 /// The closures that continue asynchronous operations, at the end of a turn or after a delay.
 ///
 /// Replies arrive in the middle of routing, where nothing else may be called. The next step
 /// therefore waits here. Accounts take turns.
-final class StepQueue {
-    typealias Step = () -> Void
+package final class StepQueue {
+    package typealias Step = () -> Void
 
     private struct Timer: Comparable {
         let deadline: Instant
@@ -29,31 +29,36 @@ final class StepQueue {
     /// The reading of the work meter at which the current run ends.
     private var limit = 0
 
-    init(_ shard: ShardContext) { self.shard = shard }
+    package init(_ shard: ShardContext) { self.shard = shard }
 
-    var hasReady: Bool { !ready.isEmpty || nextDeadline <= shard.now }
-    var nextDeadline: Instant { timers.first?.deadline ?? .distantFuture }
+    package var hasReady: Bool { !ready.isEmpty || nextDeadline <= shard.now }
+    package var nextDeadline: Instant { timers.first?.deadline ?? .distantFuture }
     /// Whether a long step must stop, and queue its remainder.
-    var isExhausted: Bool { shard.work.used >= limit }
+    package var isExhausted: Bool { shard.work.used >= limit }
 
-    func add(for account: AccountName, _ step: @escaping Step) { ready.append(step, for: account) }
+    package func add(for account: AccountName, _ step: @escaping Step) {
+        ready.append(step, for: account)
+    }
 
     /// Queues a step after a delay, and returns the ID with which it can be cancelled.
     @discardableResult
-    func add(after delay: Instant.Span, for account: AccountName, _ step: @escaping Step) -> UInt64
-    {
+    package func add(
+        after delay: Instant.Span,
+        for account: AccountName,
+        _ step: @escaping Step
+    ) -> UInt64 {
         timerCount += 1
         timers.insert(Timer(deadline: shard.now + delay, id: timerCount))
         delayed[timerCount] = (account, step)
         return timerCount
     }
 
-    func cancel(_ id: UInt64) {
+    package func cancel(_ id: UInt64) {
         delayed[id] = nil
         while let first = timers.first, delayed[first.id] == nil { _ = timers.popFirst() }
     }
 
-    func run() {
+    package func run() {
         while let first = timers.first, first.deadline <= shard.now {
             _ = timers.popFirst()
             if let (account, step) = delayed.removeValue(forKey: first.id) {

@@ -1,0 +1,156 @@
+import WiberBase
+
+/// Translates between the header fields of HTTP and the headers of a stored message.
+public enum MessageFields {
+    /// A field of a request that becomes a header of its message.
+    struct Row: Sendable {
+        let name: StaticString
+        /// The description for OpenAPI.
+        let meaning: String
+        /// Whether the value of a key may have the field too.
+        var isForKeys = false
+    }
+
+    /// The start of the fields that carry an application's own headers.
+    static let ownPrefix: StaticString = "Wiber-Header-"
+    private static let idField: StaticString = "Idempotency-Key"
+    private static let idHeader: StaticString = "Nats-Msg-Id"
+
+    /// The fields that HTTP defines, and that return with a message under the same name.
+    private static let standard = [
+        Row(name: "Content-Type", meaning: "", isForKeys: true),
+        Row(name: "Content-Encoding", meaning: "", isForKeys: true),
+        Row(name: "traceparent", meaning: "", isForKeys: true),
+        Row(name: "tracestate", meaning: "", isForKeys: true),
+    ]
+
+    /// The fields on which the broker acts.
+    static let options = [
+        Row(
+            name: idField,
+            meaning: "The message ID. A repetition is stored once.",
+            isForKeys: true
+        ),
+        Row(name: "Wiber-Delay", meaning: "A duration such as 30s, or an RFC 3339 time."),
+        Row(name: "Wiber-Replaces", meaning: "The sequence of a delayed message to replace."),
+        Row(name: "Wiber-Priority", meaning: "high, normal or low."),
+        Row(name: "Wiber-Event-Time", meaning: "The time of the event, in RFC 3339."),
+        Row(name: "Wiber-After", meaning: "The hybrid logical time of a cause."),
+        Row(name: "Wiber-Lamport", meaning: "The Lamport time of a cause."),
+        Row(name: "Nats-TTL", meaning: "The time after which it expires.", isForKeys: true),
+        Row(name: "Nats-Expected-Stream", meaning: "The topic that must capture the subject."),
+        Row(name: "Nats-Expected-Last-Sequence", meaning: "The topic's last sequence."),
+        Row(name: "Nats-Expected-Last-Msg-Id", meaning: "The ID of the topic's last message."),
+        Row(name: "Nats-Expected-Last-Subject-Sequence", meaning: "The subject's last sequence."),
+        Row(
+            name: "Nats-Expected-Last-Subject-Sequence-Subject",
+            meaning: "The subjects to which the previous condition applies."
+        ),
+        Row(name: "Nats-Rollup", meaning: "sub or all: deletes the earlier messages."),
+        Row(name: "Nats-Incr", meaning: "The number to add to a counter."),
+        Row(name: "Nats-Schedule", meaning: "The pattern of a schedule."),
+        Row(name: "Nats-Schedule-Target", meaning: "The subject to which a schedule publishes."),
+        Row(name: "Nats-Schedule-Source", meaning: "The subject that a schedule samples."),
+        Row(name: "Nats-Schedule-TTL", meaning: "The TTL of a schedule's messages."),
+        Row(name: "Nats-Schedule-Time-Zone", meaning: "The time zone of a schedule."),
+    ]
+
+    private static let rows = standard + options
+
+    /// Returns the header lines for the message of a request, each with its line end.
+    ///
+    /// - Throws: A problem for a field that looks like an option, but would have no effect.
+    public static func lines(of head: RequestHead, isKey: Bool) throws(Problem) -> [UInt8] {
+        var lines: [UInt8] = []
+        for (name, given) in head.fields {
+            var value = given
+            if name.isSpelling(of: idField) || name.isSpelling(of: idHeader) {
+                // The IETF's draft puts the key in quotes, and most clients do not.
+                value = given.unquoted ?? given
+                guard !value.isEmpty else {
+                    throw .malformed("\(idField) is empty. Give it an ID.")
+                }
+                if isKey { value = (value + scope(of: head))[...] }
+                lines.appendLiteral(idHeader)
+            } else if let row = rows.first(where: { name.isSpelling(of: $0.name) }),
+                row.isForKeys || !isKey
+            {
+                // An unset variable in a script must not pass for no condition.
+                guard !given.isEmpty || !isReserved(name) else {
+                    throw .malformed("\(row.name) is empty. Give it a value, or leave it out.")
+                }
+                lines.appendLiteral(row.name)
+            } else if name.starts(withSpellingOf: ownPrefix),
+                case let own = name.dropFirst(ownPrefix.utf8CodeUnitCount), !own.isEmpty,
+                !isReserved(own), !own.starts(withSpellingOf: "KV-")
+            {
+                lines += own
+            } else if isReserved(name) {
+                throw .malformed(
+                    "This route does not support the header \(name.shown). Check its spelling, or"
+                        + " send a header of your own as \(ownPrefix)NAME."
+                )
+            } else if !isKey,
+                name.isSpelling(of: "If-Match") || name.isSpelling(of: "If-None-Match")
+            {
+                throw .malformed("Use Nats-Expected-Last-Subject-Sequence for a condition.")
+            } else {
+                continue
+            }
+            lines.appendLiteral(": ")
+            lines += value
+            lines.appendLiteral("\r\n")
+        }
+        return lines
+    }
+
+    /// The end of a message ID that confines it to one operation on one key, as an FNV-1a hash.
+    ///
+    /// A bucket has one set of IDs, so the write of another key would otherwise be dropped.
+    private static func scope(of head: RequestHead) -> [UInt8] {
+        let hash = (head.method + head.path + head.query).reduce(0xcbf2_9ce4_8422_2325 as UInt64) {
+            ($0 ^ UInt64($1)) &* 0x100_0000_01b3
+        }
+        return Array("#\(String(hash, radix: 36))".utf8)
+    }
+
+    /// Returns the header block with these lines, which is empty if there are none.
+    public static func block(_ lines: [UInt8]) -> [UInt8] {
+        lines.isEmpty ? [] : "NATS/1.0\r\n".utf8 + lines + "\r\n".utf8
+    }
+
+    /// Returns a response that has a stored message as its content.
+    ///
+    /// Any header that a request cannot have as it is gets a prefix, so that a publisher cannot set
+    /// a field on which a client or a browser acts.
+    public static func response(headers: [UInt8], payload: [UInt8]) -> Response {
+        var response = Response(200, body: payload)
+        var hasType = false
+        headers.withUnsafeBytes { block in
+            for field in NATSHeaders.fields(in: block) {
+                let name = Array(field.name)[...]
+                if name.starts(withSpellingOf: "Nats-Expected-") { continue }
+                if let row = rows.first(where: { name.isSpelling(of: $0.name) }) {
+                    let isType = name.isSpelling(of: "Content-Type")
+                    if !(isType && hasType) { response.add("\(row.name)", field.values[0]) }
+                    hasType = hasType || isType
+                } else if name.isSpelling(of: idHeader) {
+                    response.add("\(idField)", field.values[0])
+                } else {
+                    let escaped = Escaping.percent.encode(name, keeping: \.isToken)
+                    let own = ByteString(bytes: Array("\(ownPrefix)".utf8) + escaped)
+                    for value in field.values { response.add(own, value) }
+                }
+            }
+        }
+        if !hasType { response.add("Content-Type", text: "application/octet-stream") }
+        // A stored page must not run as one of this host, whose cookies open the console.
+        response.add("Content-Security-Policy", text: "sandbox")
+        response.add("X-Content-Type-Options", text: "nosniff")
+        return response
+    }
+
+    private static func isReserved(_ name: ArraySlice<UInt8>) -> Bool {
+        name.starts(withSpellingOf: "Nats-") || name.starts(withSpellingOf: "Wiber-")
+    }
+}

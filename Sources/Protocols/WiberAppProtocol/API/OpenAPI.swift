@@ -1,0 +1,241 @@
+import WiberJSON
+
+/// Describes the routes in the format of OpenAPI 3.0.
+public enum OpenAPI {
+    private static let duration = #"{"type":"string","pattern":"^[0-9]+(ms|s|m|h)?$"}"#
+    private static let text = #"{"type":"string"}"#
+    private static let count = #"{"type":"integer","minimum":0}"#
+    private static let bytes = #"{"schema":{"type":"string","format":"binary"}}"#
+
+    /// The statuses of the problems that any route but the description can answer with.
+    private static let problemStatuses = [
+        400, 401, 403, 404, 408, 409, 410, 412, 413, 429, 431, 502, 503, 504, 507,
+    ]
+
+    /// Returns the document for a node of this version.
+    public static func document(version: String) -> Response {
+        Response(200) { json in
+            json.field("openapi", "3.0.3")
+            json.object("info") { json in
+                json.field("title", "Wiber for applications")
+                json.field("version", version)
+                json.field("description", "Publish, pull, follow topics, and use buckets.")
+            }
+            json.raw("security", #"[{"bearer":[]},{"basic":[]},{}]"#)
+            json.object("paths") { json in
+                for route in Route.allCases
+                where Route.allCases.first(where: { $0.path == route.path }) == route {
+                    json.object(route.path) { json in
+                        for same in Route.allCases where same.path == route.path {
+                            json.object(same.method.lowercased()) { describe(same, into: &$0) }
+                        }
+                    }
+                }
+            }
+            json.object("components", writeComponents)
+        }
+    }
+
+    private static func describe(_ route: Route, into json: inout JSONWriter) {
+        json.field("operationId", route.rawValue)
+        json.field("summary", summary(of: route))
+        if route == .describe { json.raw("security", "[]") }
+        json.array("parameters", parameters(of: route)) { json, parameter in
+            json.object { json in
+                json.field("name", parameter.name)
+                json.field("in", parameter.place)
+                json.field("description", parameter.meaning)
+                if parameter.place == "path" { json.field("required", true) }
+                json.raw("schema", parameter.schema)
+            }
+        }
+        if route.takesBody {
+            json.raw("requestBody", #"{"content":{"application/octet-stream":\#(bytes)}}"#)
+        }
+        json.object("responses") { json in
+            for (status, response) in successes(of: route) { json.raw("\(status)", response) }
+            for status in route == .describe ? [400, 403] : problemStatuses {
+                json.raw("\(status)", ##"{"$ref":"#/components/responses/Problem"}"##)
+            }
+        }
+    }
+
+    private static func summary(of route: Route) -> String {
+        switch route {
+        case .publish: "Store a message. Success means that a majority has synced it to disk."
+        case .next: "Wait for a consumer's next message, and return it as the content."
+        case .pull: "Wait for a consumer's next messages, and return them as JSON."
+        case .ack: "Acknowledge a message, so that it is not delivered again."
+        case .extend: "Start the ack wait of a message again."
+        case .retry: "Have a message delivered again."
+        case .terminate: "Give a message up, which makes it a dead letter."
+        case .events: "Follow a topic as Server-Sent Events."
+        case .getKey: "Return the value of a key."
+        case .putKey: "Set the value of a key."
+        case .deleteKey: "Delete a key."
+        case .describe: "Return this description."
+        }
+    }
+
+    // MARK: Parameters
+
+    private typealias Parameter = (name: String, place: String, meaning: String, schema: String)
+
+    private static func parameters(of route: Route) -> [Parameter] {
+        let name = #"{"type":"string","pattern":"^[A-Za-z0-9_-]+$","maxLength":255}"#
+        let subject = #"{"type":"string","pattern":"^[A-Za-z0-9_-]+(\\.[A-Za-z0-9_-]+)*$"}"#
+        var all: [Parameter] = [
+            ("subject", "path", "A subject that a topic captures.", subject),
+            ("topic", "path", "The topic's name.", name),
+            ("consumer", "path", "The name of a pull consumer.", name),
+            ("receipt", "path", "The receipt of a delivery.", text),
+            ("bucket", "path", "The bucket's name.", name),
+            ("key", "path", "The key, which may also contain / and =.", subject),
+        ].filter { route.path.contains("{\($0.0)}") }
+        all += route.parameters.map(describe)
+        let options = MessageFields.options.filter {
+            route == .publish || route == .putKey && $0.isForKeys
+        }
+        all += options.map { ("\($0.name)", "header", $0.meaning, text) }
+        if route == .events {
+            all.append(("Last-Event-ID", "header", "The ID after which to resume.", text))
+        }
+        guard route.path == Route.getKey.path else { return all }
+        return all + [
+            ("If-Match", "header", "The key's ETag, or * if the key must exist.", text),
+            ("If-None-Match", "header", "An outdated ETag, or * if the key must be new.", text),
+        ]
+    }
+
+    private static func describe(_ parameter: QueryParameter) -> Parameter {
+        let (meaning, schema) =
+            switch parameter {
+            case .wait: ("The longest wait for a message, up to 2m. The default is 10s.", duration)
+            case .max:
+                (
+                    "The most messages.",
+                    #"{"type":"integer","minimum":1,"maximum":1000,"default":10}"#
+                )
+            case .group: ("The priority group, if the consumer has any.", text)
+            case .pin: ("The value of Nats-Pin-Id in this client's earlier messages.", count)
+            case .delay: ("The time until the next delivery.", duration)
+            case .reason: ("The reason, which the dead letter shows.", text)
+            case .subject:
+                ("The subjects to follow, with wildcards.", #"{"type":"array","items":\#(text)}"#)
+            case .from:
+                (
+                    "The start of a stream that does not resume: new, first or a sequence.",
+                    #"{"type":"string","pattern":"^(new|first|[1-9][0-9]*)$","default":"new"}"#
+                )
+            case .lastEventID: ("The ID after which to resume, unless the header gives one.", text)
+            case .accessToken: ("A bearer token, for clients that cannot set a header.", text)
+            case .purge: ("Whether to delete the key's history too.", #"{"type":"boolean"}"#)
+            }
+        return (parameter.rawValue, "query", meaning, schema)
+    }
+
+    // MARK: Responses
+
+    private static func successes(of route: Route) -> [(Int, String)] {
+        func json(_ schema: String) -> String {
+            ##""content":{"application/json":{"schema":{"$ref":"#/components/schemas/\##(schema)"}}}"##
+        }
+        func headers(_ names: String...) -> String {
+            let fields = names.map { #""\#($0)":{"required":true,"schema":\#(text)}"# }
+            return #""headers":{\#(fields.joined(separator: ","))}"#
+        }
+        func response(_ meaning: String, _ parts: String...) -> String {
+            "{" + ([#""description":"\#(meaning)""#] + parts).joined(separator: ",") + "}"
+        }
+        let content = #""content":{"*/*":\#(bytes)}"#
+        switch route {
+        case .publish: return [(200, response("The message is stored.", json("Stored")))]
+        case .next:
+            let names = headers(
+                "Wiber-Receipt",
+                "Wiber-Subject",
+                "Wiber-Sequence",
+                "Wiber-Deliveries"
+            )
+            return [
+                (200, response("The message.", names, content)),
+                (204, response("No message has arrived in time.")),
+            ]
+        case .pull: return [(200, response("The messages, which may be none.", json("Deliveries")))]
+        case .ack, .extend, .retry, .terminate, .deleteKey:
+            return [(204, response("A majority has synced the change to disk."))]
+        case .events:
+            let events = #""content":{"text/event-stream":{}}"#
+            return [
+                (200, response("Messages, and the events position, gap, reset and end.", events))
+            ]
+        case .getKey:
+            return [
+                (200, response("The value.", headers("ETag"), content)),
+                (304, response("The value has not changed.", headers("ETag"))),
+            ]
+        case .putKey:
+            return [(200, response("The value is stored.", headers("ETag"), json("Revision")))]
+        case .describe:
+            return [(200, response("This document.", #""content":{"application/json":{}}"#))]
+        }
+    }
+
+    private static func writeComponents(into json: inout JSONWriter) {
+        func object(
+            _ required: KeyValuePairs<String, String>,
+            _ optional: KeyValuePairs<String, String> = [:]
+        ) -> String {
+            let names = required.map { #""\#($0.key)""# }.joined(separator: ",")
+            let fields = (Array(required) + optional).map { #""\#($0.key)":\#($0.value)"# }
+            let properties = fields.joined(separator: ",")
+            return #"{"type":"object","required":[\#(names)],"properties":{\#(properties)}}"#
+        }
+        let flag = #"{"type":"boolean"}"#
+        let lists = #"{"type":"object","additionalProperties":{"type":"array","items":\#(text)}}"#
+        let delivery = object(
+            [
+                "receipt": text, "sequence": count, "time": text, "deliveries": count,
+                "subject": text,
+            ],
+            ["headers": lists, "headers_base64": text, "data": text, "data_base64": text]
+        )
+        let problem = object(["title": text, "status": count, "code": text, "detail": text])
+        json.object("schemas") { json in
+            let stored = object(
+                ["topic": text, "sequence": count, "duplicate": flag],
+                ["delayed": flag, "value": text, "hlc": text, "lamport": text]
+            )
+            json.raw("Stored", stored)
+            json.raw("Delivery", delivery)
+            let list = ##"{"type":"array","items":{"$ref":"#/components/schemas/Delivery"}}"##
+            json.raw("Deliveries", object(["messages": list]))
+            json.raw("Revision", object(["revision": count]))
+            json.raw("Problem", problem)
+        }
+        json.object("responses") { json in
+            json.object("Problem") { json in
+                json.field(
+                    "description",
+                    "The request has failed. After 504, it may have had an effect."
+                )
+                json.raw("headers", #"{"Retry-After":{"schema":\#(count)}}"#)
+                let schema = ##"{"schema":{"$ref":"#/components/schemas/Problem"}}"##
+                json.raw("content", #"{"application/problem+json":\#(schema)}"#)
+            }
+        }
+        json.object("securitySchemes") { json in
+            for scheme in ["bearer", "basic"] {
+                json.raw(scheme, #"{"type":"http","scheme":"\#(scheme)"}"#)
+            }
+        }
+    }
+}
+
+extension JSONWriter {
+    /// Writes a field whose value is JSON already.
+    fileprivate mutating func raw(_ name: String, _ json: String) {
+        key(name)
+        rawValue(json.utf8)
+    }
+}

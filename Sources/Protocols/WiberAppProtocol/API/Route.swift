@@ -1,0 +1,93 @@
+/// An operation of the HTTP port for applications.
+///
+/// The same table matches requests, checks their parameters, and yields the OpenAPI description.
+public enum Route: String, CaseIterable, Sendable {
+    /// Stores a message.
+    case publish
+    /// Pulls one message, as the content of the response.
+    case next
+    /// Pulls several messages, as JSON.
+    case pull
+    /// Finishes a delivery.
+    case ack
+    /// Renews the ack wait of a delivery.
+    case extend
+    /// Returns a delivery to its consumer.
+    case retry
+    /// Gives a delivery up.
+    case terminate
+    /// Follows a topic.
+    case events
+    /// Reads a key.
+    case getKey
+    /// Writes a key.
+    case putKey
+    /// Deletes a key.
+    case deleteKey
+    /// Returns the OpenAPI description.
+    case describe
+
+    /// The method.
+    public var method: String {
+        switch self {
+        case .publish, .next, .pull, .ack, .extend, .retry, .terminate: "POST"
+        case .events, .getKey, .describe: "GET"
+        case .putKey: "PUT"
+        case .deleteKey: "DELETE"
+        }
+    }
+
+    /// The path, in which a final argument may contain slashes.
+    public var path: String {
+        switch self {
+        case .publish: "/v1/publish/{subject}"
+        case .next, .pull: "/v1/topics/{topic}/consumers/{consumer}/\(rawValue)"
+        case .ack, .extend, .retry, .terminate: "/v1/receipts/{receipt}/\(rawValue)"
+        case .events: "/v1/topics/{topic}/events"
+        case .getKey, .putKey, .deleteKey: "/v1/buckets/{bucket}/keys/{key}"
+        case .describe: "/openapi.json"
+        }
+    }
+
+    /// The parameters that the query may have.
+    public var parameters: [QueryParameter] {
+        switch self {
+        case .next: [.wait, .group, .pin]
+        case .pull: [.max, .wait, .group, .pin]
+        case .retry: [.delay]
+        case .terminate: [.reason]
+        case .events: [.subject, .from, .lastEventID, .accessToken]
+        case .deleteKey: [.purge]
+        case .publish, .ack, .extend, .getKey, .putKey, .describe: []
+        }
+    }
+
+    /// Whether the request's body is a message.
+    public var takesBody: Bool { self == .publish || self == .putKey }
+}
+
+/// A parameter in the query of a URL.
+public enum QueryParameter: String, CaseIterable, Sendable {
+    /// The time for which a pull waits.
+    case wait
+    /// The most messages of a pull.
+    case max
+    /// The priority group of a pull.
+    case group
+    /// The ID of a pinned client.
+    case pin
+    /// The time until a retry.
+    case delay
+    /// The reason for a termination.
+    case reason
+    /// A filter of an event stream, which may be repeated.
+    case subject
+    /// The start of an event stream.
+    case from
+    /// The place at which an event stream resumes, unless the header states one.
+    case lastEventID = "last_event_id"
+    /// A bearer token, for clients that cannot set a header (RFC 6750 §2.3).
+    case accessToken = "access_token"
+    /// Whether a deletion also removes the key's history.
+    case purge
+}

@@ -1,0 +1,186 @@
+import WiberAppProtocol
+import WiberBase
+import WiberConsumer
+import WiberFrontend
+import WiberJSON
+import WiberJetStream
+import WiberReplica
+import WiberShardContext
+
+/// A long poll for a consumer's messages, which continues with a new leader.
+final class PullCall {
+    private static let standardWait = Instant.Span.seconds(10)
+    /// A shorter request could expire before the leader has read its first message.
+    private static let waitMin = Instant.Span.milliseconds(100)
+    private static let waitMax = Instant.Span.seconds(120)
+    private static let batchBytesMax: UInt64 = 4 << 20
+    /// The interval at which the leader shows that it still holds the request.
+    private static let heartbeat = Instant.Span.seconds(1)
+
+    private let exchange: Exchange
+    private let topic: [UInt8]
+    private let consumer: [UInt8]
+    private let subject: [UInt8]
+    /// Whether the response is one message, and not a list in JSON.
+    private let isSingle: Bool
+    private let end: Instant
+    private var request = PullRequest()
+    private var deliveries: [(receipt: Receipt, message: Reply)] = []
+    private var byteCount = 0
+
+    init(_ call: Call, _ exchange: Exchange) throws(Problem) {
+        (self.exchange, topic, consumer) = (exchange, call.arguments[0], call.arguments[1])
+        try Problem.check(name: topic, of: "topic")
+        try Problem.check(name: consumer, of: "consumer")
+        subject = "$JS.API.CONSUMER.MSG.NEXT.".utf8 + topic + ".".utf8 + consumer
+        isSingle = call.route == .next
+        let wait = try call.duration(.wait, atMost: Self.waitMax) ?? Self.standardWait
+        end = exchange.context.shard.now + wait
+        request.batch = isSingle ? 1 : try call.number(.max, in: 1...1_000) ?? 10
+        request.bytesMax = request.batch > 1 ? Self.batchBytesMax : 0
+        // With an expiry, such a request waits only for its first message.
+        request.isNoWait = request.batch > 1
+        request.group = ByteString(bytes: (call[.group] ?? []).prefix(64))
+        request.pin = try call.number(.pin, in: 0...UInt64(Int64.max))
+    }
+
+    func start() throws(Problem) {
+        exchange.permissionsChanged = { [self] in
+            guard !exchange.mayPublish(subject) else { return }
+            exchange.abandonRequest()
+            finish(or: Problem(.forbidden, "This user may no longer pull from the consumer."))
+        }
+        guard !exchange.mayPublish(subject) || !hasSingleReply else {
+            let text =
+                "A pull needs several replies. Give the consumer's export `response: stream`."
+            throw Problem(409, "conflict", text)
+        }
+        guard !exchange.needsNoTopic(subject) else { return try send() }
+        exchange.withTopic(topic) { [self] slot throws(Problem) in
+            guard slot != nil else { throw .noTopic(topic) }
+            try send()
+        }
+    }
+
+    /// Whether the request would go through an import that drops all replies but the first one.
+    private var hasSingleReply: Bool {
+        let (context, account) = (exchange.context, exchange.client.account)
+        return context.groups.slot(named: topic, in: account) == nil
+            && subject.withUnsafeBytes { context.frontend.routing.isSingleReply($0, in: account) }
+    }
+
+    private var now: Instant { exchange.context.shard.now }
+
+    private func send() throws(Problem) {
+        let expiry = max(Self.waitMin, now < end ? end.since(now) : Self.waitMin)
+        request.expiry = expiry.nanoseconds
+        request.heartbeat = min(Self.heartbeat.nanoseconds, request.expiry / 2)
+        awaitLeader()
+        try exchange.ask(subject, request.json) { [self] in receive($0) }
+    }
+
+    private func awaitLeader() {
+        exchange.setDeadline(in: Exchange.replyTime) { [self] in
+            exchange.abandonRequest()
+            sendAgain()
+        }
+    }
+
+    /// Asks the next leader, unless the client has messages or its time is over.
+    private func sendAgain() {
+        guard deliveries.isEmpty, now < end else { return finish(or: Exchange.silence) }
+        exchange.later(after: .milliseconds(100)) { [self] in exchange.attempt(send) }
+    }
+
+    private func receive(_ reply: Reply) {
+        guard let (code, text) = reply.status else {
+            guard let receipt = reply.ackSubject.flatMap({ Receipt(subject: $0) }) else { return }
+            deliveries.append((receipt, reply))
+            exchange.heldBytes += reply.byteCount
+            exchange.client.didWriteMessage(bytes: reply.payload.count)
+            byteCount +=
+                reply.subject.count + receipt.subject.count + reply.headers.count
+                + reply.payload.count
+            let isFull = request.bytesMax > 0 && byteCount >= request.bytesMax
+            return deliveries.count >= request.batch || isFull ? finish(or: nil) : awaitLeader()
+        }
+        func says(_ start: String) -> Bool { text.utf8.starts(with: start.utf8) }
+        switch code {
+        case 100: awaitLeader()
+        case 404, 408: finish(or: nil)
+        case 409 where says("Leadership Change"):
+            // The node may only suspect that the leader is gone.
+            exchange.abandonRequest()
+            sendAgain()
+        case 409 where says("Message Size") || says("Exceeded MaxRequestMaxBytes"):
+            guard deliveries.isEmpty, request.bytesMax > 0 else { return finish(or: nil) }
+            (request.batch, request.bytesMax) = (1, 0)
+            exchange.attempt(send)
+        case 409 where says("Exceeded MaxWaiting"):
+            finish(or: Problem(.overloaded, "The consumer has max_waiting pulls. Try again later."))
+        case 409 where says("Server Shutdown"):
+            exchange.abandonRequest()
+            finish(or: .unavailable("The node is shutting down. Use another node."))
+        case 409 where says("Exceeded"):
+            finish(or: .malformed("The consumer refuses the pull: \(text). Lower `wait` or `max`."))
+        case 409 where says("Consumer Deleted"), 503: finish(or: noConsumer)
+        case 400: finish(or: .malformed("The consumer refuses the pull: \(text)."))
+        case 403: finish(or: Problem(.forbidden, "\(text)."))
+        case _: finish(or: Problem(409, "conflict", "The consumer refuses the pull: \(text)."))
+        }
+    }
+
+    private var noConsumer: Problem {
+        let text = "Topic \(topic[...].shown) has no consumer \(consumer[...].shown). Create it."
+        return Problem(404, "no_consumer", text)
+    }
+
+    /// Answers with the messages so far, or with `problem` if there are none.
+    private func finish(or problem: Problem?) {
+        if deliveries.isEmpty, let problem { return exchange.fail(problem) }
+        guard isSingle else { return exchange.respond(list()) }
+        guard let (receipt, message) = deliveries.first else {
+            return exchange.respond(Response(204))
+        }
+        var response = MessageFields.response(headers: message.headers, payload: message.payload)
+        response.add("Wiber-Receipt", receipt.text.utf8)
+        response.add(
+            "Wiber-Subject",
+            Escaping.percent.encode(message.subject) { $0 > 0x20 && $0 < 0x7f }
+        )
+        response.add("Wiber-Sequence", text: "\(receipt.delivery.sequence.rawValue)")
+        response.add("Wiber-Deliveries", text: "\(receipt.delivery.count)")
+        var time: [UInt8] = []
+        receipt.delivery.time.appendRFC3339(to: &time)
+        response.add("Wiber-Time", time)
+        exchange.respond(response)
+    }
+
+    private func list() -> Response {
+        exchange.context.shard.work.charge(bytes: 4 * byteCount + 2_048 * deliveries.count)
+        return Response(200) { json in
+            json.array("messages", deliveries) { json, element in
+                json.object { json in
+                    json.field("receipt", element.receipt.text)
+                    json.field("sequence", element.receipt.delivery.sequence.rawValue)
+                    json.field("time", element.receipt.delivery.time)
+                    json.field("deliveries", element.receipt.delivery.count)
+                    Self.write(element.message, into: &json)
+                }
+            }
+        }
+    }
+
+    private static func write(_ message: Reply, into json: inout JSONWriter) {
+        (message.subject + message.headers).withUnsafeBytes { parts in
+            message.payload.withUnsafeBytes { payload in
+                var body = MessageBody(payload: payload)
+                body.subject = .init(rebasing: parts.prefix(message.subject.count))
+                if !message.headers.isEmpty {
+                    body.headers = .init(rebasing: parts.suffix(message.headers.count))
+                }
+                json.fields(of: body)
+            }
+        }
+    }
+}

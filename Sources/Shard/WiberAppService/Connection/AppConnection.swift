@@ -1,0 +1,251 @@
+import WiberAppProtocol
+import WiberAuth
+import WiberBase
+import WiberFrontend
+import WiberShardContext
+import WiberTransport
+
+/// Reads the requests of one connection, and performs them one at a time.
+///
+/// A proxy sends the requests of many users on one connection. A request whose credentials differ
+/// from those of the session therefore returns to the frontend, which starts another session.
+final class AppConnection: ClientCodec {
+    /// The time for which an unused connection stays open, which exceeds that of common proxies.
+    private static let idleTime = Instant.Span.seconds(120)
+    /// The time in which a head must be complete, and in which more of a body must arrive.
+    private static let inputTime = Instant.Span.seconds(30)
+
+    let client: RoutedClient
+    let context: AppContext
+    /// Whether the session ends so that the next request can log in.
+    private(set) var isLoggingInAgain = false
+
+    /// The request whose body is incomplete.
+    private var head: RequestHead?
+    private var chunks: ChunkedBody?
+    private var exchange: Exchange?
+    private var inputDeadline: Instant
+    /// Whether a part of a request has arrived.
+    private var hasPartialInput = false
+    /// Whether the last response is written, so that further input is ignored.
+    private var isEnding = false
+    private var awaitsOutput = false
+
+    init(_ client: RoutedClient, _ context: AppContext) {
+        (self.client, self.context) = (client, context)
+        inputDeadline = context.shard.now + Self.idleTime
+        client.didConnect(name: "", version: "")
+    }
+
+    private(set) lazy var inbox = Inbox(client, prefix: context.inboxPrefix)
+
+    // MARK: Input
+
+    func perform(_ bytes: UnsafeRawBufferPointer) -> Int {
+        var offset = 0
+        let start = context.shard.work.used
+        while offset < bytes.count, !client.isClosing, !isEnding, exchange?.stream == nil {
+            // Some clients end a request with another line, which must not pause their input.
+            if exchange != nil, bytes[offset...].elementsEqual("\r\n".utf8) { break }
+            guard head != nil || mayBegin(since: start) else { return offset }
+            do {
+                guard let used = try read(.init(rebasing: bytes[offset...])) else { return offset }
+                offset += used
+            } catch {
+                finish(error.response, to: head.take(), closes: true)
+            }
+        }
+        return bytes.count
+    }
+
+    /// Returns whether the next request may be read, and otherwise pauses the input.
+    private func mayBegin(since start: Int) -> Bool {
+        guard exchange == nil, !isLoggingInAgain, !client.isCongested else {
+            client.hold()
+            guard exchange == nil, !isLoggingInAgain, !awaitsOutput else { return false }
+            awaitsOutput = true
+            context.steps.add(after: .milliseconds(10), for: client.account) { [self] in
+                awaitsOutput = false
+                client.resume()
+            }
+            return false
+        }
+        return !client.yields(isPublish: true, since: start)
+    }
+
+    /// Reads a part of a request, and returns its length; `nil` if the input is of no use yet.
+    private func read(_ bytes: UnsafeRawBufferPointer) throws(Problem) -> Int? {
+        if !hasPartialInput || head != nil { inputDeadline = context.shard.now + Self.inputTime }
+        hasPartialInput = true
+        guard let head else { return try readHead(bytes) }
+        if case .length(let length) = head.framing {
+            guard bytes.count >= length else { return nil }
+            begin(head, body: .init(rebasing: bytes[..<length]))
+            return length
+        }
+        let used = try chunks?.read(bytes) ?? 0
+        context.shard.work.charge(bytes: 4 * used)
+        guard let body = chunks, body.isComplete else { return used > 0 ? used : nil }
+        body.bytes.withUnsafeBytes { begin(head, body: $0) }
+        return used
+    }
+
+    private func readHead(_ bytes: UnsafeRawBufferPointer) throws(Problem) -> Int? {
+        context.shard.work.charge(steps: 8)
+        guard let next = try RequestHead(bytes) else { return nil }
+        context.shard.work.charge(bytes: 16 * next.length)
+        guard hasLogin(of: next) || context.writer.publicResponse(to: next) != nil else {
+            isLoggingInAgain = true
+            client.hold()
+            context.steps.add(for: client.account) { [self] in
+                context.frontend.logInAgain(client.session)
+            }
+            return nil
+        }
+        head = next
+        switch next.framing {
+        case .length(0):
+            begin(next, body: .init(start: nil, count: 0))
+            return next.length
+        case .length(let length):
+            guard length <= client.payloadMax else { throw .tooLarge(client.payloadMax) }
+        case .chunked: chunks = ChunkedBody(lengthMax: client.payloadMax)
+        }
+        if next.expectsContinue {
+            client.write { $0.appendLiteral("HTTP/1.1 100 Continue\r\n\r\n") }
+        }
+        return next.length
+    }
+
+    /// Whether a request has the credentials with which the session has logged in.
+    private func hasLogin(of head: RequestHead) -> Bool {
+        guard let identity = client.session.identity, let user = identity.user else { return true }
+        if Mutant.requestKeepsLogin.isOn { return true }
+        let seconds = Int64(context.shard.time.wall.rawValue / 1_000_000_000)
+        guard user.token?.isExpired(at: seconds) != true,
+            let login = Login(head, context.sessions.policy)
+        else { return false }
+        return identity.origin == .anonymous ? login.isEmpty : identity.origin == .login(login)
+    }
+
+    func announcedSize(of bytes: UnsafeRawBufferPointer) -> Int? {
+        if case .length(let length) = head?.framing { length } else { nil }
+    }
+
+    // MARK: Requests
+
+    private func begin(_ head: RequestHead, body: UnsafeRawBufferPointer) {
+        (self.head, chunks, hasPartialInput) = (nil, nil, false)
+        context.shard.work.charge(bytes: body.count)
+        let exchange = Exchange(head, on: self)
+        self.exchange = exchange
+        if let response = context.writer.publicResponse(to: head) {
+            return exchange.respond(response)
+        }
+        exchange.attempt { () throws(Problem) in
+            try checkHost(of: head)
+            try start(try Call(head), body, exchange)
+        }
+    }
+
+    private func start(
+        _ call: Call,
+        _ body: UnsafeRawBufferPointer,
+        _ exchange: Exchange
+    ) throws(Problem) {
+        guard body.isEmpty || call.route.takesBody else {
+            throw .malformed("This route takes no body. Put its parameters in the URL.")
+        }
+        switch call.route {
+        case .publish: try PublishCall.start(call, body, exchange)
+        case .next, .pull: try PullCall(call, exchange).start()
+        case .ack, .extend, .retry, .terminate: try ReceiptCall.start(call, exchange)
+        case .events: try EventStream(call, exchange).start()
+        case .getKey, .putKey, .deleteKey: try KeyCall(call, body, exchange).start()
+        case .describe: invariant(false, "the description is a public response")
+        }
+    }
+
+    /// Refuses a request without credentials under a name that a website could point at this node.
+    ///
+    /// After such a DNS rebinding, the site's pages send no `Origin`. TLS would prevent it.
+    private func checkHost(of head: RequestHead) throws(Problem) {
+        guard client.session.identity?.tlsVersion == nil, let field = head["host"] else { return }
+        let host = field.prefix { $0 != UInt8(ascii: ":") }
+        let isAddress = host.allSatisfy { $0 == 0x2e || (0x30...0x39).contains($0) }
+        guard !isAddress, host.contains(0x2e),
+            !context.settings.allowedHosts.contains(where: {
+                host.elementsEqual($0.utf8) { $0.lowercased == $1 }
+            }),
+            // A node without users ignores credentials, and a callout may admit a client without any.
+            !context.sessions.policy.isEnabled
+                || Login(head, context.sessions.policy)?.isEmpty != false
+        else { return }
+        let text =
+            "Unknown host '\(host.shown)'. Use an IP address, or add this name to"
+            + " http.allowed_hosts in the configuration."
+        throw Problem(403, "bad_host", text)
+    }
+
+    /// Writes the response to the current request, and goes on with the next one.
+    func finish(_ response: Response, to head: RequestHead?, closes: Bool) {
+        // A client that leaves between two requests loses none when the node stops.
+        let closes = closes || head?.keepsAlive != true || context.shard.isLameDuck
+        client.write { context.writer.write(response, to: head, closes: closes, into: &$0) }
+        (exchange, inputDeadline) = (nil, context.shard.now + Self.idleTime)
+        if closes { close() } else { client.resume() }
+    }
+
+    /// Ends the connection after its output.
+    func close() {
+        (isEnding, exchange, chunks) = (true, nil, nil)
+        context.steps.add(for: client.account) { [client] in client.close(.clientClosed) }
+    }
+
+    func permissionsChanged() { exchange?.permissionsChanged?() }
+
+    /// The time from which ``expire()`` has work.
+    var deadline: Instant { isEnding ? .distantFuture : exchange?.deadline ?? inputDeadline }
+
+    /// Handles a request that has taken too long, or a client that has been silent.
+    func expire() {
+        if let exchange { return exchange.expire() }
+        // The input of a client that the node has paused is not late.
+        guard !client.isHeld else { return }
+        guard hasPartialInput else { return close() }
+        let problem = Problem(408, "timeout", "The request has not arrived within 30 seconds.")
+        finish(problem.response, to: head.take(), closes: true)
+    }
+
+    // MARK: Output
+
+    func writeHead(
+        of message: NATSPublish,
+        by target: UnsafeRawBufferPointer,
+        sid: [UInt8],
+        cache: inout AnyObject?,
+        into output: inout [UInt8]
+    ) -> Bool {
+        if inbox.isCurrent(target) { exchange?.receive(Reply(message)) }
+        return false
+    }
+
+    func didStore(_ outcome: PublishReply, in topic: ByteString, isDelayed: Bool) {
+        exchange?.didStore(outcome, in: topic, isDelayed: isDelayed)
+    }
+
+    func end(_ notice: CloseNotice, into output: inout [UInt8]) {
+        if let exchange = exchange.take() {
+            exchange.abort(Problem(notice), into: &output)
+        } else if let head = head.take() {
+            context.writer.write(Problem(notice).response, to: head, closes: true, into: &output)
+        }
+        isEnding = true
+    }
+
+    var memoryBytes: (publishes: Int, deliveries: Int, subscriptions: Int) {
+        let heads = (head?.length ?? 0) + (exchange?.head.length ?? 0)
+        // Unlike the publishes in flight, these bytes are freed if the client is disconnected.
+        return (0, 2 * (chunks?.bytes.count ?? 0) + (exchange?.heldBytes ?? 0), 2 * heads)
+    }
+}

@@ -1,0 +1,307 @@
+import WiberAppProtocol
+import WiberAuth
+import WiberBase
+import WiberCluster
+import WiberFrontend
+import WiberReplica
+import WiberShardContext
+import WiberTransport
+
+/// One request from its last byte to its response, and the broker's operations for it.
+///
+/// No closure of an exchange runs after its response, or after its connection has ended.
+final class Exchange {
+    /// A message that a topic has stored.
+    struct Stored {
+        var topic: ByteString
+        var sequence = Sequence.zero
+        var isDuplicate = false
+        var isDelayed = false
+        /// The new value, if the message is an increment.
+        var value: String?
+        var stamp: LogicalTime?
+    }
+
+    typealias StoreResult = Result<Stored, Problem>
+
+    /// The time after which a publish is given up, although the broker answers it much sooner.
+    private static let storeTime = Instant.Span.seconds(30)
+    /// The time in which a topic's leader must answer, which includes an election.
+    static let replyTime = Instant.Span.seconds(8)
+    static let silence = Problem.unavailable("The topic's leader has not answered. Try again.")
+
+    let head: RequestHead
+    private let connection: AppConnection
+    /// The time from which ``expire()`` has work.
+    private(set) var deadline = Instant.distantFuture
+    private(set) var isOver = false
+    /// The stream, once its head is written.
+    var stream: EventStream?
+    /// The memory for messages that the request holds, in bytes.
+    var heldBytes = 0
+    /// Applies a change of the user's permissions.
+    var permissionsChanged: (() -> Void)?
+
+    private var onDeadline: (() -> Void)?
+    private var onReply: ((Reply) -> Void)?
+    /// Grows with each request that is sent or withdrawn, so that earlier replies are ignored.
+    private var requestNumber = 0
+    private var onStored: ((StoreResult) -> Void)?
+    /// The number of topics whose outcome is missing, and the outcome so far.
+    private var storing: (count: Int, result: StoreResult?) = (0, nil)
+
+    init(_ head: RequestHead, on connection: AppConnection) {
+        (self.head, self.connection) = (head, connection)
+    }
+
+    var client: RoutedClient { connection.client }
+    var context: AppContext { connection.context }
+
+    // MARK: Responses
+
+    func respond(_ response: Response) {
+        guard !isOver else { return }
+        // A late outcome must not be taken for that of the next request.
+        let closes = storing.count > 0
+        release()
+        connection.finish(response, to: head, closes: closes)
+    }
+
+    func fail(_ problem: Problem) {
+        guard let stream else { return respond(context.writer.response(for: problem, to: head)) }
+        release()
+        client.write { stream.writeEnd(problem, into: &$0) }
+        connection.close()
+    }
+
+    /// Runs `body`, and answers the request with the problem that it throws.
+    func attempt(_ body: () throws(Problem) -> Void) {
+        do { try body() } catch { fail(error) }
+    }
+
+    /// Ends the request because its connection closes, and calls no other component.
+    func abort(_ cause: Problem, into output: inout [UInt8]) {
+        if let stream {
+            stream.writeEnd(cause, into: &output)
+        } else {
+            let problem = storing.count > 0 ? Self.unknownOutcome : cause
+            let response = context.writer.response(for: problem, to: head)
+            context.writer.write(response, to: head, closes: true, into: &output)
+        }
+        release()
+    }
+
+    private func release() {
+        (isOver, stream, permissionsChanged) = (true, nil, nil)
+        (onDeadline, onReply, onStored) = (nil, nil, nil)
+    }
+
+    // MARK: Time
+
+    /// Calls `body` after `span`, up to a second late, unless another deadline replaces this one.
+    func setDeadline(in span: Instant.Span, _ body: @escaping () -> Void) {
+        guard !isOver else { return }
+        (deadline, onDeadline) = (context.shard.now + span, body)
+    }
+
+    func expire() {
+        deadline = .distantFuture
+        onDeadline.take()?()
+    }
+
+    /// Calls `body` outside of the current operation.
+    func later(after pause: Instant.Span? = nil, _ body: @escaping () -> Void) {
+        let step = { [self] in if !isOver { body() } }
+        if let pause {
+            context.steps.add(after: pause, for: client.account, step)
+        } else {
+            context.steps.add(for: client.account, step)
+        }
+    }
+
+    // MARK: Topics
+
+    /// Calls `body` once this node knows every topic that exists now.
+    func whenTopicsAreCurrent(_ body: @escaping () throws(Problem) -> Void) {
+        setDeadline(in: Self.storeTime) { [self] in fail(Self.silence) }
+        context.lookups.lookUp { [self] result in
+            later { [self] in
+                switch result {
+                case .current: attempt(body)
+                case .busy(let text): fail(Problem(.overloaded, text))
+                case .late(let text): fail(.unavailable(text))
+                }
+            }
+        }
+    }
+
+    /// Calls `body` with the slot of the account's topic, or with `nil` if there is no such topic.
+    func withTopic(_ name: [UInt8], _ body: @escaping (GroupSlot?) throws(Problem) -> Void) {
+        let (groups, account) = (context.groups, client.account)
+        guard let slot = groups.slot(named: name, in: account) else {
+            return whenTopicsAreCurrent { () throws(Problem) in
+                try body(groups.slot(named: name, in: account))
+            }
+        }
+        attempt { () throws(Problem) in try body(slot) }
+    }
+
+    /// Whether a request to `subject` gets an answer although the account has no such topic.
+    ///
+    /// An import passes it to another account. The gate refuses it if the user may not send it,
+    /// and must do so before the user learns which topics exist.
+    func needsNoTopic(_ subject: [UInt8]) -> Bool { !mayPublish(subject) || isImported(subject) }
+
+    func mayPublish(_ subject: [UInt8]) -> Bool {
+        subject.withUnsafeBytes { client.permissions?.mayPublish(to: $0) != false }
+    }
+
+    func isImported(_ subject: [UInt8]) -> Bool {
+        subject.withUnsafeBytes { context.frontend.routing.isImported($0, in: client.account) }
+    }
+
+    // MARK: Requests
+
+    /// Sends a request to the JetStream API, and calls `each` with every reply.
+    func ask(
+        _ subject: [UInt8],
+        _ payload: [UInt8],
+        each: @escaping (Reply) -> Void
+    ) throws(Problem) {
+        let reply = connection.inbox.nextSubject(context.shard)
+        (onReply, requestNumber) = (each, requestNumber + 1)
+        context.shard.work.charge(steps: 32)
+        let outcome = (subject + reply + payload).withUnsafeBytes { parts in
+            let message = NATSPublish(
+                subject: .init(rebasing: parts.prefix(subject.count)),
+                reply: .init(rebasing: parts.dropFirst(subject.count).prefix(reply.count)),
+                payload: .init(rebasing: parts.suffix(payload.count))
+            )
+            return Result { () throws(Refusal) in try client.request(message) }
+        }
+        guard try outcome.mapError(Problem.init).get() else {
+            throw Problem(.forbidden, "This account has no JetStream. Enable it for the account.")
+        }
+    }
+
+    /// Withdraws the request of ``ask(_:_:each:)``, which the leader may still hold.
+    func abandonRequest() {
+        (onReply, requestNumber) = (nil, requestNumber + 1)
+        connection.inbox.abandon()
+    }
+
+    /// Takes a reply in the middle of routing.
+    func receive(_ reply: Reply) {
+        guard let handler = onReply else { return }
+        heldBytes += reply.byteCount
+        context.shard.work.charge(bytes: reply.byteCount)
+        later { [self, number = requestNumber] in
+            heldBytes -= reply.byteCount
+            if number == requestNumber { handler(reply) }
+        }
+    }
+
+    // MARK: Publishes
+
+    /// Publishes a message, and calls `completion` once every topic that captures it has answered.
+    ///
+    /// `completion` must call no other component, except through ``later(after:_:)``.
+    ///
+    /// - Returns: `false` if no topic captures the subject, in which case nothing was published.
+    func store(
+        _ subject: [UInt8],
+        headers: [UInt8],
+        payload: UnsafeRawBufferPointer,
+        completion: @escaping (StoreResult) -> Void
+    ) throws(Problem) -> Bool {
+        guard headers.count + payload.count <= client.payloadMax else {
+            throw .tooLarge(client.payloadMax)
+        }
+        let outcome = subject.withUnsafeBytes { subject in
+            headers.withUnsafeBytes { headers in
+                let block = headers.isEmpty ? nil : headers
+                let message = NATSPublish(subject: subject, headers: block, payload: payload)
+                return Result { () throws(Refusal) in try client.store(message) }
+            }
+        }
+        guard let count = try outcome.mapError(Problem.init).get() else { return false }
+        guard count > 0 else {
+            let text = "The subject leads to a service of another account, and no topic stores it."
+            throw Problem(502, "not_stored", text)
+        }
+        guard !isOver else { return true }
+        (storing, onStored) = ((count, nil), completion)
+        setDeadline(in: Self.storeTime) { [self] in fail(Self.unknownOutcome) }
+        return true
+    }
+
+    func didStore(_ outcome: PublishReply, in topic: ByteString, isDelayed: Bool) {
+        storing.count -= Int(outcome.count)
+        var result = Self.result(of: outcome, Stored(topic: topic, isDelayed: isDelayed))
+        switch (storing.result, result) {
+        case (nil, _), (.failure?, .failure): break
+        case (.success(let first)?, .success): result = .success(first)
+        // One topic has stored the message, so a failure no longer means that none has.
+        case (.success?, .failure(let problem)), (.failure(let problem)?, .success):
+            result = .failure(
+                Problem(.unknown, "Only one of two topics has the message. " + problem.detail)
+            )
+        }
+        storing.result = result
+        if storing.count <= 0 { onStored.take()?(result) }
+    }
+
+    private static func result(of outcome: PublishReply, _ start: Stored) -> StoreResult {
+        var stored = start
+        switch outcome {
+        case .stored(let first, _): stored.sequence = first
+        case .duplicate(let first, _): (stored.sequence, stored.isDuplicate) = (first, true)
+        case .stamped(let sequence, let isDuplicate, let stamp):
+            (stored.sequence, stored.isDuplicate, stored.stamp) = (sequence, isDuplicate, stamp)
+        case .valued(let sequence, let value, let stamp):
+            (stored.sequence, stored.value, stored.stamp) = (sequence, value, stamp)
+        case .rejected(let error, let text, _):
+            return .failure(Problem(error == .notWaiting ? .conflict : .rejected, text))
+        case .failed(.unknown, _, _), .failed(.storage, _, _): return .failure(unknownOutcome)
+        case .failed(let code, let text, _): return .failure(Problem(code, text))
+        }
+        return .success(stored)
+    }
+
+    private static let unknownOutcome = Problem(
+        .unknown,
+        "The message may or may not have been stored. Send it again with the same Idempotency-Key."
+    )
+}
+
+extension Problem {
+    /// Explains why the gate has not admitted a message.
+    fileprivate init(_ refusal: Refusal) {
+        switch refusal {
+        case .subject(let subject), .reply(let subject), .traceDestination(let subject):
+            let text =
+                "This request needs the permission to publish to \(subject[...].shown). Ask an"
+                + " administrator to allow it."
+            self.init(.forbidden, text)
+        case .discarded, .untraceable:
+            self.init(409, "discarded", "A subject mapping has discarded the message.")
+        }
+    }
+
+    /// A topic that the account does not have.
+    static func noTopic(_ name: [UInt8]) -> Problem {
+        let text =
+            "Topic \(name[...].shown) does not exist in this cluster. Create it, or check its name."
+        return Problem(.noTopic, text)
+    }
+
+    /// Refuses a name that would change the meaning of a request's subject.
+    static func check(name: [UInt8], of kind: String) throws(Problem) {
+        let isPlain = name.allSatisfy { $0 > 0x20 && $0 != 0x7f && !".*>/\\".utf8.contains($0) }
+        guard isPlain, name.count <= 255 else {
+            throw .malformed(
+                "Invalid \(kind) name: use up to 255 bytes without blanks or . * > / \\."
+            )
+        }
+    }
+}

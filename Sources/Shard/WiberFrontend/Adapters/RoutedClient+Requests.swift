@@ -1,0 +1,37 @@
+import WiberAuth
+package import WiberBase
+import WiberShardContext
+
+/// The operations of a protocol that answers each request, and whose clients have no inbox.
+extension RoutedClient {
+    /// Publishes a message, unless neither a topic nor an imported service would take it.
+    ///
+    /// - Returns: The number of topics that report to ``ClientCodec/didStore(_:in:isDelayed:)``, or
+    ///   `nil` if the message was not published.
+    package func store(_ message: NATSPublish) throws(Refusal) -> Int? {
+        shard.work.charge(bytes: 4 * (message.headers?.count ?? 0))
+        return try router.gate.admit(message, from: .client(client)) { admitted in
+            guard !APIDispatcher.mayTake(admitted.subject),
+                admitted.soleTopic != nil || router.isCaptured(admitted.subject, in: client.space)
+            else { return nil }
+            didReceive(bytes: message.payload.count + (message.headers?.count ?? 0))
+            let before = client.acknowledgements.count
+            _ = router.dispatch(admitted)
+            return client.acknowledgements.count - before
+        }
+    }
+
+    /// Sends a request with the client's permissions, and returns whether it has a receiver.
+    ///
+    /// The reply subject must be a private one that the adapter has chosen.
+    package func request(_ message: NATSPublish) throws(Refusal) -> Bool {
+        didReceive(bytes: message.payload.count)
+        return try router.gate.admit(message, from: .request(of: client), router.dispatch)
+            .hasReceiver
+    }
+}
+
+extension NATSClient {
+    /// Whether the client's subscriptions may be private, because only its adapter chooses them.
+    var hasPrivateInbox: Bool { session.port == .application }
+}

@@ -1,0 +1,145 @@
+"""Follows the two guides to the application port as they are printed, on free ports.
+
+Usage: guides.py CHECK, with the `wiber` executable in WIBER_BINARY.
+"""
+
+import contextlib
+import os
+import pathlib
+import re
+import signal
+import socket
+import subprocess
+import sys
+
+from rig import BINARY, ROOT, STACK, Client, expect, free_ports, main, spawn, until
+
+from console import harness  # isort: skip
+
+sys.path.append(str(ROOT / "examples/browser"))
+from provider import sign_in
+
+PRINTED = [8000, 9400, *(base + node for base in (9_100, 10_100, 13_100, 14_100) for node in (1, 2, 3))]
+PORTS = dict(zip(PRINTED, free_ports(len(PRINTED))))
+
+
+def on_free_ports(text):
+    text = re.sub(r"\bport: 910(\d)", r"port: 910\1, rpc_port: 1010\1, http_port: 1310\1", text)
+    return re.sub(r"\b\d{4,5}\b", lambda match: str(PORTS.get(int(match[0]), match[0])), text)
+
+
+def is_open(port):
+    with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", PORTS[port])):
+        return True
+
+
+def is_ready(port):
+    return is_open(port) and Client(PORTS[port]).send("GET /healthz").status == 200
+
+
+class Guide:
+    """The `sh` blocks of a page. Each must print the `text` block that follows it, if there is one."""
+
+    def __init__(self, page, example):
+        directory = pathlib.Path("examples", example)
+        directory.mkdir(parents=True)
+        for path in (ROOT / directory).glob("*.*"):
+            (directory / path.name).write_text(on_free_ports(path.read_text()))
+        blocks = re.findall(r"(?s)```(\w+)\n(.*?)```", on_free_ports((ROOT / "docs/how-to" / page).read_text()))
+        self.steps = [
+            (text, output if kind == "text" else None)
+            for (language, text), (kind, output) in zip(blocks, blocks[1:] + [("", "")])
+            if language == "sh" and not text.startswith("sudo ")
+        ]
+        os.environ["PATH"] = f"{pathlib.Path(BINARY).parent}:{os.environ['PATH']}"
+        os.environ["WIBER_SERVER"] = f"nats://127.0.0.1:{PORTS[9101]}"
+        self.shell = spawn("bash", stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        STACK.callback(self.shell.kill)
+
+    def start_servers(self):
+        """Runs the first block, each of whose lines needs a terminal of its own."""
+        for number, line in enumerate(self.steps.pop(0)[0].splitlines()):
+            option = f" --restart --console-port {free_ports(1)[0]}" if "cluster up" in line else ""
+            with open(f"server-{number}.log", "w") as log:
+                process = spawn("bash", "-c", f"exec {line}{option}", stdout=log, stderr=log, start_new_session=True)
+            STACK.callback(process.wait)
+            STACK.callback(os.killpg, process.pid, signal.SIGKILL)
+        until(lambda: all(map(is_ready, (13101, 13102, 13103))), "the cluster")
+
+    def run_next(self):
+        script, wanted = self.steps.pop(0)
+        self.shell.stdin.write(f"{script}\necho \"~ $?\"\n")
+        self.shell.stdin.flush()
+        output = ""
+        while not (match := re.search(r"~ (\d+)\n$", output)):
+            output += self.shell.stdout.readline() or "~ 1\n"
+        output = output[: match.start()]
+        assert match[1] == "0", (script, output)
+        if wanted:
+            expect(without_ids(output), without_ids(wanted))
+
+
+def without_ids(text):
+    return re.sub(r"\d{19}|\d{4}-\d\d-\d\dT[\d:.]+Z|(?<=id: )\w+", "*", text).strip()
+
+
+def check_queue():
+    guide = Guide("run-a-job-queue-with-curl.md", "http")
+    guide.start_servers()
+    while guide.steps:
+        guide.run_next()
+
+
+# The browser's own reconnection, to one node, which sends Last-Event-ID.
+PLAIN_SOURCE = """([port, token]) => new Promise((opened) => {
+  window.seen = [];
+  const source = new EventSource(`http://127.0.0.1:${port}/v1/topics/orders/events?access_token=${token}`);
+  source.onmessage = (event) => seen.push(JSON.parse(event.data).data);
+  source.addEventListener("position", () => opened());
+})"""
+
+
+def check_browser():
+    guide = Guide("follow-a-topic-in-a-browser.md", "browser")
+    guide.start_servers()
+    until(lambda: is_open(8000) and "is ready" in pathlib.Path("server-0.log").read_text(), "the servers")
+    with harness.Browser() as browser:
+        pages = {user: browser._chromium.new_context().new_page() for user in ("alice", "bob")}
+        for user, page in pages.items():
+            page.goto(f"http://127.0.0.1:{PORTS[8000]}/")
+            harness.button(page, "Sign in").click()
+            sign_in(page, user)
+            harness.expect(page.get_by_role("status")).to_contain_text("Following")
+        guide.run_next()
+        harness.expect(pages["alice"].get_by_role("listitem")).to_have_count(2)
+        harness.expect(pages["bob"].get_by_role("listitem")).to_have_text([re.compile("orders.bob")])
+
+        token = pages["alice"].evaluate("sessionStorage.getItem('token')")
+        pages["alice"].evaluate(PLAIN_SOURCE, [PORTS[14101], token])
+        guide.run_next()
+        texts = [f"after {number}" for number in range(30)]
+        for number, text in enumerate(texts):
+            if number == 10:
+                kill_leader(token)
+            until(lambda: publish(text, token), "the publish")
+        rows = [re.compile(f"{text}$") for text in ["boots", "hat", "scarf", *texts]]
+        harness.expect(pages["alice"].get_by_role("listitem")).to_have_text(rows)
+        until(lambda: len(pages["alice"].evaluate("seen")) > len(texts), "the browser to reconnect")
+        expect(pages["alice"].evaluate("seen"), ["scarf", *texts])
+    assert not guide.steps
+
+
+def publish(text, token):
+    for port in (14101, 14102, 14103):
+        with contextlib.suppress(OSError):
+            if Client(PORTS[port], token).send("POST /v1/publish/orders.eve", text, Idempotency_Key=text).status == 200:
+                return True
+
+
+def kill_leader(token):
+    until(lambda: all(map(is_ready, (13101, 13102, 13103))), "the launcher to restart the node")
+    leader = until(lambda: Client(PORTS[13102], token).ok("GET /api/topics/orders").json["leader"], "a leader")
+    os.kill(int(pathlib.Path("wiber-data", leader, "wiber.pid").read_text()), signal.SIGKILL)
+
+
+main(globals())

@@ -1,0 +1,50 @@
+import Testing
+
+extension EndToEnd {
+    @Suite("The HTTP port for applications")
+    struct AppPortTests {
+        @Test(arguments: [
+            "publish", "queue", "keys", "events", "wire", "access", "certificates", "schema",
+        ])
+        func `a check of the script passes`(check: String) throws {
+            try runApplicationCheck("apps/port.py", check)
+        }
+    }
+
+    @Suite("The application port with failures and with other features")
+    struct AppClusterTests {
+        @Test(arguments: [
+            "failover", "minority", "neighbors", "imports", "leaf", "tiering", "readers",
+        ])
+        func `a check of the script passes`(check: String) throws {
+            try runApplicationCheck("apps/cluster.py", check)
+        }
+    }
+
+    @Suite("Logins with an identity provider, and links to the console")
+    struct IdentityTests {
+        @Test(arguments: [
+            "protocols", "mistakes", "rotation", "kubernetes", "console", "redirects", "link",
+        ])
+        func `a check of the script passes`(check: String) throws {
+            try runApplicationCheck("apps/identity.py", check)
+        }
+    }
+
+    @Suite("The guides to the application port")
+    struct AppGuideTests {
+        @Test(arguments: ["queue", "browser"])
+        func `a check of the script passes`(check: String) throws {
+            try runApplicationCheck("apps/guides.py", check)
+        }
+    }
+}
+
+private func runApplicationCheck(_ script: String, _ check: String) throws {
+    let command = try Command.run(
+        TLSFixture.python(script) + [check],
+        environment: ["WIBER_BINARY": try Settings.binary()],
+        within: .seconds(240)
+    )
+    #expect(command.isSuccess, "\(command.output)\(command.errors)")
+}

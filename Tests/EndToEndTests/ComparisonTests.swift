@@ -56,6 +56,7 @@ extension EndToEnd {
             ("waiting.py --part disk --nodes 1 --rounds 1", "64 KiB"),
             ("fairness.py --nodes 1 --rounds 1", "all flood"),
             ("threads.py --rounds 1", "Longest turn"),
+            ("applications.py --rounds 1", "Event streams"),
             ("costs.py --part idle", "Empty"),
         ])
         func `the other benchmarks print their tables`(line: String, expected: String) throws {

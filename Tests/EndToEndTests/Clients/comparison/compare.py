@@ -9,6 +9,7 @@ Set WIBER_BINARY to measure an existing binary. The exit status is 1 if a row fa
 `./dev bench waiting` measures publishers that wait for each acknowledgement, also on a slow disk.
 `./dev bench costs` measures a lone commit, an idle node and a start.
 `./dev bench threads` measures the effect of I/O threads.
+`./dev bench applications` measures publishers and event streams on the application port.
 """
 
 import argparse

@@ -116,13 +116,14 @@ class Cluster(contextlib.AbstractContextManager):
     """The nodes of `server`, which is "wiber", "nats" or "nats-sync".
 
     A secure cluster has users, and TLS for its clients. Each of the `accounts` gets a user of the same name, and
-    requests are sent as `user`. With `has_mqtt`, each node listens on its port in `mqtt_ports`. `wrapper` is a
-    command that runs each node, and `io_threads` is Wiber's setting.
+    requests are sent as `user`. With `has_mqtt`, each node listens on its port in `mqtt_ports`. With `has_app`,
+    `app_ports` maps each client port to its node's application port. `wrapper` is a command that runs each node, and
+    `io_threads` is Wiber's setting.
     """
 
     def __init__(
         self, server, nodes, directory,
-        is_secure=False, max_payload=None, accounts=None, has_mqtt=False, wrapper=(), io_threads=None,
+        is_secure=False, max_payload=None, accounts=None, has_mqtt=False, has_app=False, wrapper=(), io_threads=None,
     ):
         self.nodes, self.is_secure, self.wrapper = nodes, is_secure, wrapper
         self.user = next(iter(accounts)) if accounts else None
@@ -133,6 +134,7 @@ class Cluster(contextlib.AbstractContextManager):
         self.port = self.ports["n1"]
         self.http_ports = {name: free_port() for name in self.ports}
         self.mqtt_ports = {name: free_port() for name in self.ports} if has_mqtt else {}
+        self.app_ports = {port: free_port() for port in self.ports.values()} if has_app else {}
         try:
             shared = self.secure_settings() if is_secure else {}
             if max_payload:
@@ -185,6 +187,7 @@ class Cluster(contextlib.AbstractContextManager):
         nodes = [
             {"id": name, "host": "127.0.0.1", "port": port, "rpc_port": free_port(), "http_port": self.http_ports[name]}
             | ({"mqtt_port": self.mqtt_ports[name]} if self.mqtt_ports else {})
+            | ({"app_port": self.app_ports[port]} if self.app_ports else {})
             for name, port in self.ports.items()
         ]
         (self.folder / "wiber.yaml").write_text(json.dumps(settings | {"nodes": nodes}))

@@ -128,7 +128,7 @@ struct EdgeConfigurationTests {
             websocket { port: 1, no_tls: true }, mqtt { port: 2 }, leafnodes { port: 3 }
             """
         )
-        #expect(ClientPort.allCases.map { names(file, $0) } == types.map { [$0] } + [[]])
+        #expect(ClientPort.allCases.map { names(file, $0) } == types.map { [$0] } + [["STANDARD"]])
     }
 
     @Test func `a user that a certificate selects for MQTT cannot log in by name`() throws {

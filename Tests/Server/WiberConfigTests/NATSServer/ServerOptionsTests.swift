@@ -142,6 +142,11 @@ struct ServerOptionsTests {
         #expect(open.startupSettings[key] != byKey.startupSettings[key])
     }
 
+    @Test func `a file can hold the feature level`() throws {
+        #expect(try options(file: "feature_level_max: 1").configuration().levelMax == .base)
+        #expect(throws: (any Error).self) { try options(file: "feature_level_max: 0") }
+    }
+
     @Test func `a flag without effect is noted`() throws {
         #expect(try options(flags: "--profile 1 -s").configuration().warnings.count == 2)
     }

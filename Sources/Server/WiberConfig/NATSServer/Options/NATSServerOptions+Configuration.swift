@@ -25,6 +25,7 @@ extension NATSServerOptions {
         cluster.http.treatsVarzAsProbe = true
         cluster.http.isMonitoringOnlyWithoutUsers = !opensHTTPAPI
         cluster.http.hasPublicMonitoring = hasPublicMonitoring
+        cluster.levelMax = levelMax
         cluster.tls = try tls.settings()
         var authorization = authorization
         try authorization.readUserFiles()

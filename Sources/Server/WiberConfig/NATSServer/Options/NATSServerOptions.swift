@@ -18,6 +18,8 @@ package struct NATSServerOptions: Equatable, Sendable {
     var opensHTTPAPI = false
     /// Whether a part of the monitoring pages needs no login, which nats-server has no key for.
     var hasPublicMonitoring = true
+    /// The highest feature level to use, which nats-server has no key for.
+    var levelMax: FeatureLevel?
     /// The YAML file with the `remotes`, which nats-server has no key for.
     var remotesFile: String?
     /// The YAML file with the `archive`, which nats-server has no key for.
@@ -71,6 +73,11 @@ package struct NATSServerOptions: Equatable, Sendable {
             }
         case "http_api": opensHTTPAPI = try value.flag()
         case "public_monitoring": hasPublicMonitoring = try value.flag()
+        case "feature_level_max":
+            let lowest = Int(LevelRange.supported.min.rawValue)
+            levelMax = FeatureLevel(
+                rawValue: UInt16(try value.integer(in: lowest...Int(UInt16.max)))
+            )
         case "remotes_file": remotesFile = try value.optionalString()
         case "archive_file": archiveFile = try value.optionalString()
         case "server_name": serverName = try value.optionalString()
@@ -169,6 +176,7 @@ package struct NATSServerOptions: Equatable, Sendable {
             "listen": "\(host):\(port)", "http": "\(httpHost ?? ""):\(httpPort ?? 0)",
             "http_api": "\(opensHTTPAPI)", "websocket": webSocket.startupText,
             "public_monitoring": "\(hasPublicMonitoring)",
+            "feature_level_max": "\(levelMax?.rawValue ?? 0)",
             "server_name": serverName ?? "", "server_tags": "\(tags)",
             "client_advertise": advertised ?? "",
             "jetstream": "\(hasJetStream) \(domain) \(uniqueTag ?? "") \(diskQuota ?? 0)",

@@ -19,6 +19,7 @@ extension OptionBlock {
             "Serve a part of the monitoring pages without a login. On by default. Only Wiber has"
                 + " this key."
         ),
+        .honored("feature_level_max", "The highest feature level to use. Only Wiber has this key."),
         .honored("remotes_file", "A YAML file with `remotes`. Only Wiber has this key."),
         .honored("archive_file", "A YAML file with `archive`. Only Wiber has this key."),
         .ignored("http_base_path", "The monitoring pages are always directly below `/`."),

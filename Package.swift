@@ -169,13 +169,16 @@ targets += folder(
         pure("WiberPeerProtocol", ["WiberAuth", "WiberBase"]),
         pure(
             "WiberClientProtocols",
-            ["WiberAuth", "WiberBase", "WiberJSON", "WiberPeerProtocol", "WiberTime"]
+            [
+                "WiberAuth", "WiberBase", "WiberJSON", "WiberPeerProtocol", "WiberSettings",
+                "WiberTime",
+            ]
         ),
         pure(
             "WiberJetStream",
             [
                 "WiberBase", "WiberClientProtocols", "WiberConsumer", "WiberJSON",
-                "WiberPeerProtocol", "WiberSubject", "WiberTime",
+                "WiberPeerProtocol", "WiberSettings", "WiberSubject", "WiberTime",
             ]
         ),
         pure(
@@ -185,6 +188,7 @@ targets += folder(
                 "WiberJetStream", "WiberSubject", "WiberTopic",
             ]
         ),
+        pure("WiberSettings", ["WiberBase", "WiberJSON", "WiberSubject"]),
         pure("WiberAppProtocol", ["WiberBase", "WiberJSON"]),
         tests("WiberAppProtocolTests", ["WiberAppProtocol", "WiberBase", "WiberJSON"]),
         pure("WiberMQTT", ["WiberBase"]),
@@ -200,7 +204,10 @@ targets += folder(
         ),
         tests(
             "WiberJetStreamTests",
-            ["WiberBase", "WiberClientProtocols", "WiberConsumer", "WiberJSON", "WiberJetStream"],
+            [
+                "WiberBase", "WiberClientProtocols", "WiberConsumer", "WiberJSON", "WiberJetStream",
+                "WiberSettings",
+            ],
             exclude: ["Consumers/create-requests.txt"]
         ),
         tests(
@@ -222,7 +229,8 @@ targets += folder(
             "WiberShardContext",
             [
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberDedup", "WiberJSON", "WiberLog",
-                "WiberMeta", "WiberPeerProtocol", "WiberSubject", "WiberTime", "WiberTopic",
+                "WiberMeta", "WiberPeerProtocol", "WiberSettings", "WiberSubject", "WiberTime",
+                "WiberTopic",
             ]
         ),
         pure(
@@ -262,10 +270,10 @@ targets += folder(
             "WiberBroker",
             [
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberCluster",
-                "WiberConsumer", "WiberJSON",
-                "WiberJetStream", "WiberLog", "WiberMeta", "WiberPeerProtocol", "WiberRaft",
-                "WiberRepair", "WiberReplica", "WiberShardContext", "WiberStorage", "WiberSubject",
-                "WiberTime", "WiberTopic", "WiberTransport",
+                "WiberConsumer", "WiberJSON", "WiberJetStream", "WiberLog", "WiberMeta",
+                "WiberPeerProtocol", "WiberRaft", "WiberRepair", "WiberReplica", "WiberSettings",
+                "WiberShardContext", "WiberStorage", "WiberSubject", "WiberTime", "WiberTopic",
+                "WiberTransport",
             ]
         ),
         pure(
@@ -283,8 +291,9 @@ targets += folder(
             [
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker", "WiberClientProtocols",
                 "WiberCluster", "WiberConsumer", "WiberDelivery", "WiberJSON", "WiberJetStream",
-                "WiberMeta", "WiberPeerProtocol", "WiberRaft", "WiberReplica", "WiberShardContext",
-                "WiberSnapshot", "WiberStorage", "WiberSubject", "WiberTopic", "WiberTransport",
+                "WiberMeta", "WiberPeerProtocol", "WiberRaft", "WiberReplica", "WiberSettings",
+                "WiberShardContext", "WiberSnapshot", "WiberStorage", "WiberSubject", "WiberTopic",
+                "WiberTransport",
             ]
         ),
         pure(
@@ -364,10 +373,10 @@ targets += folder(
                 "TestDisk", "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker",
                 "WiberClientProtocols", "WiberCluster", "WiberConsumer", "WiberDedup",
                 "WiberDelivery", "WiberFrontend", "WiberJetStream", "WiberLog", "WiberMQTT",
-                "WiberMQTTService",
-                "WiberMeta", "WiberMonitoring", "WiberNode", "WiberPeerProtocol", "WiberRaft",
-                "WiberRepair", "WiberReplica", "WiberShardContext", "WiberSim", "WiberStorage",
-                "WiberSubject", "WiberTextService", "WiberTime", "WiberTopic", "WiberTransport",
+                "WiberMQTTService", "WiberMeta", "WiberMonitoring", "WiberNode",
+                "WiberPeerProtocol", "WiberRaft", "WiberRepair", "WiberReplica", "WiberSettings",
+                "WiberShardContext", "WiberSim", "WiberStorage", "WiberSubject", "WiberTextService",
+                "WiberTime", "WiberTopic", "WiberTransport",
             ]
         ),
     ]
@@ -423,8 +432,9 @@ targets += folder(
         library(
             "WiberConfig",
             [
-                "WiberAuth", "WiberBase", "WiberJSON", "WiberNATSProtocol", "WiberPeerProtocol",
-                "WiberShardContext", "WiberSubject", "WiberTime", "Yams",
+                "WiberAuth", "WiberBase", "WiberConsumer", "WiberJSON", "WiberJetStream",
+                "WiberNATSProtocol", "WiberPeerProtocol", "WiberSettings", "WiberShardContext",
+                "WiberSubject", "WiberTime", "Yams",
             ]
         ),
         library(
@@ -438,8 +448,8 @@ targets += folder(
             "WiberAdminClient",
             [
                 "WiberBackup", "WiberBase", "WiberClient", "WiberConfig", "WiberConsumer",
-                "WiberJSON", "WiberJetStream", "WiberSubject", "WiberTopic", "AsyncHTTPClient",
-                "Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL", "NIOTLS",
+                "WiberJSON", "WiberJetStream", "WiberSettings", "WiberSubject", "WiberTopic",
+                "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL", "NIOTLS",
             ]
         ),
         library("WiberSeries", ["WiberBase", "WiberJSON", "WiberNIO", "WiberNode"]),
@@ -447,12 +457,10 @@ targets += folder(
             "WiberHTTP",
             [
                 "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
-                "WiberClient", "WiberConfig", "WiberConsumer", "WiberCredentials",
-                "WiberIdentity", "WiberMeta", "WiberMonitoring",
-                "WiberJSON", "WiberJetStream", "WiberNIO", "WiberNode", "WiberShardContext",
-                "WiberClientProtocols", "WiberLog", "WiberPeerProtocol", "WiberRemote",
-                "WiberSeries",
-                "WiberTime",
+                "WiberClient", "WiberConfig", "WiberConsumer", "WiberCredentials", "WiberIdentity",
+                "WiberMeta", "WiberMonitoring", "WiberJSON", "WiberJetStream", "WiberNIO",
+                "WiberNode", "WiberSettings", "WiberShardContext", "WiberClientProtocols",
+                "WiberLog", "WiberPeerProtocol", "WiberRemote", "WiberSeries", "WiberTime",
                 "WiberSubject", "Crypto", "HTTPTypes", "Hummingbird", "HummingbirdCore", "Logging",
                 "NIOCore", "NIOPosix", "NIOSSL", "NIOTLS",
             ]
@@ -505,7 +513,7 @@ targets += folder(
             "WiberConfigTests",
             [
                 "WiberAuth", "WiberBase", "WiberConfig", "WiberNode", "WiberPeerProtocol",
-                "WiberShardContext", "WiberSubject", "WiberTime",
+                "WiberSettings", "WiberShardContext", "WiberSubject", "WiberTime",
             ]
         ),
         tests(
@@ -562,10 +570,9 @@ targets += folder(
             "WiberSim",
             [
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberConsumer",
-                "WiberDedup",
-                "WiberJSON", "WiberJetStream", "WiberLog", "WiberMeta", "WiberNode",
+                "WiberDedup", "WiberJSON", "WiberJetStream", "WiberLog", "WiberMeta", "WiberNode",
                 "WiberPeerProtocol", "WiberRaft", "WiberRaftReference", "WiberReplica",
-                "WiberShardContext", "WiberTime", "WiberTopic",
+                "WiberSettings", "WiberShardContext", "WiberTime", "WiberTopic",
             ],
             // Exclusivity checks cost 5 % of a seed's time, and the simulator holds no user data.
             // Test builds keep the checks.
@@ -588,7 +595,7 @@ targets += folder(
             [
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberClientProtocols", "WiberConfig",
                 "WiberConsumer", "WiberDedup", "WiberJSON", "WiberJetStream", "WiberLog",
-                "WiberAppProtocol", "WiberMQTT",
+                "WiberAppProtocol", "WiberMQTT", "WiberSettings",
                 "WiberNATSProtocol", "WiberNode", "WiberPeerProtocol", "WiberReplica",
                 "WiberShardContext", "WiberSim", "WiberSnapshot",
                 "WiberSubject", "WiberTopic",
@@ -652,13 +659,12 @@ targets += folder(
             "WiberCLI",
             [
                 "CWiber", "WiberAdminClient", "WiberArchiveStore", "WiberAuth", "WiberBackup",
-                "WiberBase", "WiberBench",
-                "WiberClient", "WiberClientProtocols", "WiberConfig", "WiberConsole",
-                "WiberConsumer", "WiberCredentials", "WiberHTTP", "WiberJSON", "WiberJetStream",
-                "WiberLog", "WiberMeta", "WiberNIO", "WiberNode", "WiberPeerProtocol",
-                "WiberProcess", "WiberRemote", "WiberServer", "WiberShardContext",
-                "WiberSimCommand", "WiberSnapshot", "WiberSubject", "WiberTerminal", "WiberTime",
-                "WiberTopic", "ArgumentParser", "HTTPTypes",
+                "WiberBase", "WiberBench", "WiberClient", "WiberClientProtocols", "WiberConfig",
+                "WiberConsole", "WiberConsumer", "WiberCredentials", "WiberHTTP", "WiberJSON",
+                "WiberJetStream", "WiberLog", "WiberMeta", "WiberNIO", "WiberNode",
+                "WiberPeerProtocol", "WiberProcess", "WiberRemote", "WiberServer", "WiberSettings",
+                "WiberShardContext", "WiberSimCommand", "WiberSnapshot", "WiberSubject",
+                "WiberTerminal", "WiberTime", "WiberTopic", "ArgumentParser", "HTTPTypes",
                 "Hummingbird", "NIOCore", "NIOPosix", "UnixSignals",
             ]
         ),
@@ -672,8 +678,9 @@ targets += folder(
             "WiberCLITests",
             [
                 "WiberAdminClient", "WiberBase", "WiberCLI", "WiberClientProtocols", "WiberConfig",
-                "WiberJSON", "WiberNode", "WiberPeerProtocol", "WiberProcess", "WiberShardContext",
-                "WiberTerminal", "ArgumentParser",
+                "WiberJSON", "WiberJetStream", "WiberMeta", "WiberNode", "WiberPeerProtocol",
+                "WiberProcess", "WiberSettings", "WiberShardContext", "WiberTerminal",
+                "ArgumentParser",
             ]
         ),
     ]

@@ -31,16 +31,20 @@ struct PureTargetTests {
         PureTarget("WiberPeerProtocol", ["WiberAuth", "WiberBase", "WiberTime"]),
         PureTarget(
             "WiberClientProtocols",
-            ["WiberAuth", "WiberBase", "WiberJSON", "WiberPeerProtocol", "WiberTime"]
+            [
+                "WiberAuth", "WiberBase", "WiberJSON", "WiberPeerProtocol", "WiberSettings",
+                "WiberTime",
+            ]
         ),
         PureTarget("WiberMQTT", ["WiberBase"]),
+        PureTarget("WiberSettings", ["WiberBase", "WiberJSON", "WiberSubject"]),
         PureTarget("WiberAppProtocol", ["WiberBase", "WiberJSON"]),
         PureTarget("WiberConsumer", ["WiberBase", "WiberTime", "WiberSubject"]),
         PureTarget(
             "WiberJetStream",
             [
                 "WiberBase", "WiberTime", "WiberSubject", "WiberJSON", "WiberPeerProtocol",
-                "WiberClientProtocols", "WiberConsumer",
+                "WiberClientProtocols", "WiberConsumer", "WiberSettings",
             ]
         ),
         PureTarget(
@@ -69,7 +73,7 @@ struct PureTargetTests {
         "WiberBase", "WiberTime", "WiberRaft", "WiberLog", "WiberSubject", "WiberTopic",
         "WiberMeta", "WiberBackup", "WiberJSON", "WiberPeerProtocol", "WiberClientProtocols",
         "WiberConsumer", "WiberJetStream", "WiberAuth", "WiberDedup", "WiberSnapshot", "WiberMQTT",
-        "WiberAppProtocol",
+        "WiberAppProtocol", "WiberSettings",
     ]
 
     /// The layers of a shard, from the bottom up.

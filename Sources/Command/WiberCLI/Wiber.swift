@@ -34,8 +34,8 @@ struct Wiber: AsyncParsableCommand {
             CommandGroup(
                 name: "Topic",
                 subcommands: [
-                    TopicCommand.self, ConsumerCommand.self, RemoteCommand.self, Topics.self,
-                    Stats.self,
+                    TopicCommand.self, ConsumerCommand.self, ApplyCommand.self, ExportCommand.self,
+                    RemoteCommand.self, Topics.self, Stats.self,
                 ]
             ),
             CommandGroup(name: "Bucket", subcommands: [KeyValueCommand.self, ObjectCommand.self]),

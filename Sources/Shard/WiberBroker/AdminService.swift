@@ -1,8 +1,10 @@
 package import WiberBase
 import WiberCluster
+import WiberJetStream
 import WiberMeta
 import WiberRaft
 import WiberReplica
+import WiberSettings
 package import WiberShardContext
 import WiberTopic
 import WiberTransport
@@ -63,6 +65,28 @@ package final class AdminService {
 
     // MARK: - Commands
 
+    private func update(_ token: UInt64, _ record: TopicRecord, _ changes: TopicChanges) {
+        let before = record.configuration
+        let after = changes.applied(to: before)
+        // A conflict that the topic already has must not prevent every other change.
+        let conflict =
+            StreamConfiguration.conflict(in: before) == nil
+            ? StreamConfiguration.conflict(in: after) : nil
+        let command = MetaCommand.updateTopic(record.group, from: before, to: after)
+        begin(token, command, unless: changes.refusal(for: before) ?? conflict)
+    }
+
+    /// Starts a command, unless its settings break a rule.
+    private func begin(_ token: UInt64, _ command: MetaCommand, unless problem: String?) {
+        guard let problem else { return commands.begin(token, command) }
+        // The metadata words some of the same rules better.
+        let text =
+            if case .updateTopic = command { meta.state.refusal(of: command) ?? problem } else {
+                problem
+            }
+        shard.finishCommand(token, .refused(text))
+    }
+
     private func perform(_ token: UInt64, _ command: AdminCommand, in account: AccountName) {
         switch command {
         case .transfer(let topic, let node): transfer(token, topic, in: account, to: node)
@@ -70,18 +94,13 @@ package final class AdminService {
         case .balanceLeaders: commands.balanceLeaders(token, outcome: .done)
         case .createTopic(var topic):
             topic.account = account
-            commands.begin(token, .createTopic(topic, replicas: []))
+            let conflict = topic.isRestoring ? nil : StreamConfiguration.conflict(in: topic)
+            begin(token, .createTopic(topic, replicas: []), unless: conflict)
         case .updateTopic(let name, let changes):
-            guard let topic = topicID(name, in: account, token),
-                let record = meta.state.topic(topic)
-            else {
+            guard let record = topicID(name, in: account, token).flatMap(meta.state.topic) else {
                 return
             }
-            let before = record.configuration
-            commands.begin(
-                token,
-                .updateTopic(topic, from: before, to: changes.applied(to: before))
-            )
+            update(token, record, changes)
         case .deleteTopic(let name):
             guard let topic = topicID(name, in: account, token) else { return }
             commands.begin(token, .deleteTopic(topic))

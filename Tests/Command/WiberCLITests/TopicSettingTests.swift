@@ -1,70 +1,101 @@
 import ArgumentParser
 import Foundation
 import Testing
+import WiberAdminClient
 import WiberBase
 import WiberClientProtocols
 import WiberJSON
+import WiberJetStream
+import WiberMeta
 import WiberPeerProtocol
-import WiberShardContext
+import WiberSettings
 
 @testable import WiberCLI
 @testable import WiberConfig
 
-/// Fails if a new row of `TopicSetting.all` lacks an option, a status field or a line of output.
+/// Takes each row of `TopicSetting.all` through every interface, so a new row needs no new test.
 @Suite("Topic settings, from the options to `topic info`")
 struct TopicSettingTests {
-    /// An option for each setting, with a value that is not the default.
-    private static let examples = [
-        "description": "--description=Orders",
-        "subjects": "--subjects=a.>,b",
-        "retention.policy": "--retention=workq",
-        "retention.max_age": "--max-age=7d",
-        "retention.max_bytes": "--max-bytes=10GiB",
-        "retention.max_messages": "--max-messages=1000",
-        "retention.max_per_subject": "--max-per-subject=1",
-        "retention.local_max_age": "--local-max-age=1d",
-        "retention.local_max_bytes": "--local-max-bytes=1GiB",
-        "dedup.window": "--dedup-window=1h",
-        "delete_after_idle": "--delete-after-idle=1h",
-        "rollup": "--rollup",
-        "message_ttl": "--message-ttl",
-        "default_ttl": "--default-ttl=1h",
-        "keep_from": "--keep-from=7",
-        "placement.tags": "--tag=ssd",
-        "placement.spread": "--spread=zone",
-        "quota.bytes": "--quota-bytes=1GiB",
-        "quota.messages": "--quota-messages=1000",
-        "compression": "--compression=zstd",
-    ]
+    private typealias Options = TopicOptions<TopicCommand.Create>
+
+    private static let blank = TopicConfiguration(name: "orders", replicas: 1)
+
+    /// Returns an option with a value that is not the setting's default.
+    private func example(of setting: TopicSetting) -> String {
+        let name = "--\(setting.options[0])"
+        return switch setting.kind {
+        case .flag: name
+        case .count: name + "=7"
+        case .size: name + "=10MiB"
+        case .duration: name + "=1h30m"
+        case .choice(let choices): name + "=" + choices[1].name
+        case .text, .tags, .tagKey: name + "=zone"
+        case .rule, .subjects: name + "=a.>"
+        case .map: name + "=team=a: b"
+        }
+    }
 
     private func json(_ body: [String: Any]) throws -> Data {
         try JSONSerialization.data(withJSONObject: body, options: .sortedKeys)
     }
 
-    private func info(after options: TopicLimits) throws -> [[String]] {
-        let topic = try TopicRequest.changes(json(options.body()))
-            .applied(to: TopicConfiguration(name: "orders", replicas: 1))
+    private func changed(_ path: String) throws -> (TopicSetting, TopicConfiguration) {
+        let setting = try #require(TopicSetting.named[path])
+        let options = try Options.parse([example(of: setting)])
+        #expect(Array(options.settings.keys) == [path])
+        let topic = try TopicRequest.changes(json(options.body())).applied(to: Self.blank)
+        #expect(topic[setting] != Self.blank[setting])
+        return (setting, topic)
+    }
+
+    private func report(of topic: TopicConfiguration) -> [UInt8] {
         var writer = JSONWriter()
         TopicStatus(configuration: topic).write(into: &writer)
-        return try TopicDetails(json: String(decoding: writer.bytes, as: UTF8.self)).sections
+        return writer.bytes
     }
 
     @Test(arguments: TopicSetting.all.map(\.path))
-    func `a setting has an option, which changes the output`(path: String) throws {
-        let options = try TopicLimits.parse([#require(Self.examples[path])])
-        #expect(Array(options.settings.compactMapValues { $0 }.keys) == [path])
-        #expect(try info(after: options) != info(after: .parse([])))
+    func `an option reaches the log, the report and the output`(path: String) throws {
+        let (_, topic) = try changed(path)
+        #expect(try MetaCommand.decodeTopic(MetaCommand.encode(topic)) == topic)
+        let read = try #require(EncodedObject(report(of: topic)).flatMap(TopicConfiguration.init))
+        #expect(TopicChanges(from: read, to: topic) == TopicChanges())
+        let outputs = try [Self.blank, topic].map {
+            try TopicDetails(json: String(decoding: report(of: $0), as: UTF8.self)).sections
+        }
+        #expect(outputs[0] != outputs[1])
     }
 
-    @Test func `the options reach every field of an update`() throws {
-        let options = try TopicLimits.parse(Array(Self.examples.values))
-        let fields = Mirror(reflecting: try TopicRequest.changes(json(options.body()))).children
-        #expect(fields.filter { Mirror(reflecting: $0.value).children.isEmpty }.map(\.label) == [])
+    @Test(arguments: TopicSetting.all.map(\.path))
+    func `a setting survives JetStream and an exported file`(path: String) throws {
+        var (setting, topic) = try changed(path)
+        // Some settings are valid only with others.
+        if path == "jetstream.mirror_direct" {
+            (topic.stream.copying.mirror, topic.subjects) = (.init(name: "origin"), [])
+        }
+        if setting.block == "quota" || path == "jetstream.discard_new_per_subject" {
+            (topic.stream.discardsNew, topic.retention.maxPerSubject) = (true, 1)
+        }
+        let payload = StreamConfiguration.table.encode(StreamConfiguration(topic))
+        let stream = try StreamConfiguration(payload, for: topic.name)
+        #expect(try stream.newTopic(defaultReplicas: 1)[setting] == topic[setting])
+
+        let file = Declaration([.init(topic, account: nil, replicas: nil)]).yaml
+        let read = try Declaration(Data(file.utf8), path: "").entries[0].topic
+        #expect(TopicChanges(from: read, to: topic) == TopicChanges(), "\(file)")
+    }
+
+    @Test func `the reference lists every setting`() throws {
+        var root = URL(filePath: #filePath)
+        for _ in 0..<4 { root.deleteLastPathComponent() }
+        let page = root.appending(path: "docs/reference/configuration.md")
+        let text = try String(contentsOf: page, encoding: .utf8)
+        #expect(TopicSetting.all.map(\.path).filter { !text.contains("`\($0)`") } == [])
     }
 
     @Test func `the removed option --archive names its replacement`() {
-        let error = #expect(throws: (any Error).self) { try TopicLimits.parse(["--archive"]) }
-        #expect(error.map(TopicLimits.message)?.contains("--local-max-age") == true)
+        let error = #expect(throws: (any Error).self) { try Options.parse(["--archive"]) }
+        #expect(error.map(Options.message)?.contains("--local-max-age") == true)
     }
 
     @Test func `the output shows the archive, and the reason why uploads fail`() throws {
@@ -91,7 +122,7 @@ struct TopicSettingTests {
     }
 
     @Test func `the body groups settings in blocks, and removes a setting with null`() throws {
-        let options = try TopicLimits.parse([
+        let options = try Options.parse([
             "--max-age=none", "--max-msgs=-1", "--max-bytes=5", "--tag=none", "--spread=none",
             "--dedup-window=1h", "--no-rollup",
         ])
@@ -99,7 +130,7 @@ struct TopicSettingTests {
         #expect(
             String(decoding: body, as: UTF8.self) == """
                 {"dedup":{"by":"content","window":"1h"},"placement":{"spread":null,"tags":[]},\
-                "retention":{"max_age":null,"max_bytes":5,"max_messages":null},"rollup":false}
+                "retention":{"max_age":null,"max_bytes":"5","max_messages":null},"rollup":false}
                 """
         )
     }

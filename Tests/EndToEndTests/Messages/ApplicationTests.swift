@@ -31,6 +31,16 @@ extension EndToEnd {
         }
     }
 
+    @Suite("Topics, buckets and consumers that a file declares")
+    struct DeclarationTests {
+        @Test(arguments: [
+            "export", "changes", "interest", "accounts", "features", "terraform", "guide",
+        ])
+        func `a check of the script passes`(check: String) throws {
+            try runApplicationCheck("apps/declarations.py", check)
+        }
+    }
+
     @Suite("The guides to the application port")
     struct AppGuideTests {
         @Test(arguments: ["queue", "browser"])

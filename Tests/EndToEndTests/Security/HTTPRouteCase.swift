@@ -31,7 +31,7 @@ struct HTTPRouteCase {
         guard role != nil else { return "shared" }
         guard parts.first == "api" else { return "cluster" }
         return switch parts[1] {
-        case "routes", "console", "login": "shared"
+        case "routes", "console", "login", "topic-settings": "shared"
         case "topics", "consumers", "buckets", "kv", "objects", "mqtt", "standby": "account"
         case "subscribe", "publish", "request", "users", "account", "doctor", "remotes": "account"
         case "backups": "account"
@@ -78,7 +78,8 @@ struct HTTPRouteCase {
         Self("GET /subscriptionsz"),
         Self("GET /connz", query: "?state=any&auth=1&subs=detail"),
         Self("GET /subsz", query: "?subs=1"), Self("GET /jsz", query: "?consumers=1&config=1"),
-        Self("GET /api/routes"), Self("GET /api/console"), Self("GET /api/cluster"),
+        Self("GET /api/routes"), Self("GET /api/console"), Self("GET /api/topic-settings"),
+        Self("GET /api/cluster"),
         Self("GET /api/accounts"), Self("GET /api/stats"), Self("GET /api/logs"),
         Self("GET /api/nodes/{name}/stats", name: "n1"),
         Self("GET /api/nodes/{name}/logs", name: "n1"),

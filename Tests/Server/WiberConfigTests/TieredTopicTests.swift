@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 import WiberBase
-import WiberShardContext
+import WiberSettings
 
 @testable import WiberConfig
 
@@ -44,6 +44,6 @@ struct TieredTopicTests {
         let error = #expect(throws: ConfigurationError.self) {
             try TopicRequest.changes(Data(#"{"archive":true}"#.utf8))
         }
-        #expect(error?.problems.map(\.text) == [TopicSetting.oldArchiveText])
+        #expect(error?.problems.map(\.text) == [SettingReader.oldArchiveText])
     }
 }

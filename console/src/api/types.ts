@@ -123,15 +123,6 @@ export interface Topic {
     local_max_age_ms?: number | null;
     local_max_bytes?: number | null;
   };
-  quota?: Record<"bytes" | "messages", number | null>;
-  dedup: { by: string; window_ms: number };
-  default_ttl_ms?: number;
-  delete_after_idle_ms?: number;
-  keep_from?: number;
-  placement?: { tags?: string[]; spread?: string | null };
-  compression: string;
-  rollup: boolean;
-  message_ttl: boolean;
   moving_to?: string[];
   internal?: boolean;
   part_of?: string;

@@ -3,8 +3,9 @@ import { change, endpoint } from "../api/client";
 import { Topic } from "../api/types";
 import { FormDialog } from "../components/FormDialog";
 import { Field, Select, TextInput } from "../components/Inputs";
+import { Notice } from "../components/Status";
 import { navigate } from "../shell/route";
-import { initialValues, requestBody, Setting, settings } from "./settings";
+import { choicesOf, initialValues, placeholderOf, requestBody, Setting, useSettings, Values } from "./settings";
 
 interface Props {
   topic?: Topic;
@@ -13,13 +14,21 @@ interface Props {
 }
 
 /** Edits `topic`, or creates a topic if there is none. */
-export function TopicDialog({ topic, initialName = "", onClose }: Props) {
-  const [initial] = useState(() => initialValues(topic));
+export function TopicDialog(props: Props) {
+  const { settings, error } = useSettings();
+  if (error) return <Notice tone="bad">{error.message}</Notice>;
+  return settings ? <TopicForm settings={settings} {...props} /> : null;
+}
+
+const mainGroups = ["General", "Retention", "Tiering"];
+
+function TopicForm({ settings, topic, initialName = "", onClose }: Props & { settings: Setting[] }) {
+  const [initial] = useState(() => initialValues(settings, topic));
   const [values, setValues] = useState(initial);
   const [name, setName] = useState(initialName);
 
   async function submit() {
-    const body = requestBody(initial, values);
+    const body = requestBody(settings, initial, values);
     if (topic) {
       if (Object.keys(body).length === 0) return "No setting was changed.";
       await change("PATCH", endpoint(["topics", topic.name]), body);
@@ -30,7 +39,10 @@ export function TopicDialog({ topic, initialName = "", onClose }: Props) {
     return `Created the topic ${name}.`;
   }
 
-  function field({ key, label, hint, kind, choices, placeholder }: Setting) {
+  function field(setting: Setting) {
+    const [{ key, label, help, kind }, choices, placeholder] = [setting, choicesOf(setting), placeholderOf(setting)];
+    const forms: Values = { list: " Use spaces between them.", size: " Example: 10GiB.", duration: " Example: 7d." };
+    const hint = kind === "text" && setting.group === "General" ? undefined : help + (forms[kind] ?? "");
     const control = { value: values[key], onChange: (value: string) => setValues({ ...values, [key]: value }) };
     const shownPlaceholder = key === "subjects" && !topic ? `${name || "NAME"} ${name || "NAME"}.>` : placeholder;
     return (
@@ -43,9 +55,10 @@ export function TopicDialog({ topic, initialName = "", onClose }: Props) {
   }
 
   const isMirror = topic?.origins?.[0]?.kind === "mirror";
-  const isEditable = ({ key, isFixed }: Setting) => !(topic && isFixed) && !(isMirror && key === "subjects");
+  const isEditable = ({ key, fixed }: Setting) => !(topic && fixed) && !(isMirror && key === "subjects");
   const fields = (group: Setting["group"]) =>
     settings.filter((setting) => setting.group === group && isEditable(setting)).map(field);
+  const otherGroups = [...new Set(settings.map(({ group }) => group))].filter((group) => !mainGroups.includes(group));
 
   return (
     <FormDialog
@@ -70,7 +83,9 @@ export function TopicDialog({ topic, initialName = "", onClose }: Props) {
       {fields("Tiering")}
       <details className="wide">
         <summary>Advanced</summary>
-        <div className="form-grid">{fields("Advanced")}</div>
+        {otherGroups.map((group) => (
+          <div key={group} className="form-grid"><h3 className="wide">{group}</h3>{fields(group)}</div>
+        ))}
       </details>
     </FormDialog>
   );

@@ -1,22 +1,29 @@
-import { useState } from "react";
+import { Fragment, useState } from "react";
 import { change, endpoint } from "../api/client";
 import { Topic } from "../api/types";
 import { plural } from "../components/format";
 import { ConfirmDialog, DialogButton } from "../components/FormDialog";
 import { Field, TextInput } from "../components/Inputs";
 import { Fact, Facts, Panel } from "../components/Layout";
+import { Notice } from "../components/Status";
 import { navigate } from "../shell/route";
 import { useSession } from "../shell/session";
-import { Setting, settings } from "./settings";
+import { choicesOf, initialValues, placeholderOf, Setting, useSettings, valueOf } from "./settings";
 import { TopicDialog } from "./TopicDialog";
 
 export function TopicSettings({ topic }: { topic: Topic }) {
   const { canChange } = useSession();
-  const facts = (group: Setting["group"]) =>
-    settings.filter((setting) => setting.group === group).map((setting) => describe(setting, topic));
-  const placement = [...topic.placement?.tags ?? [], topic.placement?.spread && `spread by ${topic.placement.spread}`];
-  const general = facts("General");
-  if (topic.placement) general.push(["Placement", placement.filter(Boolean).join(", ")]);
+  const { settings = [], error } = useSettings();
+  const defaults = initialValues(settings);
+  const isShown = (setting: Setting) =>
+    setting.group !== "NATS compatibility" || valueOf(setting, topic) !== defaults[setting.key];
+  const shown = settings.filter(isShown);
+  const sections = [...new Set(shown.map(({ group }) => group))].map((group) => (
+    <Fragment key={group}>
+      <h3>{group}</h3>
+      <Facts layout="rows" facts={shown.filter((one) => one.group === group).map((one) => describe(one, topic))} />
+    </Fragment>
+  ));
   const edit = canChange && (
     <DialogButton label="Edit settings" className="small">
       {(close) => <TopicDialog topic={topic} onClose={close} />}
@@ -26,15 +33,10 @@ export function TopicSettings({ topic }: { topic: Topic }) {
   return (
     <>
       <Panel title="Settings" actions={edit}>
+        {error && <Notice tone="bad">{error.message}</Notice>}
         <div className="flush-section settings-columns">
-          <div>
-            <h3>General</h3><Facts layout="rows" facts={general} />
-            <h3>Retention</h3><Facts layout="rows" facts={facts("Retention")} />
-          </div>
-          <div>
-            <h3>Tiering</h3><Facts layout="rows" facts={facts("Tiering")} />
-            <h3>Advanced</h3><Facts layout="rows" facts={facts("Advanced")} />
-          </div>
+          <div>{sections.slice(0, 4)}</div>
+          <div>{sections.slice(4)}</div>
         </div>
       </Panel>
       {canChange && (
@@ -57,10 +59,10 @@ export function TopicSettings({ topic }: { topic: Topic }) {
   );
 }
 
-function describe({ label, read, choices, placeholder }: Setting, topic: Topic): Fact {
-  const text = read(topic);
-  const shown = choices?.find(([value]) => value === text)?.[1] ?? text;
-  return [label, shown || <span className="muted">{placeholder}</span>];
+function describe(setting: Setting, topic: Topic): Fact {
+  const text = valueOf(setting, topic);
+  const shown = choicesOf(setting)?.find(([value]) => value === text)?.[1] ?? text;
+  return [setting.label, shown || <span className="muted">{placeholderOf(setting)}</span>];
 }
 
 interface DialogProps {

@@ -19,7 +19,7 @@ extension AccountCommand {
 
         func run() async throws {
             try await client.guarded {
-                let line = try LineClient(servers: client.serverWithAccount)
+                let line = try ManagementClient(servers: client.serverWithAccount)
                 let reply = try await line.read("/api/account")
                 guard client.output == .text else { return Terminal.say(reply) }
                 DetailSection.print(try Details(json: reply).sections)

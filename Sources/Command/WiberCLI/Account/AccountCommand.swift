@@ -53,8 +53,8 @@ struct AccountCommand: ParsableCommand {
 
         func run() async throws {
             try await client.guarded {
-                let line = try LineClient(servers: client.serverWithAccount)
-                let reply = try await line.read("/api/accounts")
+                let api = try ManagementClient(servers: client.serverWithAccount)
+                let reply = try await api.read("/api/accounts")
                 guard client.output == .text else { return Terminal.say(reply) }
                 let heading = ["ACCOUNT", "TOPICS", "MESSAGES", "SIZE", "STATUS"]
                 Table(

@@ -23,7 +23,7 @@ struct ConsoleCommand: AsyncParsableCommand {
 
     func run() async throws {
         try await client.guarded {
-            let (url, lifetime) = try await LineClient(servers: client.server).consoleURL()
+            let (url, lifetime) = try await ManagementClient(servers: client.server).consoleURL()
             guard client.output == .json else {
                 if let lifetime {
                     Terminal.say("Open this link within \(lifetime / 60) minutes. It works once.")

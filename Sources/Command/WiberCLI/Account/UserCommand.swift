@@ -37,8 +37,8 @@ struct UserCommand: ParsableCommand {
 
         func run() async throws {
             try await client.guarded {
-                let line = try LineClient(servers: client.serverWithAccount)
-                let reply = try await line.read("/api/users" + (allAccounts ? "?account=*" : ""))
+                let api = try ManagementClient(servers: client.serverWithAccount)
+                let reply = try await api.read("/api/users" + (allAccounts ? "?account=*" : ""))
                 guard client.output == .text else { return Terminal.say(reply) }
                 let listing = try Listing(json: reply)
                 let heading = [

@@ -94,26 +94,26 @@ struct BackupCommand: AsyncParsableCommand {
                 "Cannot write a backup to a terminal. Redirect it to a file or a command."
             )
         }
-        let line = try LineClient(servers: client.serverWithAccount)
-        guard !allAccounts || line.servers.account == nil else {
+        let api = try ManagementClient(servers: client.serverWithAccount)
+        guard !allAccounts || api.servers.account == nil else {
             throw ClientError.bothAccountOptions
         }
         var coversAll = allAccounts
-        if all, !coversAll, line.servers.account == nil {
-            coversAll = try await ClusterReport(json: line.read("/api/cluster")).account == nil
+        if all, !coversAll, api.servers.account == nil {
+            coversAll = try await ClusterReport(json: api.read("/api/cluster")).account == nil
         }
-        let (names, skipped) = try await selection(line, ofAllAccounts: coversAll)
+        let (names, skipped) = try await selection(api, ofAllAccounts: coversAll)
         guard !names.isEmpty else { throw ClientError.refused("There are no topics to back up.") }
         let target = try target(at: destination)
         var report = BackupReport(doing: "Backing up")
-        var run = BackupOperation(client: line, target: target) { report.show($0) }
+        var run = BackupOperation(client: api, target: target) { report.show($0) }
         let saved = try await run.run(names, areOptional: topics.isEmpty)
         for name in run.deleted {
             Terminal.printError("Skipped topic \(name), which was deleted during the backup.")
         }
         var summary = report.summary("Backed up", saved, to: isStream ? nil : destination)
         summary.add(lacking: skipped)
-        if topics.isEmpty, skipped.isEmpty { await record(ofAllAccounts: coversAll, line) }
+        if topics.isEmpty, skipped.isEmpty { await record(ofAllAccounts: coversAll, api) }
         if isStream {
             Terminal.printError(summary.text)
         } else {
@@ -122,9 +122,9 @@ struct BackupCommand: AsyncParsableCommand {
     }
 
     /// Tells the cluster about a complete backup, for `backup_max_age`.
-    private func record(ofAllAccounts: Bool, _ line: LineClient) async {
+    private func record(ofAllAccounts: Bool, _ api: ManagementClient) async {
         do {
-            try await line.post("/api/backups", ["all": ofAllAccounts])
+            try await api.post("/api/backups", ["all": ofAllAccounts])
         } catch {
             Terminal.printError("The doctor does not count this backup. \(error)")
         }
@@ -132,19 +132,19 @@ struct BackupCommand: AsyncParsableCommand {
 
     /// Returns the topics to back up, and a sentence for each that the user has agreed to leave out.
     private func selection(
-        _ line: LineClient,
+        _ api: ManagementClient,
         ofAllAccounts coversAll: Bool
     ) async throws -> (topics: [BackupOperation.Topic], skipped: [String]) {
         guard topics.isEmpty else {
             // The operation finds a queue by itself too, but only by starting the topic twice.
-            let listed = (try? await BackupOperation.list(line, ofAllAccounts: false)) ?? []
+            let listed = (try? await BackupOperation.list(api, ofAllAccounts: false)) ?? []
             let named = topics.map { BackupOperation.Topic($0.text) }
             let queues = listed.filter { $0.report.partOf != nil }.map(\.topic)
             return (
                 named + named.map(\.queue).filter { queues.contains($0) && !named.contains($0) }, []
             )
         }
-        let listed = try await BackupOperation.list(line, ofAllAccounts: coversAll).filter {
+        let listed = try await BackupOperation.list(api, ofAllAccounts: coversAll).filter {
             !$0.report.isSupervisor
         }
         let unavailable = listed.filter { $0.report.restoring != nil || $0.report.lost != nil }

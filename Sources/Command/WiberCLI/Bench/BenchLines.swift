@@ -59,7 +59,7 @@ extension BenchCommand {
 
         /// The number of WAL syncs on the connected node; `nil` if the metric is unavailable.
         private func flushes(_ line: LineClient) async -> Double? {
-            (try? await line.get("/metrics")).flatMap {
+            (try? await line.management.get("/metrics")).flatMap {
                 MetricSample.value(of: "wiber_log_flushes_total", in: $0)
             }
         }

@@ -70,7 +70,8 @@ struct DemoSession {
             try await cluster.wait(for: "\(node.name) to see all replicas in sync") {
                 () async throws -> Bool? in
                 let line = try LineClient(servers: node.server)
-                let peers = try await ClusterReport(json: line.read("/api/cluster")).nodes
+                let peers = try await ClusterReport(json: line.management.read("/api/cluster"))
+                    .nodes
                 let topics = try [TopicReport](json: line.request("TOPICS"))
                 let isInSync = topics.allSatisfy { $0.replicas.allSatisfy { $0.isInSync == true } }
                 return peers.allSatisfy(\.isUp) && !topics.isEmpty && isInSync ? true : nil

@@ -121,7 +121,7 @@ struct JobsDemo: AsyncParsableCommand {
         on node: TemporaryCluster.Node,
         _ body: (Consumer) async throws -> Void
     ) async throws {
-        let servers = try LineClient(servers: node.server).servers
+        let servers = try Servers(node.server)
         try await WiberClient.withCommandConnection(servers, name: "wiber demo") { client in
             try await body(try await client.jetStream.topic("jobs").consumer("workers"))
         }

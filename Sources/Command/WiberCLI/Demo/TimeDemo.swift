@@ -62,7 +62,7 @@ struct TimeDemo: AsyncParsableCommand {
         try DemoCommand.say("1. The nodes measure each other's clocks.\n\n$ wiber time")
         let overview = try await cluster.wait(for: "the wrong clock to be found") {
             () async throws -> TimeOverview? in
-            let overview = try TimeOverview(json: try await line.read("/timez"))
+            let overview = try TimeOverview(json: try await line.management.read("/timez"))
             let states = overview.peers.sorted { $0.node < $1.node }.map(\.state)
             let isSettled = overview.quality == "synchronized" && overview.state != "unsynchronized"
             return isSettled && states.last == "outlier" ? overview : nil

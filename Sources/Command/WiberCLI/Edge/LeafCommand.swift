@@ -34,8 +34,8 @@ struct LeafCommand: ParsableCommand {
 
         func run() async throws {
             try await client.guarded {
-                let line = try LineClient(servers: client.serverWithAccount)
-                let cluster = try ClusterReport(json: await line.read("/api/cluster"))
+                let api = try ManagementClient(servers: client.serverWithAccount)
+                let cluster = try ClusterReport(json: await api.read("/api/cluster"))
                 var links: [[String: Any]] = []
                 for node in cluster.nodes {
                     guard node.isUp else {
@@ -44,7 +44,7 @@ struct LeafCommand: ParsableCommand {
                         )
                         continue
                     }
-                    let reply = try await line.read("/api/nodes/\(node.id.inURL)/leafz")
+                    let reply = try await api.read("/api/nodes/\(node.id.inURL)/leafz")
                     let page = try? JSONSerialization.jsonObject(with: Data(reply.utf8))
                     guard let rows = (page as? [String: Any])?["leafs"] as? [[String: Any]] else {
                         throw ClientError.unexpected(reply)

@@ -40,8 +40,8 @@ struct MQTTSessionCommand: ParsableCommand {
 
         func run() async throws {
             try await client.guarded {
-                let line = try LineClient(servers: client.serverWithAccount)
-                let sessions = try await line.mqttSessions(prefix: prefix ?? "").filter {
+                let api = try ManagementClient(servers: client.serverWithAccount)
+                let sessions = try await api.mqttSessions(prefix: prefix ?? "").filter {
                     !offline || !$0.connected
                 }
                 guard client.output == .text else {
@@ -117,7 +117,7 @@ struct MQTTSessionCommand: ParsableCommand {
                     to: "remove \(label) and its queued messages",
                     output: client.output
                 )
-                try await LineClient(servers: client.serverWithAccount).post(
+                try await ManagementClient(servers: client.serverWithAccount).post(
                     "/api/mqtt/sessions/\(session.id)",
                     method: "DELETE"
                 )
@@ -126,7 +126,7 @@ struct MQTTSessionCommand: ParsableCommand {
         }
 
         private func find() async throws -> MQTTSession {
-            let found = try await LineClient(servers: client.serverWithAccount).mqttSessions(
+            let found = try await ManagementClient(servers: client.serverWithAccount).mqttSessions(
                 prefix: name
             ).filter {
                 $0.clientID.utf8.elementsEqual(name.utf8)

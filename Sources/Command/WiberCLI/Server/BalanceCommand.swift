@@ -27,8 +27,8 @@ extension ClusterCommand {
 
         func run() async throws {
             try await client.guarded {
-                let line = try LineClient(servers: client.server)
-                try await Self.run(line, leadersOnly: leadersOnly, output: client.output)
+                let api = try ManagementClient(servers: client.server)
+                try await Self.run(api, leadersOnly: leadersOnly, output: client.output)
             }
         }
 
@@ -38,14 +38,14 @@ extension ClusterCommand {
         /// `false`.
         @discardableResult
         static func run(
-            _ line: LineClient,
+            _ api: ManagementClient,
             leadersOnly: Bool,
             output: OutputFormat,
             willRetry: Bool = false
         ) async throws -> Bool {
             let body = leadersOnly ? ["leaders_only": true] : [:]
             while true {
-                let json = try await line.post("/api/cluster/balance", body)
+                let json = try await api.post("/api/cluster/balance", body)
                 let reply = try Progress(json: json)
                 guard let moving = reply.topicsMoving else {
                     if willRetry, reply.topicsMissingReplicas != nil { return false }

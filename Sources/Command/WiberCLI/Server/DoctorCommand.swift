@@ -29,12 +29,12 @@ struct DoctorCommand: AsyncParsableCommand {
 
     func run() async throws {
         try await client.guarded {
-            let line = try LineClient(servers: client.serverWithAccount)
+            let api = try ManagementClient(servers: client.serverWithAccount)
             let deadline = ContinuousClock.now + Self.checkWait
-            var json = try await line.read("/api/doctor")
+            var json = try await api.read("/api/doctor")
             // The node itself waits before it answers, so this loop needs no pause.
             while try DoctorReport(json: json).checking, ContinuousClock.now < deadline {
-                json = try await line.read("/api/doctor")
+                json = try await api.read("/api/doctor")
             }
             let report = try DoctorReport(json: json)
             switch client.output {

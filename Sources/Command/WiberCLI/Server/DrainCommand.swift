@@ -26,13 +26,13 @@ extension ClusterCommand {
 
         func run() async throws {
             try await client.guarded {
-                let line = try LineClient(servers: client.server)
-                try await line.post("/api/nodes/\(node.inPath)/drain", ["drained": !undo])
+                let api = try ManagementClient(servers: client.server)
+                try await api.post("/api/nodes/\(node.inPath)/drain", ["drained": !undo])
                 guard !undo else {
                     return say("Node \(node) is no longer drained.", ["done": true])
                 }
                 guard wait else { return say("Started draining \(node).", ["done": false]) }
-                let left = try await settled(line)
+                let left = try await settled(api)
                 say(
                     left == 0
                         ? "Drained \(node). It has no replicas and leads no topics."
@@ -53,12 +53,12 @@ extension ClusterCommand {
         }
 
         /// Waits until no more replicas can move, and returns the number left on the node.
-        private func settled(_ line: LineClient) async throws -> Int {
+        private func settled(_ api: ManagementClient) async throws -> Int {
             var last = ""
             var leastLacking = Int.max
             var unchanged = 0
             while true {
-                let rest = try await Remaining(of: node.text, line)
+                let rest = try await Remaining(of: node.text, api)
                 let text = "Node \(node) \(rest)."
                 if text != last {
                     if client.output == .text { Terminal.say(text) }
@@ -101,15 +101,15 @@ extension ClusterCommand {
             /// The total number of entries that the new replicas still lack.
             let lacking: Int
 
-            init(of node: String, _ line: LineClient) async throws {
-                let cluster = try await ClusterReport(json: line.readAll("/api/cluster"))
+            init(of node: String, _ api: ManagementClient) async throws {
+                let cluster = try await ClusterReport(json: api.readAll("/api/cluster"))
                 let own = cluster.nodes.first { $0.id == node }
                 (holds, leads) = (own?.replicas ?? 0, own?.leaders ?? 0)
                 var moving = 0
                 var lacking = 0
                 var others = 0
                 for topic in try await [TopicReport](
-                    json: line.readAll(LineClient.topicsOfAllAccounts)
+                    json: api.readAll(ManagementClient.topicsOfAllAccounts)
                 ) {
                     guard let target = topic.movingTo else { continue }
                     let isHere = topic.replicas.contains { $0.node == node }

@@ -52,9 +52,9 @@ extension ClusterCommand {
 
         func run() async throws {
             try await client.guarded {
-                let line = try LineClient(servers: client.server)
+                let api = try ManagementClient(servers: client.server)
                 let request = try address.request(node.text) ?? [:]
-                try await line.post("/api/nodes", request)
+                try await api.post("/api/nodes", request)
                 switch client.output {
                 case .json: Terminal.printJSON(["node": node.text, "added": true])
                 case .text:
@@ -96,9 +96,9 @@ extension ClusterCommand {
                 output: client.output
             )
             try await client.guarded {
-                let line = try LineClient(servers: client.server)
-                try await line.post("/api/nodes/\(node.inPath)", method: "DELETE")
-                try await NodeProgress(client: client, node: node).run(line, waits: wait)
+                let api = try ManagementClient(servers: client.server)
+                try await api.post("/api/nodes/\(node.inPath)", method: "DELETE")
+                try await NodeProgress(client: client, node: node).run(api, waits: wait)
             }
         }
     }
@@ -141,16 +141,16 @@ extension ClusterCommand {
                 output: client.output
             )
             try await client.guarded {
-                let line = try LineClient(servers: client.server)
+                let api = try ManagementClient(servers: client.server)
                 let request = try address.request(by?.text ?? node.text) ?? [:]
                 let path = "/api/nodes/\(node.inPath)/replace"
-                try await line.post(path, request)
+                try await api.post(path, request)
                 if client.output == .text {
                     Terminal.say(
                         "Start \(by ?? node) with an empty data directory, unless it is running."
                     )
                 }
-                try await NodeProgress(client: client, node: node).run(line, waits: wait)
+                try await NodeProgress(client: client, node: node).run(api, waits: wait)
             }
         }
     }
@@ -161,12 +161,12 @@ struct NodeProgress {
     let client: ClientOptions
     let node: ProtocolToken
 
-    func run(_ line: LineClient, waits: Bool) async throws {
+    func run(_ api: ManagementClient, waits: Bool) async throws {
         var last = ""
         var unchanged = 0
-        while waits, let leaving = try await ask({ try await leaving(line) }) {
+        while waits, let leaving = try await ask({ try await leaving(api) }) {
             let topics = try await ask {
-                try await [TopicReport](json: line.readAll(LineClient.topicsOfAllAccounts))
+                try await [TopicReport](json: api.readAll(ManagementClient.topicsOfAllAccounts))
             }
             let moving = topics.count { $0.movingTo != nil }
             let held = leaving.replicas
@@ -203,8 +203,8 @@ struct NodeProgress {
         }
     }
 
-    private func leaving(_ line: LineClient) async throws -> ClusterReport.Node? {
-        try await ClusterReport(json: line.readAll("/api/cluster")).nodes
+    private func leaving(_ api: ManagementClient) async throws -> ClusterReport.Node? {
+        try await ClusterReport(json: api.readAll("/api/cluster")).nodes
             .first { $0.id == node.text && $0.leaving }
     }
 }

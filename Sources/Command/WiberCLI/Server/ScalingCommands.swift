@@ -78,11 +78,11 @@ extension ClusterCommand {
                 return
             }
             for other in cluster.nodes where other.name != node {
-                guard let line = try? connect(to: other.host, other.port),
-                    let seen = try? await ClusterReport(json: line.read("/api/cluster")),
+                guard let api = try? connect(to: other.host, other.port),
+                    let seen = try? await ClusterReport(json: api.read("/api/cluster")),
                     seen.isFormed, seen.metaLeader != nil
                 else { continue }
-                let members = try await ClusterReport(json: line.readAll("/api/cluster")).nodes
+                let members = try await ClusterReport(json: api.readAll("/api/cluster")).nodes
                 guard !members.contains(where: { $0.id == node }) else {
                     if stage == .checking { stage = .done }
                     return
@@ -91,16 +91,16 @@ extension ClusterCommand {
                 var request: [String: Any] = ["id": node, "host": own.host, "port": own.port]
                 request["rpc_port"] = own.rpcPort
                 request["http_port"] = own.httpPort
-                try await line.post("/api/nodes", request)
+                try await api.post("/api/nodes", request)
                 if client.output == .text { Terminal.say("Added \(node) to the cluster.") }
                 return
             }
         }
 
-        private func connect(to host: String, _ port: Int) throws -> LineClient {
+        private func connect(to host: String, _ port: Int) throws -> ManagementClient {
             var servers = try client.server
             servers.addresses = [ServerAddress(host: host, port: port)]
-            return try LineClient(servers: servers)
+            return try ManagementClient(servers: servers)
         }
     }
 
@@ -127,8 +127,8 @@ extension ClusterCommand {
 
         func run() async throws {
             try await client.guarded {
-                let line = try LineClient(servers: client.server)
-                let view = try await ClusterView(of: line)
+                let api = try ManagementClient(servers: client.server)
+                let view = try await ClusterView(of: api)
                 let surplus = view.cluster.nodes.filter { !keep.contains($0.id) }
                 guard !surplus.isEmpty else {
                     if client.output == .text { Terminal.say("There is no node to remove.") }
@@ -142,9 +142,9 @@ extension ClusterCommand {
                 for member in surplus.reversed() {
                     guard let node = ProtocolToken(argument: member.id) else { continue }
                     if !member.leaving {
-                        try await line.post("/api/nodes/\(node.inPath)", method: "DELETE")
+                        try await api.post("/api/nodes/\(node.inPath)", method: "DELETE")
                     }
-                    try await NodeProgress(client: client, node: node).run(line, waits: true)
+                    try await NodeProgress(client: client, node: node).run(api, waits: true)
                 }
             }
         }
@@ -167,9 +167,9 @@ extension ClusterCommand {
 
         func run() async throws {
             try await client.guarded {
-                let line = try LineClient(servers: client.server)
-                _ = try await line.read("/readyz")
-                let view = try await ClusterView(of: line)
+                let api = try ManagementClient(servers: client.server)
+                _ = try await api.read("/readyz")
+                let view = try await ClusterView(of: api)
                 let node = view.cluster.node
                 if let lag = view.lag {
                     throw ClientError.refused("Node \(node) is not ready: \(lag).")

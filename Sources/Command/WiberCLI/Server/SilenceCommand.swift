@@ -39,16 +39,16 @@ struct SilenceCommand: AsyncParsableCommand {
 
     func run() async throws {
         try await client.guarded {
-            let line = try LineClient(servers: client.serverWithAccount)
+            let api = try ManagementClient(servers: client.serverWithAccount)
             let fields: [String: String?] = [
                 "kind": kind, "duration": duration ?? "0s", "node": node, "topic": topic,
                 "consumer": consumer, "reason": reason,
-                "account": line.servers.account?.description,
+                "account": api.servers.account?.description,
             ]
-            let json = try await line.post("/api/silences", fields.compactMapValues(\.self))
+            let json = try await api.post("/api/silences", fields.compactMapValues(\.self))
             guard client.output == .text else { return Terminal.say(json) }
             guard let duration else { return Terminal.say("Ended the silence.") }
-            let silenced = try DoctorReport(json: await line.read("/api/doctor")).silenced ?? []
+            let silenced = try DoctorReport(json: await api.read("/api/doctor")).silenced ?? []
             let count = Units.count(silenced.count { $0.kind == kind }, "finding")
             Terminal.say(
                 "Silenced \(kind) for \(duration). Silences now cover \(count) of this kind."

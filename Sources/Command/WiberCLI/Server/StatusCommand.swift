@@ -32,16 +32,16 @@ extension ClusterCommand {
 
         func run() async throws {
             try await client.guarded {
-                let line = try LineClient(servers: client.serverWithAccount)
+                let api = try ManagementClient(servers: client.serverWithAccount)
                 let deadline = ContinuousClock.now + Self.electionWait
                 while true {
                     // The node answers without a quorum. The first request may wait, so it goes first.
-                    let doctor = try await line.read("/api/doctor")
-                    let cluster = try await line.read("/api/cluster")
+                    let doctor = try await api.read("/api/doctor")
+                    let cluster = try await api.read("/api/cluster")
                     let report = try ClusterReport(json: cluster)
-                    let seesAll = report.account == nil && line.servers.account == nil
-                    let topics = try await line.read(
-                        seesAll ? LineClient.topicsOfAllAccounts : "/api/topics"
+                    let seesAll = report.account == nil && api.servers.account == nil
+                    let topics = try await api.read(
+                        seesAll ? ManagementClient.topicsOfAllAccounts : "/api/topics"
                     )
                     let overview = ClusterOverview(
                         report: report,

@@ -33,7 +33,7 @@ struct TimeCommand: AsyncParsableCommand {
         try await client.guarded {
             while true {
                 // Each refresh connects again, so that it moves on to another node after a failure.
-                try show(try await LineClient(servers: client.server).read("/timez"))
+                try show(try await ManagementClient(servers: client.server).read("/timez"))
                 guard watch else { return }
                 try await Task.sleep(for: .seconds(1))
             }

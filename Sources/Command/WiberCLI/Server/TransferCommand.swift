@@ -22,8 +22,8 @@ extension ClusterCommand {
 
         func run() async throws {
             try await client.guarded {
-                let line = try LineClient(servers: client.serverWithAccount)
-                try await line.post("/api/topics/\(topic.inPath)/transfer", ["node": node.text])
+                let api = try ManagementClient(servers: client.serverWithAccount)
+                try await api.post("/api/topics/\(topic.inPath)/transfer", ["node": node.text])
                 switch client.output {
                 case .text: Terminal.say("Node \(node) now leads \(topic).")
                 case .json: Terminal.printJSON(["topic": topic.text, "leader": node.text])

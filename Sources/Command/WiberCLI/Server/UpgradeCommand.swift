@@ -40,10 +40,10 @@ struct UpgradeCommand: ParsableCommand {
 
         func run() async throws {
             try await client.guarded {
-                let line = try LineClient(servers: client.server)
+                let api = try ManagementClient(servers: client.server)
                 let check = try UpgradeCheck(
-                    cluster: try await line.readAll("/api/cluster"),
-                    topics: try await line.readAll(LineClient.topicsOfAllAccounts),
+                    cluster: try await api.readAll("/api/cluster"),
+                    topics: try await api.readAll(ManagementClient.topicsOfAllAccounts),
                     first: first
                 )
                 show(check)

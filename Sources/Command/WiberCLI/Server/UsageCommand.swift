@@ -22,16 +22,16 @@ extension ClusterCommand {
 
         func run() async throws {
             try await client.guarded {
-                let line = try LineClient(servers: client.server)
-                let cluster = try ClusterReport(json: try await line.read("/api/cluster"))
+                let api = try ManagementClient(servers: client.server)
+                let cluster = try ClusterReport(json: try await api.read("/api/cluster"))
                 // This request comes first, because its refusal applies to all nodes.
-                let own = try await line.read("/api/usage")
+                let own = try await api.read("/api/usage")
                 var (documents, silent) = ([String](), [String]())
                 for node in cluster.nodes {
                     if node.id == cluster.node {
                         documents.append(own)
                     } else if node.isUp,
-                        let json = try? await line.read("/api/nodes/\(node.id.inURL)/usage")
+                        let json = try? await api.read("/api/nodes/\(node.id.inURL)/usage")
                     {
                         documents.append(json)
                     } else {

@@ -23,13 +23,13 @@ struct Standby: Sendable {
         (self.account, self.servers) = (account, own)
     }
 
-    private var client: LineClient { get throws { try LineClient(servers: servers) } }
+    private var client: ManagementClient { get throws { try ManagementClient(servers: servers) } }
 
     /// Returns the only account that a command covers, or `nil` if it covers all.
     private static func scope(of servers: Servers) async throws -> AccountName? {
         if let account = servers.account { return account }
         let cluster = try await ClusterReport(
-            json: LineClient(servers: servers).read("/api/cluster")
+            json: ManagementClient(servers: servers).read("/api/cluster")
         )
         return cluster.account.flatMap { AccountName($0) }
     }
@@ -38,7 +38,7 @@ struct Standby: Sendable {
     static func all(on servers: Servers, withStopped: Bool = false) async throws -> [Standby] {
         let only = try await scope(of: servers)
         let topics = try await BackupOperation.list(
-            LineClient(servers: servers),
+            ManagementClient(servers: servers),
             ofAllAccounts: only == nil
         )
         let found = topics.map(\.report).filter {
@@ -56,7 +56,9 @@ struct Standby: Sendable {
     static func start(_ remotes: [String], on servers: Servers) async throws -> [Standby] {
         var accounts = try await scope(of: servers).map { [$0] } ?? []
         if accounts.isEmpty {
-            let listed = try await [Named](json: LineClient(servers: servers).read("/api/accounts"))
+            let listed = try await [Named](
+                json: ManagementClient(servers: servers).read("/api/accounts")
+            )
             accounts = listed.compactMap { AccountName($0.name) }
         }
         var found: [(standby: Standby, remote: String)] = []

@@ -1,4 +1,6 @@
 import WiberAdminClient
+import WiberBase
+import WiberSettings
 import WiberTerminal
 
 /// The grouped description of one topic that `topic info` prints.
@@ -7,29 +9,8 @@ struct TopicDetails {
 
     /// The fields of `/api/topics/<name>` that no other command reads.
     private struct Fields: JSONReply {
-        struct Retention: JSONReply {
-            let policy: String?
-            let maxAgeMs, maxBytes, maxMessages, maxPerSubject: UInt64?
-            let localMaxAgeMs, localMaxBytes: UInt64?
-        }
-        struct Quota: JSONReply { let bytes, messages: UInt64? }
-        struct Placement: JSONReply {
-            let tags: [String]
-            let spread: String?
-        }
-        struct Dedup: JSONReply {
-            let by: String
-            let windowMs: UInt64
-        }
-
-        let description, compression, firstTime, lastTime: String?
-        let transform, republish: Rule?
-        let retention: Retention
-        let quota: Quota?
-        let placement: Placement?
-        let dedup: Dedup
-        let rollup, messageTtl: Bool
-        let defaultTtlMs, keepFrom, deleteAfterIdleMs, erasuresPending, subjectCount: UInt64?
+        let firstTime, lastTime: String?
+        let erasuresPending, subjectCount: UInt64?
         let term, removed, subscribers, consumers: UInt64
         let origins: [Origin]?
     }
@@ -71,12 +52,17 @@ struct TopicDetails {
 
     private let topic: TopicReport
     private let fields: Fields
+    private let settings: TopicConfiguration
     private let isClustered: Bool
 
     /// Reads the object of `/api/topics/<name>`.
     init(json: String, isClustered: Bool = false) throws {
         self.isClustered = isClustered
         (topic, fields) = try (TopicReport(json: json), Fields(json: json))
+        guard
+            let settings = EncodedObject(Array(json.utf8)).flatMap(TopicConfiguration.init(report:))
+        else { throw ClientError.unexpected(json) }
+        self.settings = settings
     }
 
     /// The lines of each section.
@@ -116,39 +102,35 @@ struct TopicDetails {
     }
 
     private var configuration: [Row] {
-        [
-            ("Name", topic.name),
-            ("Account", topic.account),
-            ("Description", fields.description?.unlessEmpty),
-            ("Subjects", list(topic.subjects) ?? "none"),
-            ("Subject transform", fields.transform?.text),
-            ("Republish", fields.republish?.text),
-            ("Required tags", list(fields.placement?.tags)),
-            ("Spread by", fields.placement?.spread?.unlessEmpty),
-            ("Deduplication", deduplication),
-            ("Compression", fields.compression),
-
-            ("Allow rollup", flag(fields.rollup)),
-            ("Allow message TTL", flag(fields.messageTtl)),
-            ("Restored from", topic.restoredFrom),
-        ]
+        [("Name", topic.name), ("Account", topic.account)] + rows(of: [.general])
+            + [("Deduplication", deduplication)] + rows(of: [.storage, .features, .compatibility])
+            + [
+                ("Sealed", settings.stream.isSealed ? "yes" : nil),
+                ("Restored from", topic.restoredFrom),
+            ]
     }
 
-    private var limits: [Row] {
-        [
-            ("Retention policy", fields.retention.policy),
-            ("Maximum age", duration(fields.retention.maxAgeMs) ?? "unlimited"),
-            ("Maximum size", size(fields.retention.maxBytes) ?? "unlimited"),
-            ("Maximum messages", count(fields.retention.maxMessages) ?? "unlimited"),
-            ("Maximum per subject", count(fields.retention.maxPerSubject) ?? "unlimited"),
-            ("Local maximum age", duration(fields.retention.localMaxAgeMs)),
-            ("Local maximum size", size(fields.retention.localMaxBytes)),
-            ("Default TTL", duration(fields.defaultTtlMs)),
-            ("Keep from sequence", count(fields.keepFrom)),
-            ("Size quota", size(fields.quota?.bytes)),
-            ("Message quota", count(fields.quota?.messages)),
-            ("Delete after idle", duration(fields.deleteAfterIdleMs)),
-        ]
+    private var limits: [Row] { rows(of: [.retention, .tiering, .limits]) }
+
+    private func rows(of groups: Set<TopicSetting.Group>) -> [Row] {
+        TopicSetting.all.filter { groups.contains($0.group) && $0.block != "dedup" }.map {
+            setting in
+            let isShown = setting.isAlwaysReported || settings[setting] != setting.standard
+            return (setting.label, isShown ? text(of: setting) : nil)
+        }
+    }
+
+    private func text(of setting: TopicSetting) -> String? {
+        switch (setting.kind, settings[setting]) {
+        case (_, .unset): "unlimited"
+        case (_, .flag(let isOn)): flag(isOn)
+        case (.size, .number(let bytes)): size(bytes)
+        case (.duration, .number(let span)): Units.duration(milliseconds: span / 1_000_000)
+        case (_, .number(let number)): count(number)
+        case (_, .text(let text)): text.text.unlessEmpty
+        case (_, .list(let texts)): list(texts.map(\.text)) ?? "none"
+        case (_, .map(let entries)): list(entries.map { "\($0)=\($1)" }.sorted())
+        }
     }
 
     private var state: [Row] {
@@ -181,10 +163,10 @@ struct TopicDetails {
     }
 
     private var deduplication: String {
-        let (key, window) = (fields.dedup.by, fields.dedup.windowMs)
-        guard key != "none", window != 0 else { return "off" }
+        let (key, window) = (settings.dedupKey, settings.dedupWindow / 1_000_000)
+        guard key != .none, window != 0 else { return "off" }
         return
-            "by \(key == "id" ? "message ID" : key), within \(Units.duration(milliseconds: window))"
+            "by \(key == .id ? "message ID" : "content"), within \(Units.duration(milliseconds: window))"
     }
 
     /// A sequence, with the time of its message to the second.
@@ -197,7 +179,6 @@ private func list(_ texts: [String]?) -> String? { texts?.joined(separator: ", "
 private func flag(_ isOn: Bool) -> String { isOn ? "yes" : "no" }
 private func count(_ number: UInt64?) -> String? { number.map { Units.count($0) } }
 private func size(_ bytes: UInt64?) -> String? { bytes.map { Units.bytes($0) } }
-private func duration(_ span: UInt64?) -> String? { span.map { Units.duration(milliseconds: $0) } }
 
 extension String {
     fileprivate var unlessEmpty: String? { isEmpty ? nil : self }

@@ -33,7 +33,7 @@ struct RemoteCommand: ParsableCommand {
 
         func run() async throws {
             try await client.guarded {
-                let reply = try await LineClient(servers: client.serverWithAccount).read(
+                let reply = try await ManagementClient(servers: client.serverWithAccount).read(
                     "/api/remotes"
                 )
                 guard client.output == .text else { return Terminal.say(reply) }

@@ -59,7 +59,7 @@ extension TopicCommand {
 
         func run() async throws {
             try await client.guarded {
-                let reply = try await LineClient(servers: client.serverWithAccount).read(path)
+                let reply = try await ManagementClient(servers: client.serverWithAccount).read(path)
                 switch client.output {
                 case .json: Terminal.say(reply)
                 case .text where raw: MessagePrinter.write(try StoredMessage(json: reply).payload)

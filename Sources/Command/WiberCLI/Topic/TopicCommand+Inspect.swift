@@ -59,11 +59,11 @@ extension ClientOptions {
             let line = try LineClient(servers: serverWithAccount)
             let reply =
                 line.servers.account == nil
-                ? try line.request("TOPICS") : try await line.read("/api/topics")
+                ? try line.request("TOPICS") : try await line.management.read("/api/topics")
             guard output == .text else { return Terminal.say(reply) }
             TopicTable.print(try [TopicReport](json: reply), isClustered: line.info.isClustered)
             // The list is still useful if only the client port is reachable.
-            guard let cluster = try? await line.read("/api/cluster"),
+            guard let cluster = try? await line.management.read("/api/cluster"),
                 try ClusterReport(json: cluster).metaLeader == nil
             else { return }
             Terminal.printError(
@@ -78,7 +78,7 @@ extension ClientOptions {
             let line = try LineClient(servers: serverWithAccount)
             let reply: String
             if line.servers.account != nil {
-                reply = try await line.read("/api/topics/\(topic.inPath)")
+                reply = try await line.management.read("/api/topics/\(topic.inPath)")
             } else if let found = try line.findTopic(topic.text) {
                 reply = try line.request("STATS \(found.name)")
             } else {

@@ -68,12 +68,12 @@ struct MoveProgress {
     let topic: ProtocolToken
 
     func run(_ path: String, _ body: [String: Any], waits: Bool) async throws {
-        let line = try LineClient(servers: client.serverWithAccount)
-        try await line.post(path, body)
+        let api = try ManagementClient(servers: client.serverWithAccount)
+        try await api.post(path, body)
         var last = ""
         var unchanged = 0
         while waits {
-            let status = try await TopicReport(json: line.read("/api/topics/\(topic.inPath)"))
+            let status = try await TopicReport(json: api.read("/api/topics/\(topic.inPath)"))
             guard let target = status.movingTo else { break }
             let text = "Moving \(topic) to \(target.joined(separator: ", ")): \(progress(status))."
             if text != last, client.output == .text { Terminal.say(text) }

@@ -23,10 +23,10 @@ extension TopicCommand {
 
         func run() async throws {
             try await client.guarded {
-                let line = try LineClient(servers: client.serverWithAccount)
+                let api = try ManagementClient(servers: client.serverWithAccount)
                 var next: UInt64? = from
                 while let start = next {
-                    let reply = try await line.read(
+                    let reply = try await api.read(
                         "/api/topics/\(topic.inPath)/removed?from=\(start)"
                     )
                     let answer = try Page(json: reply)

@@ -87,9 +87,9 @@ extension TopicCommand {
 
         func run() async throws {
             try await client.guarded {
-                let line = try LineClient(servers: client.serverWithAccount)
+                let api = try ManagementClient(servers: client.serverWithAccount)
                 let most = all ? .max : limit ?? 100
-                var page = try await read(line, cursor: nil, limit: most)
+                var page = try await read(api, cursor: nil, limit: most)
                 let total = page.remaining &+ page.scannedTo &+ 1 &- page.scannedFrom
                 var bar = ProgressBar(what: "sequences", goal: Int(clamping: total))
                 defer { bar.finish() }
@@ -101,14 +101,15 @@ extension TopicCommand {
                     searched &+= Int(clamping: page.scannedMessages)
                     guard let cursor = page.cursor, found < most else { break }
                     bar.show(Int(clamping: total &- page.remaining))
-                    page = try await read(line, cursor: cursor, limit: most - found)
+                    page = try await read(api, cursor: cursor, limit: most - found)
                 }
                 bar.finish()
                 summarize(found: found, searched: searched, last: page)
             }
         }
 
-        private func read(_ line: LineClient, cursor: String?, limit: Int) async throws -> Page {
+        private func read(_ api: ManagementClient, cursor: String?, limit: Int) async throws -> Page
+        {
             let parameters: [(String, String?)] = [
                 ("text", text), ("in", scope.rawValue), ("match_case", "\(matchCase)"),
                 ("subject", subject?.description), ("from", from?.description),
@@ -119,7 +120,7 @@ extension TopicCommand {
             ]
             let query = parameters.compactMap { name, value in value.map { "\(name)=\($0.inURL)" } }
             let path = "/api/topics/\(topic.inPath)/search?" + query.joined(separator: "&")
-            return try Page(json: await line.readWhenAdmitted(path))
+            return try Page(json: await api.readWhenAdmitted(path))
         }
 
         private func show(_ match: Match) {

@@ -27,7 +27,8 @@ struct TopicCommand: ParsableCommand {
         aliases: ["stream"]
     )
 
-    struct Create: AsyncParsableCommand {
+    struct Create: AsyncParsableCommand, TopicAction {
+        static let creates = true
         static let configuration = CommandConfiguration(
             commandName: "add",
             abstract: "Create a topic.",
@@ -42,6 +43,8 @@ struct TopicCommand: ParsableCommand {
                   wiber topic add sessions --message-ttl --default-ttl 1h
                   wiber topic add jobs --replicas 1 --dedup content --dedup-window 1h
                   wiber topic add events --local-max-bytes 10GiB --max-age 365d
+                  wiber topic add ledger --atomic-batches
+                  wiber topic add clicks --counter
                   wiber topic add orders-copy --mirror orders
                   wiber topic add all-orders --source orders-eu --source orders-us
                   wiber topic add fast --tag ssd --spread zone --quota-bytes 100GiB
@@ -52,28 +55,27 @@ struct TopicCommand: ParsableCommand {
             ProtocolToken
         @Option(help: "Number of replicas. (default: 3, or 1 with fewer than three nodes)")
         var replicas: Int?
-        @Option(help: "Detect duplicate messages by: id, content or none. (default: id)")
-        var dedup: String?
         @OptionGroup var origins: OriginOptions
-        @OptionGroup var limits: TopicLimits
+        @OptionGroup var limits: TopicOptions<Self>
         @OptionGroup var client: ClientOptions
 
         func run() async throws {
             let body = limits.body(
-                adding: ["name": topic.text, "replicas": replicas, "dedup.by": dedup],
+                adding: ["name": topic.text, "replicas": replicas],
                 defaults: origins.defaults
             ).merging(origins.body) { $1 }
-            try await client.post("/api/topics", body) { line in
+            try await client.post("/api/topics", body) { api in
                 if let note = origins.note { return "Created topic \(topic)." + note }
-                return await "Created topic \(topic)." + limits.captureNote(for: topic, line)
+                return await "Created topic \(topic)." + limits.captureNote(for: topic, api)
             }
         }
     }
 
-    struct Update: AsyncParsableCommand {
+    struct Update: AsyncParsableCommand, TopicAction {
+        static let creates = false
         static let configuration = CommandConfiguration(
             commandName: "edit",
-            abstract: "Change a topic's subjects, limits or placement.",
+            abstract: "Change a topic's settings.",
             discussion: """
                 Settings that you omit stay as they are. The value `none` removes a setting. A \
                 lower retention limit deletes the messages beyond it immediately. A quota never \
@@ -91,7 +93,7 @@ struct TopicCommand: ParsableCommand {
             aliases: ["update"]
         )
         @Argument(help: "The topic.") var topic: ProtocolToken
-        @OptionGroup var limits: TopicLimits
+        @OptionGroup var limits: TopicOptions<Self>
         @Flag(
             name: [.customShort("y"), .customLong("yes"), .customShort("f"), .customLong("force")],
             help: ArgumentHelp(
@@ -110,8 +112,8 @@ struct TopicCommand: ParsableCommand {
 
         func run() async throws {
             try await client.post("/api/topics/\(topic.inPath)", limits.body(), method: "PATCH") {
-                line in
-                await "Updated topic \(topic)." + limits.captureNote(for: topic, line)
+                api in
+                await "Updated topic \(topic)." + limits.captureNote(for: topic, api)
             }
         }
     }
@@ -157,13 +159,13 @@ extension ClientOptions {
         _ path: String,
         _ body: [String: Any],
         method: String = "POST",
-        result: (LineClient) async -> String
+        result: (ManagementClient) async -> String
     ) async throws {
         try await guarded {
-            let line = try LineClient(servers: serverWithAccount)
-            try await line.post(path, body, method: method)
+            let api = try ManagementClient(servers: serverWithAccount)
+            try await api.post(path, body, method: method)
             switch output {
-            case .text: Terminal.say(await result(line))
+            case .text: Terminal.say(await result(api))
             case .json: Terminal.printJSON(["status": "done"])
             }
         }

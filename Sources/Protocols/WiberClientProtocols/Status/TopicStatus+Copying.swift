@@ -3,20 +3,13 @@ import WiberJSON
 import WiberPeerProtocol
 
 extension TopicStatus {
-    /// Writes the transform, the republishing and the origins, if the topic has them.
+    /// Writes the origins, if the topic has any.
     func writeCopying(into json: inout JSONWriter) {
         func write(_ rule: TopicConfiguration.Transform, into json: inout JSONWriter) {
             json.field("source", rule.source)
             json.field("destination", rule.destination)
         }
         let copying = configuration.stream.copying
-        if let rule = copying.transform { json.object("transform") { write(rule, into: &$0) } }
-        if let republish = copying.republish {
-            json.object("republish") { json in
-                write(republish.transform, into: &json)
-                json.field("headers_only", republish.isHeadersOnly)
-            }
-        }
         guard copying.hasOrigins else { return }
         let entries = OriginStatus.list(copying.origins, origins)
         json.field("copying_stopped", entries.contains { $0.status.problem != nil })
@@ -33,6 +26,9 @@ extension TopicStatus {
                 } else if origin.mode == .consuming {
                     json.field("consume", true)
                 }
+                if origin.startSequence > 0 { json.field("start_sequence", origin.startSequence) }
+                if origin.startTime > .zero { json.field("start_time", origin.startTime.rfc3339) }
+                if let consumer = origin.consumer { json.field("consumer", consumer.name) }
                 json.array("rules", origin.rules) { json, rule in
                     json.object { write(rule, into: &$0) }
                 }

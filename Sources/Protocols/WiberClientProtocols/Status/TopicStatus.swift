@@ -1,6 +1,7 @@
 public import WiberBase
 public import WiberJSON
 public import WiberPeerProtocol
+import WiberSettings
 
 /// A node's view of a topic: one element of the document at `/api/topics`.
 public struct TopicStatus: Sendable {
@@ -81,8 +82,7 @@ public struct TopicStatus: Sendable {
             if !configuration.account.isGlobal {
                 json.field("account", configuration.account.description)
             }
-            json.field("description", configuration.description)
-            json.array("subjects", configuration.subjects) { $0.string($1) }
+            TopicSetting.report(configuration, general: true, into: &json)
             json.field("leader", leader)
             json.array("replicas", replicas) { json, replica in
                 json.object { json in
@@ -123,7 +123,8 @@ public struct TopicStatus: Sendable {
             json.field("subscribers", subscribers)
             json.field("consumers", consumers)
             json.field("publish_rate", thousandths: publishRateThousandths)
-            writeLimits(into: &json)
+            if configuration.stream.isSealed { json.field("sealed", true) }
+            TopicSetting.report(configuration, general: false, into: &json)
             writeCopying(into: &json)
             if let archive { json.object("tiering") { Self.write(archive, into: &$0) } }
         }
@@ -141,53 +142,5 @@ public struct TopicStatus: Sendable {
         json.field("backlog_bytes", archive.backlogBytes)
         json.field("lag_ms", archive.lag.nanoseconds / 1_000_000)
         json.field("error", archive.failure)
-    }
-
-    private func writeLimits(into json: inout JSONWriter) {
-        json.object("retention") { json in
-            json.field("policy", configuration.stream.retentionPolicy.name)
-            json.field("max_age_ms", configuration.retention.maxAge.map { $0 / 1_000_000 })
-            json.field("max_bytes", configuration.retention.maxBytes)
-            json.field("max_messages", configuration.retention.maxMessages)
-            json.field("max_per_subject", configuration.retention.maxPerSubject)
-            guard configuration.isTiered else { return }
-            let local = configuration.localRetention
-            json.field("local_max_age_ms", local.maxAge.map { $0 / 1_000_000 })
-            json.field("local_max_bytes", local.maxBytes)
-        }
-        if !configuration.quota.isUnlimited {
-            json.object("quota") { json in
-                json.field("bytes", configuration.quota.bytes)
-                json.field("messages", configuration.quota.messages)
-            }
-        }
-        if !configuration.placement.isAnywhere {
-            json.object("placement") { json in
-                json.array("tags", configuration.placement.tags) { $0.string($1) }
-                json.field("spread", configuration.placement.spread)
-            }
-        }
-        switch configuration.compression {
-        case .none: json.field("compression", "none")
-        case .zstd: json.field("compression", "zstd")
-        }
-
-        json.field("rollup", configuration.allowsRollup)
-        json.field("message_ttl", configuration.allowsTimeToLive)
-        if let timeToLive = configuration.timeToLiveDefault {
-            json.field("default_ttl_ms", timeToLive / 1_000_000)
-        }
-        if let floor = configuration.keepFrom { json.field("keep_from", floor) }
-        if let idle = configuration.deleteAfterIdle {
-            json.field("delete_after_idle_ms", idle / 1_000_000)
-        }
-        json.object("dedup") { json in
-            switch configuration.dedupKey {
-            case .none: json.field("by", "none")
-            case .id: json.field("by", "id")
-            case .content: json.field("by", "content")
-            }
-            json.field("window_ms", configuration.dedupWindow / 1_000_000)
-        }
     }
 }

@@ -1,4 +1,5 @@
 public import WiberBase
+import WiberSettings
 
 /// The conversions between a stream's settings and those of its topic.
 extension StreamConfiguration {
@@ -9,6 +10,7 @@ extension StreamConfiguration {
     /// Describes a topic, however it was created.
     public init(_ topic: TopicConfiguration) {
         let stream = topic.stream
+        for flag in Self.flags.values { plain[flag] = topic[flag] }
         name = topic.name
         description = topic.description
         subjects = topic.subjects
@@ -26,36 +28,41 @@ extension StreamConfiguration {
         discardsNew = stream.discardsNew
         isMemory = stream.isMemory
         replicas = Int64(topic.replicas)
-        sendsNoAcks = stream.sendsNoAcks
         duplicateWindow = Int64(clamping: topic.dedupWindow)
         placement.tags = topic.placement.tags
         isCompressed = topic.compression == .zstd
         firstSequence = stream.firstSequence
-        discardsNewPerSubject = stream.discardsNewPerSubject
-        allowsDirectGet = stream.allowsDirectGet
         copying = stream.copying
         isSealed = stream.isSealed
-        deniesDelete = stream.deniesDelete
-        deniesPurge = stream.deniesPurge
-        allowsRollup = topic.allowsRollup
         consumerLimits.inactiveThreshold = stream.consumerInactiveThreshold
         consumerLimits.ackPendingMax = stream.consumerAckPendingMax
-        allowsTimeToLive = topic.allowsTimeToLive
         deleteMarkerTimeToLive = Int64(clamping: stream.deleteMarkerTimeToLive)
-        (isCounter, allowsSchedules) = (stream.isCounter, stream.allowsSchedules)
-        allowsAtomicBatches = stream.allowsAtomicBatches
-        (allowsFastIngest, isAsynchronous) = (stream.allowsFastIngest, stream.isAsynchronous)
+        isAsynchronous = stream.isAsynchronous
         metadata = ServerMetadata.added(
-            to: WiberMetadata.added(to: stream.metadata, from: topic),
+            to: WiberMetadata.metadata(of: topic),
             requiredLevel: requiredLevel
         )
     }
 
+    /// Whether two topics are the same stream, however their `wiber.` metadata was spelled.
+    public static func areSame(_ one: TopicConfiguration, _ other: TopicConfiguration) -> Bool {
+        func stream(_ given: TopicConfiguration) -> Self {
+            var topic = given
+            topic.stream.metadata = topic.stream.metadata.filter { !TopicSetting.isOwnKey($0.key) }
+            return Self(topic)
+        }
+        return stream(one) == stream(other)
+    }
+
     /// The lowest API level of nats-server that has all of these settings.
     private var requiredLevel: UInt64 {
-        if allowsFastIngest { return 4 }
-        if isCounter || allowsAtomicBatches || allowsSchedules || isAsynchronous { return 2 }
-        return allowsTimeToLive ? 1 : 0
+        if plain.stream.allowsFastIngest { return 4 }
+        if plain.stream.isCounter || plain.stream.allowsAtomicBatches
+            || plain.stream.allowsSchedules || isAsynchronous
+        {
+            return 2
+        }
+        return plain.allowsTimeToLive ? 1 : 0
     }
 
     /// Reads the payload of a request to create or update the stream that its subject names.
@@ -67,7 +74,9 @@ extension StreamConfiguration {
     }
 
     /// Whether a new stream asks for as many replicas as a topic gets by default.
-    public var wantsTopicReplicas: Bool { replicas == 0 && metadata["wiber.replicas"] != nil }
+    public var wantsTopicReplicas: Bool {
+        replicas == 0 && metadata[WiberMetadata.replicasKey] != nil
+    }
 
     /// Returns the topic that a request to create this stream asks for.
     public func newTopic(defaultReplicas: Int) throws(APIError) -> TopicConfiguration {
@@ -119,10 +128,13 @@ extension StreamConfiguration {
         if subjects.isEmpty, !copying.hasOrigins { stream.subjects = [name] }
         if replicas == 0 { stream.replicas = Int64(defaultReplicas) }
         if deleteMarkerTimeToLive > 0, !isPedantic {
-            (stream.allowsTimeToLive, stream.allowsRollup, stream.deniesPurge) = (true, true, false)
+            (
+                stream.plain.allowsTimeToLive, stream.plain.allowsRollup,
+                stream.plain.stream.deniesPurge
+            ) = (true, true, false)
         }
-        if allowsSchedules, !allowsRollup, !isPedantic {
-            (stream.allowsRollup, stream.deniesPurge) = (true, false)
+        if plain.stream.allowsSchedules, !plain.allowsRollup, !isPedantic {
+            (stream.plain.allowsRollup, stream.plain.stream.deniesPurge) = (true, false)
         }
         // The mirror of a remote stream is a standby, which needs the IDs once it is promoted.
         let hasWindow = !copying.hasOrigins || copying.mirror?.isRemote == true
@@ -141,13 +153,14 @@ extension StreamConfiguration {
     private mutating func seal() {
         limits.age = 0
         discardsNew = true
-        deniesDelete = true
-        deniesPurge = true
-        allowsRollup = false
+        plain.stream.deniesDelete = true
+        plain.stream.deniesPurge = true
+        plain.allowsRollup = false
     }
 
     /// Writes settings that have been validated into a topic.
     private func apply(to topic: inout TopicConfiguration) throws(APIError) {
+        for flag in Self.flags.values { topic[flag] = plain[flag] }
         topic.description = description
         topic.subjects = subjects
         topic.replicas = Int(replicas)
@@ -155,22 +168,13 @@ extension StreamConfiguration {
         topic.dedupWindow = UInt64(duplicateWindow)
         topic.placement.tags = placement.tags
         topic.compression = isCompressed ? .zstd : .none
-        topic.allowsRollup = allowsRollup
-        topic.allowsTimeToLive = allowsTimeToLive
         topic.stream.retentionPolicy = retentionPolicy
         topic.stream.deleteMarkerTimeToLive = UInt64(deleteMarkerTimeToLive)
         topic.stream.copying = copying
         topic.stream.isMemory = isMemory
-        topic.stream.sendsNoAcks = sendsNoAcks
         topic.stream.firstSequence = firstSequence
-        topic.stream.allowsDirectGet = allowsDirectGet
         topic.stream.isSealed = isSealed
-        (topic.stream.isCounter, topic.stream.allowsSchedules) = (isCounter, allowsSchedules)
-        topic.stream.allowsAtomicBatches = allowsAtomicBatches
-        topic.stream.allowsFastIngest = allowsFastIngest
         topic.stream.isAsynchronous = isAsynchronous
-        topic.stream.deniesDelete = deniesDelete
-        topic.stream.deniesPurge = deniesPurge
         topic.stream.consumerInactiveThreshold = consumerLimits.inactiveThreshold
         topic.stream.consumerAckPendingMax = consumerLimits.ackPendingMax
         topic.stream.metadata = try WiberMetadata.apply(metadata, to: &topic)
@@ -200,7 +204,6 @@ extension StreamConfiguration {
         topic.retention.maxAge = limit(UInt64(limits.age))
         topic.retention.maxPerSubject = limit(limits.messagesPerSubject)
         topic.stream.discardsNew = discardsNew
-        topic.stream.discardsNewPerSubject = discardsNewPerSubject
         topic.stream.consumersMax = limits.consumers
         topic.stream.messageSizeMax = limits.messageSize
     }

@@ -1,4 +1,4 @@
-import WiberBase
+public import WiberBase
 import WiberSubject
 
 /// The rules for a stream's settings, with nats-server's texts where it has the same rule.
@@ -21,6 +21,20 @@ extension StreamConfiguration {
         }
     }
 
+    /// Returns the reason why the settings of a topic from another interface contradict each other.
+    public static func conflict(in topic: TopicConfiguration) -> String? {
+        var stream = Self(topic)
+        // The metadata has its own rules for subjects, so they matter here only for a cycle.
+        if topic.isMirror || topic.stream.copying.republish == nil { stream.subjects = [] }
+        do {
+            // As an update without a change, this skips the rules for durations and replicas.
+            try stream.validate(old: stream)
+            return nil
+        } catch {
+            return "Invalid settings for topic \(topic.name): \(error.text)."
+        }
+    }
+
     /// Checks settings whose defaults have been applied.
     ///
     /// A topic that was not created through the API may break these rules. An update may therefore
@@ -31,13 +45,16 @@ extension StreamConfiguration {
             sizeRules + markerRules + featureRules + (hasDurations(of: old) ? [] : durationRules)
             + [
                 (replicas > 5 && replicas != old?.replicas, "maximum replicas is 5"),
-                (deniesPurge && allowsRollup, "roll-ups require the purge permission"),
                 (
-                    discardsNewPerSubject && !discardsNew,
+                    plain.stream.deniesPurge && plain.allowsRollup,
+                    "roll-ups require the purge permission"
+                ),
+                (
+                    plain.stream.discardsNewPerSubject && !discardsNew,
                     "discard new per subject requires discard new policy to be set"
                 ),
                 (
-                    discardsNewPerSubject && limits.messagesPerSubject == 0,
+                    plain.stream.discardsNewPerSubject && limits.messagesPerSubject == 0,
                     "discard new per subject requires max msgs per subject > 0"
                 ),
                 // Go clients could no longer decode any list that contains the stream.
@@ -60,16 +77,16 @@ extension StreamConfiguration {
 
     /// Refuses the features that need publishes, which a mirror does not take.
     private func validateFeaturesOfCopy() throws(APIError) {
-        if allowsSchedules, !copying.sources.isEmpty {
+        if plain.stream.allowsSchedules, !copying.sources.isEmpty {
             throw APIError(400, 10_187, "stream source can not also schedule messages")
         }
         // A remote's standby keeps `allow_msg_counter`, which its promotion could not turn on.
         guard let mirror = copying.mirror else { return }
         let features = [
-            (isCounter && !mirror.isRemote, 10_173, "calculate counters"),
-            (allowsAtomicBatches, 10_198, "use atomic publishing"),
-            (allowsFastIngest, 10_209, "use batch publishing"),
-            (allowsSchedules, 10_186, "schedule messages"),
+            (plain.stream.isCounter && !mirror.isRemote, 10_173, "calculate counters"),
+            (plain.stream.allowsAtomicBatches, 10_198, "use atomic publishing"),
+            (plain.stream.allowsFastIngest, 10_209, "use batch publishing"),
+            (plain.stream.allowsSchedules, 10_186, "schedule messages"),
         ]
         for (isOn, code, feature) in features where isOn {
             throw APIError(400, .init(code), "stream mirrors can not also \(feature)")
@@ -79,22 +96,34 @@ extension StreamConfiguration {
     private var featureRules: [Rule] {
         let (counter, mode) = ("counter stream", "async persist mode is")
         return [
-            (isCounter && discardsNew && !isSealed, "\(counter) cannot use discard new"),
-            (isCounter && allowsTimeToLive, "\(counter) cannot use message TTLs"),
-            (isCounter && allowsSchedules, "\(counter) cannot use message schedules"),
-            (isCounter && retentionPolicy != .limits, "\(counter) can only use limits retention"),
             (
-                allowsSchedules && discardsNew && !isSealed,
+                plain.stream.isCounter && discardsNew && !isSealed,
+                "\(counter) cannot use discard new"
+            ),
+            (
+                plain.stream.isCounter && plain.allowsTimeToLive,
+                "\(counter) cannot use message TTLs"
+            ),
+            (
+                plain.stream.isCounter && plain.stream.allowsSchedules,
+                "\(counter) cannot use message schedules"
+            ),
+            (
+                plain.stream.isCounter && retentionPolicy != .limits,
+                "\(counter) can only use limits retention"
+            ),
+            (
+                plain.stream.allowsSchedules && discardsNew && !isSealed,
                 "message scheduling cannot use discard new"
             ),
             (
-                allowsSchedules && !allowsRollup,
+                plain.stream.allowsSchedules && !plain.allowsRollup,
                 "message scheduling cannot be set if roll-ups are disabled"
             ),
             (isAsynchronous && isMemory, "\(mode) only supported on file storage"),
             (isAsynchronous && replicas > 1, "\(mode) not supported on replicated streams"),
             (
-                isAsynchronous && allowsAtomicBatches,
+                isAsynchronous && plain.stream.allowsAtomicBatches,
                 "\(mode) not supported with atomic batch publish"
             ),
         ]
@@ -126,8 +155,11 @@ extension StreamConfiguration {
                 "subject delete marker TTL must be at least 1 second"
             ),
             (copying.mirror != nil, "subject delete markers forbidden on mirrors"),
-            (!allowsTimeToLive, "subject delete marker cannot be set if message TTLs are disabled"),
-            (!allowsRollup, "subject delete marker cannot be set if roll-ups are disabled"),
+            (
+                !plain.allowsTimeToLive,
+                "subject delete marker cannot be set if message TTLs are disabled"
+            ),
+            (!plain.allowsRollup, "subject delete marker cannot be set if roll-ups are disabled"),
         ]
     }
 
@@ -159,7 +191,7 @@ extension StreamConfiguration {
         }
         for subject in subjects {
             guard let text = ReservedSubjects.refusal(of: subject) else { continue }
-            throw .invalidStream(sendsNoAcks ? text : Self.noAckText(subject) ?? text)
+            throw .invalidStream(plain.stream.sendsNoAcks ? text : Self.noAckText(subject) ?? text)
         }
         if let (first, second) = Self.firstOverlap(in: patterns) {
             throw .invalidStream(

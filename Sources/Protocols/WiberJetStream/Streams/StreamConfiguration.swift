@@ -1,4 +1,5 @@
 package import WiberBase
+import WiberSettings
 
 /// A stream's settings in the terms of the JetStream API.
 ///
@@ -26,6 +27,8 @@ public struct StreamConfiguration: Equatable, Sendable {
         var ackPendingMax: UInt64 = 0
     }
 
+    /// Holds the flags that JetStream and a topic share, and no other setting.
+    var plain = TopicConfiguration(name: "", replicas: 0)
     var name: ByteString = ""
     var description: ByteString = ""
     package internal(set) var subjects: [ByteString] = []
@@ -34,26 +37,15 @@ public struct StreamConfiguration: Equatable, Sendable {
     var discardsNew = false
     var isMemory = false
     var replicas: Int64 = 0
-    var sendsNoAcks = false
     var duplicateWindow: Int64 = 0
     var placement = Placement()
     var isCompressed = false
     var firstSequence: UInt64 = 0
-    var allowsDirectGet = false
-    var discardsNewPerSubject = false
     var isSealed = false
-    var deniesDelete = false
-    var deniesPurge = false
-    var allowsRollup = false
     var consumerLimits = ConsumerLimits()
-    var allowsTimeToLive = false
     var deleteMarkerTimeToLive: Int64 = 0
     package internal(set) var copying = TopicConfiguration.Copying()
-    var isCounter = false
-    var allowsAtomicBatches = false
-    var allowsSchedules = false
     var isAsynchronous = false
-    var allowsFastIngest = false
     var metadata: [ByteString: ByteString] = [:]
     /// Whether the request is refused if the server would choose another value for a setting.
     var isPedantic = false
@@ -64,7 +56,25 @@ public struct StreamConfiguration: Equatable, Sendable {
     public var placementCluster: String { placement.cluster }
 
     /// The fields of a stream's configuration, in nats-server's order.
-    public static let table = FieldTable(StreamConfiguration(), identity + limitRows + featureRows)
+    ///
+    /// A flag of ``TopicSetting/all`` needs a row here only for nats-server's order or its errors.
+    public static let table = {
+        let listed = identity + limitRows + featureRows
+        let others = flags.keys.sorted().filter { name in !listed.contains { name == $0.name } }
+        return FieldTable(Self(), listed + others.map { Field($0.text, \.[flag: $0], .flag) })
+    }()
+
+    /// The settings that are Boolean fields, by the names of those.
+    static let flags: [ByteString: TopicSetting] = TopicSetting.all.reduce(into: [:]) {
+        flags,
+        setting in
+        if case .flag(let name) = setting.streamForm { flags[ByteString(name)] = setting }
+    }
+
+    private subscript(flag name: ByteString) -> Bool {
+        get { Self.flags[name].map { plain[$0] } == .flag(true) }
+        set { if let setting = Self.flags[name] { plain[setting] = .flag(newValue) } }
+    }
 
     private static let identity: [Field<Self>] = [
         Field("name", \.name, .text, .always, update: .fixed(.streamMismatch)),
@@ -97,7 +107,7 @@ public struct StreamConfiguration: Equatable, Sendable {
             update: .fixed(forbidden("change storage type"))
         ),
         Field("num_replicas", \.replicas, .signed, .always),
-        Field("no_ack", \.sendsNoAcks, .flag),
+        Field("no_ack", \.[flag: "no_ack"], .flag),
         Field("duplicate_window", \.duplicateWindow, .signed),
         Field("placement", \.placement, .object(placementTable)),
     ]
@@ -124,30 +134,30 @@ public struct StreamConfiguration: Equatable, Sendable {
             .optional(.object(CopyingFields.transform))
         ),
         Field("republish", \.copying.republish, .optional(.object(CopyingFields.republish))),
-        Field("allow_direct", \.allowsDirectGet, .flag, .always),
+        Field("allow_direct", \.[flag: "allow_direct"], .flag, .always),
         Field("mirror_direct", \.copying.isMirrorDirect, .flag, .always),
-        Field("discard_new_per_subject", \.discardsNewPerSubject, .flag),
+        Field("discard_new_per_subject", \.[flag: "discard_new_per_subject"], .flag),
         latch("sealed", \.isSealed, forbidden("unseal a sealed stream")),
-        latch("deny_delete", \.deniesDelete, forbidden("cancel deny message deletes")),
-        latch("deny_purge", \.deniesPurge, forbidden("cancel deny purge")),
-        Field("allow_rollup_hdrs", \.allowsRollup, .flag, .always),
+        latch("deny_delete", \.[flag: "deny_delete"], forbidden("cancel deny message deletes")),
+        latch("deny_purge", \.[flag: "deny_purge"], forbidden("cancel deny purge")),
+        Field("allow_rollup_hdrs", \.[flag: "allow_rollup_hdrs"], .flag, .always),
         Field("consumer_limits", \.consumerLimits, .object(consumerLimitsTable), .always),
         latch(
             "allow_msg_ttl",
-            \.allowsTimeToLive,
+            \.[flag: "allow_msg_ttl"],
             .invalidStream("message TTL status can not be disabled")
         ),
         Field("subject_delete_marker_ttl", \.deleteMarkerTimeToLive, .signed),
         Field(
             "allow_msg_counter",
-            \.isCounter,
+            \.[flag: "allow_msg_counter"],
             .flag,
             update: .fixed(forbidden("change message counter setting"))
         ),
-        Field("allow_atomic", \.allowsAtomicBatches, .flag),
+        Field("allow_atomic", \.[flag: "allow_atomic"], .flag),
         Field(
             "allow_msg_schedules",
-            \.allowsSchedules,
+            \.[flag: "allow_msg_schedules"],
             .flag,
             update: .restricted(.invalidStream("message schedules can not be disabled")) { $1 }
         ),
@@ -157,7 +167,7 @@ public struct StreamConfiguration: Equatable, Sendable {
             .choice(["default": false, "": false, "async": true]),
             update: .fixed(forbidden("change persist mode"))
         ),
-        Field("allow_batched", \.allowsFastIngest, .flag),
+        Field("allow_batched", \.[flag: "allow_batched"], .flag),
         Field("metadata", \.metadata, .textMap),
         Field("pedantic", \.isPedantic, .flag),
     ]

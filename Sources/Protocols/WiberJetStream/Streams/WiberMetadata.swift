@@ -1,77 +1,37 @@
 import WiberBase
-import WiberClientProtocols
+import WiberSettings
 
 /// The metadata keys that start with `wiber.`, which stand for the topic settings that JetStream
 /// has no field for.
 ///
 /// A key that an update leaves out keeps its value, so that a client that knows nothing of these
 /// settings cannot destroy them. The value `none` removes a setting.
+///
+/// Tools such as Terraform compare the metadata that they have sent with the metadata that they
+/// get. A client's spelling, such as `60m` or `none`, is therefore stored, and is returned for as
+/// long as it describes the setting.
 enum WiberMetadata {
-    private struct Key: Sendable {
-        let name: ByteString
-        /// The valid values, for the error message.
-        let expected: String
-        /// Returns the value, or `nil` if the topic has the default.
-        let read: @Sendable (TopicConfiguration) -> String?
-        /// Sets the value, and returns whether it is valid.
-        let write: @Sendable (String, inout TopicConfiguration) -> Bool
-    }
+    /// This key only affects the creation of a stream, so it is never returned.
+    static let replicasKey: ByteString = "wiber.replicas"
 
-    private static let prefix = "wiber."
+    private static let keys: [(name: ByteString, setting: TopicSetting)] =
+        TopicSetting.all.compactMap { setting in
+            guard case .metadata(let name) = setting.streamForm else { return nil }
+            return ("wiber.\(name ?? setting.path)", setting)
+        }
+        .sorted { $0.name < $1.name }
 
-    private static let keys = [
-
-        Key(name: "wiber.dedup", expected: "id, content or none") { topic in
-            dedupKeys.first { $0.key == topic.dedupKey && $0.key != .id }?.text
-        } write: { text, topic in
-            guard let key = dedupKeys.first(where: { $0.text == text })?.key else { return false }
-            topic.dedupKey = key
-            return true
-        },
-        duration("wiber.default_ttl", \.timeToLiveDefault),
-        duration("wiber.delete_after_idle", \.deleteAfterIdle),
-        Key(name: "wiber.keep_from", expected: "a sequence or none") { topic in
-            topic.keepFrom.map { "\($0)" }
-        } write: { text, topic in
-            topic.keepFrom = UInt64(text)
-            return topic.keepFrom.map { $0 > 0 && $0 < .max } ?? (text == "none")
-        },
-        duration("wiber.local_max_age", \.localRetention.maxAge),
-        Key(name: "wiber.local_max_bytes", expected: "a size, such as 10GiB, or none") { topic in
-            topic.localRetention.maxBytes.map { SizeText.format(bytes: $0) }
-        } write: { text, topic in
-            topic.localRetention.maxBytes = SizeText.parse(text.utf8)
-            return topic.localRetention.maxBytes.map { $0 > 0 } ?? (text == "none")
-        },
-        Key(name: "wiber.spread", expected: "a tag key or none") { topic in
-            topic.placement.spread
-        } write: { text, topic in
-            topic.placement.spread = text == "none" ? nil : text
-            return topic.placement.isValid
-        },
-        // This key only affects the creation of a stream, so it is never echoed.
-        Key(name: "wiber.replicas", expected: "default") { _ in
-            nil
-        } write: { text, _ in
-            text == "default"
-        },
-    ]
-
-    private static let dedupKeys: [(text: String, key: TopicConfiguration.DedupKey)] = [
-        ("id", .id), ("content", .content), ("none", .none),
-    ]
-
-    /// Adds a key for each setting in which the topic differs from the default.
-    static func added(
-        to metadata: [ByteString: ByteString],
-        from topic: TopicConfiguration
-    ) -> [ByteString: ByteString] {
-        var metadata = metadata
-        for key in keys { metadata[key.name] = key.read(topic).map { ByteString($0) } }
+    /// Returns a topic's metadata, with a key for each setting that differs from the default.
+    static func metadata(of topic: TopicConfiguration) -> [ByteString: ByteString] {
+        var metadata = topic.stream.metadata
+        for (name, setting) in keys
+        where metadata[name].flatMap({ parse($0, setting) }) != topic[setting] {
+            metadata[name] = standardText(of: setting, in: topic)
+        }
         return metadata
     }
 
-    /// Changes the settings whose keys are present, and returns the application's own keys.
+    /// Changes the settings whose keys are present, and returns the metadata to store.
     static func apply(
         _ metadata: [ByteString: ByteString],
         to topic: inout TopicConfiguration
@@ -83,34 +43,76 @@ enum WiberMetadata {
                     + " max_age and max_bytes now delete messages from the archive too."
             )
         }
-        var rest = metadata
-        for key in keys {
-            guard let text = rest.removeValue(forKey: key.name)?.text,
-                key.read(topic)?.utf8.elementsEqual(text.utf8) != true
-            else { continue }
-            guard key.write(text, &topic) else {
-                throw .invalidStream("Invalid metadata \(key.name): use \(key.expected).")
+        var stored = metadata
+        for (name, setting) in keys {
+            guard let text = metadata[name] else { continue }
+            guard let value = parse(text, setting),
+                value == topic[setting] || isValid(value, setting)
+            else {
+                throw .invalidStream("Invalid metadata \(name): use \(expected(setting.kind)).")
             }
+            topic[setting] = value
+            if text == standardText(of: setting, in: topic) { stored[name] = nil }
         }
-        guard !rest.keys.contains(where: { $0.starts(with: prefix) }) else {
-            let known = keys.map(\.name.text).joined(separator: ", ")
-            throw .invalidStream(
-                "Unknown metadata key with the prefix \(prefix) Use one of \(known)."
-            )
+        guard stored.removeValue(forKey: replicasKey) ?? "default" == "default" else {
+            throw .invalidStream("Invalid metadata \(replicasKey): use default.")
         }
-        return rest
+        let known = keys.map(\.name) + [replicasKey]
+        guard stored.keys.allSatisfy({ !TopicSetting.isOwnKey($0) || known.contains($0) }) else {
+            let list = known.map(\.text).joined(separator: ", ")
+            throw .invalidStream("Unknown metadata key with the prefix wiber. Use one of \(list).")
+        }
+        return stored
     }
 
-    private static func duration(
-        _ name: ByteString,
-        _ path: any WritableKeyPath<TopicConfiguration, UInt64?> & Sendable
-    ) -> Key {
-        Key(name: name, expected: "a duration from 1s on, such as 1h30m, or none") { topic in
-            topic[keyPath: path].map { DurationText.format(nanoseconds: $0) }
-        } write: { text, topic in
-            let span = DurationText.parse(text.utf8)
-            topic[keyPath: path] = span?.nanoseconds
-            return span.map { $0 >= .seconds(1) && $0.nanoseconds <= Int64.max } ?? (text == "none")
+    /// The text for a value that no client has spelled; `nil` for the default.
+    private static func standardText(
+        of setting: TopicSetting,
+        in topic: TopicConfiguration
+    ) -> ByteString? {
+        switch (setting.kind, topic[setting]) {
+        case (_, setting.standard): nil
+        case (.duration, .number(let span)): ByteString(DurationText.format(nanoseconds: span))
+        case (.size, .number(let bytes)): ByteString(SizeText.format(bytes: bytes))
+        case (_, .number(let number)): "\(number)"
+        case (_, .flag(let isOn)): isOn ? "true" : "false"
+        case (_, let value): value.text ?? "none"
+        }
+    }
+
+    private static func parse(_ text: ByteString, _ setting: TopicSetting) -> TopicValue? {
+        switch setting.kind {
+        case .choice(let choices): choices.contains { text == $0.name } ? .text(text) : nil
+        case _ where text == "none": setting.standard
+        case .flag: text == "true" || text == "false" ? .flag(text == "true") : nil
+        case .count: UInt64(text.text).map(TopicValue.number)
+        case .size: SizeText.parse(text.utf8).map(TopicValue.number)
+        case .duration: DurationText.parse(text.utf8).map { .number($0.nanoseconds) }
+        case .text, .rule, .tagKey: .text(text)
+        case .subjects, .tags, .map: nil
+        }
+    }
+
+    private static func isValid(_ value: TopicValue, _ setting: TopicSetting) -> Bool {
+        switch (setting.kind, value) {
+        case (.duration, .number(let span)): (1_000_000_000...UInt64(Int64.max)).contains(span)
+        case (_, .number(let number)): number > 0 && number < .max
+        case (.tagKey, .text(let key)): NodeTag.isValidKey(key.text)
+        case _: true
+        }
+    }
+
+    private static func expected(_ kind: TopicSetting.Kind) -> String {
+        switch kind {
+        case .choice(let choices):
+            choices.dropLast().map(\.name).joined(separator: ", ")
+                + " or \(choices.last?.name ?? "")"
+        case .flag: "true or false"
+        case .count: "a whole number or none"
+        case .size: "a size, such as 10GiB, or none"
+        case .duration: "a duration from 1s on, such as 1h30m, or none"
+        case .tagKey: "a tag key or none"
+        case .text, .rule, .subjects, .tags, .map: "a text or none"
         }
     }
 }

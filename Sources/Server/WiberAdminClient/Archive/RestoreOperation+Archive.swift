@@ -107,7 +107,7 @@ extension RestoreOperation {
         own.servers.account = nil
         try await own.withRetries { client in
             let cluster = try ClusterReport(json: try await client.read("/api/cluster"))
-            let path = cluster.account == nil ? LineClient.topicsOfAllAccounts : "/api/topics"
+            let path = cluster.account == nil ? ManagementClient.topicsOfAllAccounts : "/api/topics"
             let topics = try [TopicReport](json: try await client.read(path))
                 .filter { $0.restoring == nil && $0.lost == nil }
             target = .init(cluster: cluster.clusterId, topics: Set(topics.map(\.qualifiedName)))

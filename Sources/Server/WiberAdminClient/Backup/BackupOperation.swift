@@ -21,7 +21,7 @@ package struct BackupOperation {
         package var queue: Topic { Topic(DelayQueue.name(for: name).text, in: account) }
     }
 
-    private let client: LineClient
+    private let client: ManagementClient
     private let target: BackupTarget
     private let observer: BackupObserver
     private var check = BackupCheck()
@@ -31,7 +31,7 @@ package struct BackupOperation {
 
     /// Creates a backup that writes to `target`.
     package init(
-        client: LineClient,
+        client: ManagementClient,
         target: BackupTarget,
         observer: @escaping BackupObserver
     ) {
@@ -44,10 +44,10 @@ package struct BackupOperation {
     ///
     /// - Throws: ``ClientError``, also if the node cannot confirm the list within 10 seconds.
     package static func list(
-        _ client: LineClient,
+        _ client: ManagementClient,
         ofAllAccounts: Bool
     ) async throws -> [(topic: Topic, report: TopicReport)] {
-        let path = ofAllAccounts ? LineClient.topicsOfAllAccounts : "/api/topics"
+        let path = ofAllAccounts ? ManagementClient.topicsOfAllAccounts : "/api/topics"
         return try await [TopicReport](json: client.readAll(path)).map {
             (Topic($0.name, in: ofAllAccounts ? $0.qualifiedName.account : nil), $0)
         }
@@ -75,7 +75,7 @@ package struct BackupOperation {
     }
 
     private mutating func save(_ topic: Topic, isOptional: Bool) async throws {
-        var http = try client.http(timeout: LineClient.readWait)
+        var http = try client.http(timeout: ManagementClient.readWait)
         http.account = topic.account ?? client.servers.account
         let stream = try await http.follow("/api/topics/\(topic.name.text.inURL)/backup")
         guard stream.status == 200 else {

@@ -281,11 +281,11 @@ package struct RestoreOperation {
     /// Retries `body` until a node answers.
     ///
     /// Every request of a restore is idempotent.
-    func withRetries(_ body: (LineClient) async throws -> Void) async throws {
+    func withRetries(_ body: (ManagementClient) async throws -> Void) async throws {
         let start = ContinuousClock.now
         while true {
             do {
-                return try await body(try LineClient(servers: servers))
+                return try await body(try ManagementClient(servers: servers))
             } catch let error as ClientError {
                 if case .refused = error { throw error }
                 guard (ContinuousClock.now - start) / .seconds(1) < Self.retrySeconds else {

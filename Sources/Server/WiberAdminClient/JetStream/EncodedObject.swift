@@ -1,3 +1,4 @@
+package import WiberBase
 import WiberJSON
 
 /// A JSON object whose values stay encoded, so that they can be passed on without change.
@@ -47,6 +48,18 @@ package struct EncodedObject: Sendable {
             return elements
         }
         return elements ?? []
+    }
+
+    /// The strings among the elements of a field.
+    package func texts(_ name: String) -> [String] {
+        elements(name).compactMap { Self.read($0) { try $0.text() } }
+    }
+
+    /// The fields whose values are strings.
+    package var entries: [ByteString: ByteString] {
+        fields.reduce(into: [:]) { entries, field in
+            entries[ByteString(field.name)] = Self.read(field.value) { try $0.byteString() }
+        }
     }
 
     private static func read<Value>(

@@ -32,7 +32,7 @@ package struct MQTTSession: Codable, Sendable {
     }
 }
 
-extension LineClient {
+extension ManagementClient {
     private struct SessionPage: JSONReply {
         static var keys: JSONDecoder.KeyDecodingStrategy { .useDefaultKeys }
 

@@ -68,7 +68,7 @@ extension LineClient {
         var failure: (any Error)?
         do {
             do {
-                try await post("/api/topics", ["name": name, "subjects": [name]])
+                try await management.post("/api/topics", ["name": name, "subjects": [name]])
             } catch let error as ClientError where error.isDenial {
                 try await createTopicWithoutRole(name, announcedNodes: info.connectUrls?.count ?? 0)
             }

@@ -4,17 +4,17 @@ import WiberClient
 package final class LineClient {
     /// The connection, whose INFO line has been read.
     package let connection: Connection
+    /// The HTTP API of the same server.
+    package let management: ManagementClient
     /// The server's INFO line.
-    package let info: NodeInfo
+    package var info: NodeInfo { management.info }
     /// The settings for further connections to the same server.
-    package let servers: Servers
+    package var servers: Servers { management.servers }
 
     private init(_ connection: Connection, info: NodeInfo, _ servers: Servers) {
-        var own = servers
-        own.addresses = [connection.address]
-        if connection.isEncrypted { own.tls = own.tls ?? TLSOptions() }
         connection.timeout = Connection.replyWait
-        (self.connection, self.info, self.servers) = (connection, info, own)
+        self.connection = connection
+        management = ManagementClient(behind: connection, info: info, servers)
     }
 
     /// Connects and logs in to the first server that answers.
@@ -104,27 +104,4 @@ package final class LineClient {
 
     /// Whether the server is a Wiber node, and not another NATS server.
     package var isWiber: Bool { info.wiberVersion != nil }
-
-    /// The server's HTTP address from INFO, which defaults to the client port + 4000.
-    ///
-    /// The advertised address applies unless this client has bypassed the advertised client address
-    /// and connected to the node's own port, as it does on the node's machine.
-    package var httpAddress: ServerAddress {
-        let isDirect =
-            info.listenPort == connection.address.port
-            && info.host?.lowercased() != connection.address.host.lowercased()
-        if !isDirect, let text = info.httpAdvertise,
-            let advertised = try? ServerAddress.list(text).first
-        {
-            // An attacker can forge an INFO that precedes the handshake, and get a certificate for
-            // the forged host from a public authority.
-            let mayBeForged = servers.tls.map {
-                !$0.handshakeFirst && (servers.httpCAFile ?? $0.caFile) == nil
-            }
-            guard mayBeForged == true else { return advertised }
-            return ServerAddress(host: connection.address.host, port: advertised.port)
-        }
-        let port = info.httpPort ?? connection.address.port + 4_000
-        return ServerAddress(host: connection.address.host, port: port)
-    }
 }

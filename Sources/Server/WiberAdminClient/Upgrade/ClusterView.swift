@@ -18,10 +18,10 @@ package struct ClusterView: Sendable {
     /// Asks a node, which first confirms that its metadata is current.
     ///
     /// - Throws: ``ClientError``
-    package init(of line: LineClient) async throws {
+    package init(of api: ManagementClient) async throws {
         try self.init(
-            cluster: try await line.readAll("/api/cluster"),
-            topics: try await line.readAll(LineClient.topicsOfAllAccounts)
+            cluster: try await api.readAll("/api/cluster"),
+            topics: try await api.readAll(ManagementClient.topicsOfAllAccounts)
         )
     }
 

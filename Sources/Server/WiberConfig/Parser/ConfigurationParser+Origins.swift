@@ -9,30 +9,29 @@ extension ConfigurationParser {
     mutating func parseOrigins(_ fields: [String: Node], _ topic: inout TopicConfiguration) {
         var copying = TopicConfiguration.Copying()
         copying.mirror = fields["mirror"].flatMap { parseOrigin($0) }
-        let sources = fields["sources"].flatMap { reader.list($0, "sources") } ?? []
-        guard sources.count <= 64 else {
-            let text = "`sources` has \(sources.count) entries. The limit is 64."
-            return reader.error(fields["sources"], text)
-        }
-        for node in sources {
-            guard let source = parseOrigin(node) else { continue }
-            if copying.sources.contains(where: { $0.key == source.key }) {
-                reader.error(node, "Duplicate source '\(source.fullName)'. Keep only one.")
-            }
-            copying.sources.append(source)
-        }
+        copying.sources = fields["sources"].map { parseSources($0) } ?? []
         if copying.mirror != nil, let other = fields["sources"] ?? fields["subjects"] {
             reader.error(other, "A mirror cannot have subjects or sources. Use only `sources`.")
         }
-        guard copying.hasOrigins else { return }
-        (topic.stream.copying, topic.subjects) = (copying, [])
-        if copying.mirror?.isRemote != true { topic.dedupWindow = 0 }
+        topic.takeOrigins(of: copying)
+    }
+
+    mutating func parseSources(_ node: Node) -> [TopicConfiguration.Origin] {
+        var sources: [TopicConfiguration.Origin] = []
+        for entry in reader.list(node, "sources", limit: 64) ?? [] {
+            guard let source = parseOrigin(entry) else { continue }
+            if sources.contains(where: { $0.key == source.key }) {
+                reader.error(entry, "Duplicate source '\(source.fullName)'. Keep only one.")
+            }
+            sources.append(source)
+        }
+        return sources
     }
 
     private mutating func parseOrigin(_ node: Node) -> TopicConfiguration.Origin? {
         let known = [
             "name", "remote", "domain", "api", "deliver", "consume", "filter", "start_sequence",
-            "start_time",
+            "start_time", "transforms",
         ]
         guard let fields = reader.fields(node, "an origin", known: known) else { return nil }
         guard let name = reader.text(fields["name"], "name"),
@@ -56,6 +55,7 @@ extension ConfigurationParser {
             origin.apiPrefix = ByteString(prefix)
         }
         parseEffects(fields, on: &origin)
+        origin.transforms = SettingReader.transforms(fields["transforms"], &reader)
         origin.filter = ByteString(reader.text(fields["filter"], "filter") ?? "")
         if !origin.filter.isEmpty, !SubjectPattern.isValid(origin.filter) {
             let shown = ConfigurationReader.shown(origin.filter.text)
@@ -90,5 +90,15 @@ extension ConfigurationParser {
             reader.error(fields["deliver"], "Invalid deliver: use a subject without wildcards.")
         }
         origin.deliverPrefix = ByteString(prefix)
+    }
+}
+
+extension TopicConfiguration {
+    /// Gives a new topic the origins of `copying`, if there are any, and the defaults of a copy.
+    mutating func takeOrigins(of copying: Copying) {
+        guard copying.hasOrigins else { return }
+        (stream.copying.mirror, stream.copying.sources) = (copying.mirror, copying.sources)
+        subjects = []
+        if copying.mirror?.isRemote != true { dedupWindow = 0 }
     }
 }

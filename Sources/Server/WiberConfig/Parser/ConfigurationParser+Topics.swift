@@ -1,6 +1,7 @@
 import WiberAuth
 import WiberBase
-import WiberShardContext
+import WiberJetStream
+import WiberSettings
 import Yams
 
 extension ConfigurationParser {
@@ -22,7 +23,7 @@ extension ConfigurationParser {
                 )
             }
             if topic.isTiered, fields["archive"] == nil {
-                reader.error(entry["retention"], TopicSetting.noArchiveText)
+                reader.error(entry["retention"], SettingReader.noArchiveText)
             }
             let name = topic.qualifiedName
             if !topic.name.isEmpty, !names.insert(name).inserted {
@@ -51,34 +52,39 @@ extension ConfigurationParser {
 
     /// Checks every field of a topic, whose name is empty if it is missing or invalid.
     ///
-    /// The caller reads `otherKeys`.
+    /// The caller reads `otherKeys`. `base` changes the defaults of a topic with the given name.
     mutating func parseTopic(
         _ node: Node,
         nodes: Int,
-        otherKeys: [String] = []
+        otherKeys: [String] = [],
+        base: (inout TopicConfiguration) -> Void = { _ in }
     ) -> TopicConfiguration? {
-        let fixed = ["name", "replicas", "dedup.by"] + Self.originKeys + otherKeys
-        guard let values = settingValues(node, "a topic", fixed: fixed) else { return nil }
+        let errorCount = reader.errors.count
+        let others = ["name", "replicas"] + Self.originKeys + otherKeys
+        guard let values = settingValues(node, "a topic", others: others) else { return nil }
         let fields = values.nodes
         let name = parseName(fields["name"], of: node)
         var topic = TopicConfiguration(name: name ?? "", replicas: nodes >= 3 ? 3 : 1)
         if name == nil { topic.subjects = [] }
         topic.replicas = parseReplicas(fields["replicas"], nodes: nodes) ?? topic.replicas
         if fields["replicas"] == nil { topic.replicaGoal = .clusterDefault }
+        base(&topic)
         parseOrigins(fields, &topic)
         // The subjects are set first, so that the default ones do not count as earlier subjects.
-        if let subjects = values.changes.subjects { topic.subjects = subjects }
+        if let subjects = values.changes["subjects"] { topic.subjects = subjects.list }
         topic = values.changes.applied(to: topic)
         // Listed subjects were just checked. The default ones are derived from the name.
         if let refusal = ReservedSubjects.refusal(ofAny: topic.subjects) {
             reader.error(fields["name"], refusal)
         }
-        switch reader.choice(fields["dedup.by"], "dedup.by", among: ["id", "content", "none"]) {
-        case "content": topic.dedupKey = .content
-        case "none": topic.dedupKey = .none
-        case _: break
-        }
         if let refusal = topic.retentionRefusal { reader.error(fields["retention"], refusal) }
+        var checked = topic
+        if fields["replicas"] == nil { checked.replicas = 1 }
+        if reader.errors.count == errorCount,
+            let conflict = StreamConfiguration.conflict(in: checked)
+        {
+            reader.error(node, conflict)
+        }
         return topic
     }
 
@@ -115,20 +121,24 @@ extension ConfigurationParser {
 
     /// Parses a topic update; `null` removes a setting.
     mutating func parseChanges(_ node: Node) -> TopicChanges? {
-        settingValues(node, "a topic update", fixed: [])?.changes
+        guard let values = settingValues(node, "a topic update", others: ["sources"])
+        else { return nil }
+        var changes = values.changes
+        changes.sources = values.nodes["sources"].map { parseSources($0) }
+        return changes
     }
 
-    /// Reads the settings of ``TopicSetting/all``, and returns the nodes of all keys by their paths.
+    /// Reads the settings of `TopicSetting.all`, and returns the nodes of all keys by their paths.
     private mutating func settingValues(
         _ node: Node,
         _ what: String,
-        fixed: [String]
+        others: [String]
     ) -> (changes: TopicChanges, nodes: [String: Node])? {
         if let old = node["archive"] {
-            reader.error(old, TopicSetting.oldArchiveText)
+            reader.error(old, SettingReader.oldArchiveText)
             return nil
         }
-        let paths = (TopicSetting.all.map(\.path) + fixed).map { $0.split(separator: ".") }
+        let paths = (TopicSetting.all.map(\.path) + others).map { $0.split(separator: ".") }
         var keys: [String] = []
         for path in paths where !keys.contains(String(path[0])) { keys.append(String(path[0])) }
         guard var nodes = reader.fields(node, what, known: keys) else { return nil }
@@ -141,7 +151,8 @@ extension ConfigurationParser {
         }
         var changes = TopicChanges()
         for setting in TopicSetting.all {
-            if let value = nodes[setting.path] { setting.read(&self, value, &changes) }
+            guard let value = nodes[setting.path] else { continue }
+            changes[setting.path] = SettingReader.value(of: setting, in: value, &self)
         }
         return (changes, nodes)
     }

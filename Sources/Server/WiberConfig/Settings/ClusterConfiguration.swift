@@ -197,7 +197,8 @@ package struct ClusterConfiguration: Sendable {
     static func root(
         of data: Data,
         path: String,
-        limit: Int = YAMLGuard.lengthMax
+        limit: Int = YAMLGuard.lengthMax,
+        needs content: String = "a `nodes` list"
     ) throws(ConfigurationError) -> Node {
         func failure(_ line: Int, _ column: Int, _ text: String) -> ConfigurationError {
             ConfigurationError(
@@ -219,7 +220,7 @@ package struct ClusterConfiguration: Sendable {
         let root: Node
         do {
             guard let composed = try Yams.compose(yaml: text) else {
-                throw failure(1, 1, "The file is empty. It needs at least a `nodes` list.")
+                throw failure(1, 1, "The file is empty. It needs at least \(content).")
             }
             root = composed
         } catch let error as ConfigurationError {

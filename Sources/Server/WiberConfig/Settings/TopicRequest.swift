@@ -1,7 +1,7 @@
 package import Foundation
 package import WiberBase
 import WiberJSON
-package import WiberShardContext
+package import WiberSettings
 import Yams
 
 /// Parses topics from JSON request bodies, which use the keys and values of the configuration.

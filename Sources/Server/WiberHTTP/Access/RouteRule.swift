@@ -59,7 +59,7 @@ struct RouteRule: Sendable {
     private static let monitoring: Set<String> = [
         notFound, "GET /healthz", "GET /livez", "GET /readyz",
         "GET /", "GET /console.js", "GET /console.css",
-        "GET /api/console", "GET /api/login", "GET /api/routes",
+        "GET /api/console", "GET /api/login", "GET /api/routes", "GET /api/topic-settings",
         "GET /metrics", "GET /timez", "GET /api/stats", "GET /api/cluster",
         "GET /api/nodes/{name}/stats", "GET /api/nodes/{name}/connz", "GET /api/nodes/{name}/timez",
         "GET /api/nodes/{name}/leafz", "GET /api/mqtt/sessions",
@@ -88,7 +88,9 @@ struct RouteRule: Sendable {
         "POST /api/sandboxes", "POST /api/sandboxes/{name}", "DELETE /api/sandboxes/{name}",
     ])
 
-    private static let shared: Set<String> = [notFound, "GET /api/routes", "GET /api/console"]
+    private static let shared: Set<String> = [
+        notFound, "GET /api/routes", "GET /api/console", "GET /api/topic-settings",
+    ]
 
     /// The routes that read one account.
     private static let inAccount: Set = [

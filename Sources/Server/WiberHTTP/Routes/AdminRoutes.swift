@@ -4,7 +4,9 @@ import NIOCore
 import Synchronization
 import WiberBase
 import WiberConfig
+import WiberJSON
 import WiberNIO
+import WiberSettings
 package import WiberShardContext
 
 /// The HTTP routes that change the cluster.
@@ -92,6 +94,11 @@ package struct AdminRoutes: Sendable {
     }
 
     func add(to router: Router<BasicRequestContext>) {
+        router.get("/api/topic-settings") { _, _ in
+            var json = JSONWriter()
+            TopicSetting.describeAll(into: &json)
+            return Response.json(json.bytes)
+        }
         route(router, .post, "/api/topics") { _, body in
             let topic = try TopicRequest.topic(body)
             Caller.current.created.withLock { $0 = topic.name.text }

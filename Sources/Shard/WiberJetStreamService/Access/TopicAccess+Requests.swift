@@ -3,6 +3,7 @@ import WiberBackup
 import WiberBase
 import WiberConsumer
 import WiberJetStream
+import WiberSettings
 import WiberShardContext
 
 /// Checks what a request would read or write, beyond the permission for its API subject.
@@ -75,11 +76,13 @@ extension TopicAccess {
             try checkSettings(of: topic.name, subjects: subjects, copying: copying, isNew: true)
         case .updateTopic(let name, let changes):
             try require(.streamUpdate, name)
-            let old = configuration(of: ByteString(name))
+            var missing = TopicConfiguration(name: name, replicas: 1)
+            missing.subjects = []
+            let new = changes.applied(to: configuration(of: ByteString(name)) ?? missing)
             try checkSettings(
-                of: ByteString(name),
-                subjects: changes.subjects ?? old?.subjects ?? [],
-                copying: old?.stream.copying ?? .init(),
+                of: new.name,
+                subjects: new.subjects,
+                copying: new.stream.copying,
                 isNew: false
             )
         case .moveTopic(let name, _), .setReplicas(let name, _): try require(.streamUpdate, name)

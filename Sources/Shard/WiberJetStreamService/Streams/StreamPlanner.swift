@@ -88,7 +88,7 @@ struct StreamPlanner {
         let topic = try checkOrigins(of: requested, replacing: record?.configuration)
         if let record {
             guard !record.isLost, !record.configuration.isRestoring else { throw .streamOffline }
-            guard StreamConfiguration(record.configuration) == StreamConfiguration(topic) else {
+            guard StreamConfiguration.areSame(record.configuration, topic) else {
                 throw .streamNameInUse
             }
             return nil

@@ -1,6 +1,7 @@
 public import WiberAuth
 public import WiberBase
 public import WiberMeta
+public import WiberSettings
 
 /// An operator's request, which ends with one ``AdminOutcome``.
 ///

@@ -1,6 +1,7 @@
 import WiberBase
 import WiberMeta
 import WiberNode
+import WiberSettings
 import WiberShardContext
 
 /// Admin commands that operators send at random times.
@@ -124,15 +125,14 @@ struct TopicFaults {
         if world.settings.keysHold != nil, random.chance(perMille: 500) {
             let hold = (world.history.topics["keys"]?.last ?? 0) + random.draw(0...40)
             world.history.raiseHold("keys", to: hold)
-            changes.keepFrom = .some(world.history.topics["keys"]?.hold)
+            changes["keep_from"] = TopicValue(world.history.topics["keys"]?.hold)
         } else if world.settings.tiersKeys {
             let limits = random.chance(perMille: 700) ? world.settings.localRetention : .init()
-            (changes.localMaxAge, changes.localMaxBytes) = (
-                .some(limits.maxAge), .some(limits.maxBytes)
-            )
+            changes["retention.local_max_age"] = TopicValue(limits.maxAge)
+            changes["retention.local_max_bytes"] = TopicValue(limits.maxBytes)
         } else {
             let timesToLive = [nil, 1_000_000_000, 2_000_000_000, 6_000_000_000] as [UInt64?]
-            changes.timeToLiveDefault = .some(random.pick(timesToLive) ?? nil)
+            changes["default_ttl"] = TopicValue(random.pick(timesToLive) ?? nil)
         }
         return changes
     }

@@ -43,7 +43,7 @@ struct StatusTests {
                 + #""subscribers":2,"consumers":0,"#
                 + #""publish_rate":12.500,"retention":{"policy":"limits","max_age_ms":86400000,"#
                 + #""max_bytes":null,"max_messages":1000,"max_per_subject":null},"#
-                + #""compression":"none","rollup":false,"message_ttl":false,"dedup":{"by":"id","window_ms":120000}}"#
+                + #""compression":"none","dedup":{"by":"id","window_ms":120000},"rollup":false,"message_ttl":false}"#
         )
     }
 

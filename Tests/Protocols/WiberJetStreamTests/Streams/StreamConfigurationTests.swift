@@ -166,6 +166,7 @@ struct StreamConfigurationTests {
         #expect(try Self.settings("").updated(Self.native) == expected)
         let metadata = #""metadata":{"wiber.keep_from":"none","wiber.delete_after_idle":"1h"}"#
         (expected.keepFrom, expected.deleteAfterIdle) = (nil, 3_600_000_000_000)
+        expected.stream.metadata = ["wiber.keep_from": "none", "wiber.delete_after_idle": "1h"]
         #expect(try Self.settings(metadata).updated(Self.native) == expected)
     }
 
@@ -174,8 +175,11 @@ struct StreamConfigurationTests {
             #""metadata":{"wiber.local_max_age":"24h","wiber.local_max_bytes":"10240mib"}"#
         )
         #expect(topic.localRetention == .init(maxAge: 86_400_000_000_000, maxBytes: 10 << 30))
+        #expect(Self.json(topic).contains(#""wiber.local_max_age":"24h","#))
+        // Without the client's spelling, the values have the standard one.
         let shown = #""wiber.local_max_age":"24h0m0s","wiber.local_max_bytes":"10GiB""#
-        #expect(Self.json(topic).contains(shown) && topic.stream.metadata.isEmpty)
+        let updated = try Self.settings("").updated(topic)
+        #expect(Self.json(updated).contains(shown) && updated.stream.metadata.isEmpty)
         for update in ["", #""discard":"new""#, #""metadata":{\#(shown)}"#] {
             #expect(try Self.settings(update).updated(topic).localRetention == topic.localRetention)
         }

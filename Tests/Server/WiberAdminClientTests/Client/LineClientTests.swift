@@ -32,7 +32,7 @@ struct LineClientTests {
         let client = try LineClient(servers: "127.0.0.1:\(port),\(server.address)")
         #expect(try client.request("PING") == "PONG")
         #expect(client.info.serverName == "n1")
-        #expect(client.httpAddress.port == 1)
+        #expect(client.management.httpAddress.port == 1)
     }
 
     @Test func `the error for an unreachable server has its address and a remedy`() throws {

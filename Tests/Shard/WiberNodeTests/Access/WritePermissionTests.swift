@@ -1,6 +1,7 @@
 import Testing
 import WiberAuth
 import WiberBase
+import WiberSettings
 import WiberShardContext
 
 @Suite("Permissions hold for writes by name, and for HTTP requests")
@@ -75,7 +76,7 @@ struct WritePermissionTests {
 
     @Test func `an update without subjects is refused if the topic stores a denied subject`() {
         var changes = TopicChanges()
-        changes.maxMessages = 1
+        changes["retention.max_messages"] = .number(1)
         let command = AdminCommand.updateTopic(name: "S", changes)
         #expect(isForbidden(command, Permissions(subscribe: .allowing(denying: "s.secret"))))
         #expect(!isForbidden(command, Permissions(subscribe: .allowing(denying: "t"))))

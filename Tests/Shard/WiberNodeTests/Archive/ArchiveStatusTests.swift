@@ -1,5 +1,6 @@
 import Testing
 import WiberBase
+import WiberSettings
 import WiberSim
 
 @testable import WiberNode
@@ -69,7 +70,7 @@ struct ArchiveStatusTests {
             #expect(response.contains("node n1 has no archive"))
         }
         var (topic, changes) = (TopicConfiguration(name: "t", replicas: 1), TopicChanges())
-        (topic.localRetention.maxAge, changes.localMaxAge) = (1, 1)
+        (topic.localRetention.maxAge, changes["retention.local_max_age"]) = (1, .number(1))
         for command in [AdminCommand.createTopic(topic), .updateTopic(name: "S", changes)] {
             let outcome = String(describing: harness.administer(at: 0, command))
             #expect(outcome.contains("node n1 has no archive"))

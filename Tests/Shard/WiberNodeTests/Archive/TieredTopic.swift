@@ -3,6 +3,7 @@ import WiberBackup
 import WiberBase
 import WiberLog
 import WiberReplica
+import WiberSettings
 import WiberSim
 import WiberTopic
 
@@ -70,7 +71,7 @@ final class TieredTopic {
 
     func setLocalLimit(_ bytes: UInt64?) {
         var changes = TopicChanges()
-        changes.localMaxBytes = .some(bytes)
+        changes["retention.local_max_bytes"] = TopicValue(bytes)
         command(.updateTopic(name: "S", changes))
     }
 

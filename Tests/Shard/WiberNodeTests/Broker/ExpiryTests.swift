@@ -1,6 +1,7 @@
 import Testing
 import WiberBase
 import WiberLog
+import WiberSettings
 
 @testable import WiberNode
 @testable import WiberReplica
@@ -87,7 +88,7 @@ struct ExpiryTests {
         #expect(harness.run { harness.machines[nodeIndex].core == nil })
         harness.start(nodeIndex)
         #expect(harness.run { harness.isSettled("news") })
-        update(harness) { $0.maxMessages = .some(nil) }
+        update(harness) { $0["retention.max_messages"] = .unset }
         for number in 1...50 {
             #expect(harness.publish(node: nodeIndex, "news", "\(number)") != nil)
         }
@@ -101,13 +102,13 @@ struct ExpiryTests {
         #expect(harness.firstSequence("news", nodeIndex) == 1)
         // A new limit takes effect once the other nodes are back.
         harness.run(for: .seconds(1))
-        update(harness) { $0.maxMessages = 20 }
+        update(harness) { $0["retention.max_messages"] = .number(20) }
         #expect(harness.run { harness.firstSequence("news", nodeIndex) == 32 })
     }
 
     @Test func `an extended deduplication window survives a restart`() {
         let harness = harness { $0.dedupWindow = 2_000_000_000 }
-        update(harness) { $0.dedupWindow = 600_000_000_000 }
+        update(harness) { $0["dedup.window"] = .number(600_000_000_000) }
         #expect(harness.ask(node: 0, "PUBID news a text") == ["OK 1"])
         for number in 2...60 { #expect(harness.publish(node: 0, "news", "\(number)") != nil) }
         harness.run(for: .seconds(10))
@@ -151,7 +152,7 @@ struct ExpiryTests {
             #expect(answer.contains("\"code\":400,\"err_code\":10165"), "\(text): \(answer)")
         }
         #expect(harness.publish(client, "news", "Nats-TTL: 1s").contains("\"seq\":1"))
-        update(harness) { $0.allowsTimeToLive = false }
+        update(harness) { $0["message_ttl"] = .flag(false) }
         let answer = harness.publish(client, "news", "Nats-TTL: 1s")
         #expect(answer.contains("\"err_code\":10166") && answer.contains("TTL is disabled"))
         #expect(harness.publish(client, "news").contains("\"seq\":2"))
@@ -245,10 +246,10 @@ struct ExpiryTests {
         let client = harness.natsClient(0)
         #expect(harness.publish(client, "news", "Nats-TTL: 5").contains("\"seq\":1"))
         #expect(harness.publish(client, "news").contains("\"seq\":2"))
-        update(harness) { $0.allowsTimeToLive = false }
+        update(harness) { $0["message_ttl"] = .flag(false) }
         harness.run(for: .seconds(20))
         expectSequences(harness, [1, 2])
-        update(harness) { $0.allowsTimeToLive = true }
+        update(harness) { $0["message_ttl"] = .flag(true) }
         expectSequences(harness, [2])
     }
 
@@ -269,8 +270,8 @@ struct ExpiryTests {
         harness.run(for: .seconds(20))
         expectSequences(harness, [4, 5, 6])
         update(harness) { changes in
-            changes.maxMessages = .some(1)
-            changes.maxPerSubject = .some(1)
+            changes["retention.max_messages"] = .number(1)
+            changes["retention.max_per_subject"] = .number(1)
         }
         expectSequences(harness, [4, 5, 6])
         #expect(
@@ -297,9 +298,9 @@ struct ExpiryTests {
         #expect(harness.run { harness.isSettled("news") })
         harness.run(for: .seconds(5))
         expectSequences(harness, [4, 5, 6])
-        update(harness) { $0.keepFrom = .some(6) }
+        update(harness) { $0["keep_from"] = .number(6) }
         expectSequences(harness, [6])
-        update(harness) { $0.keepFrom = .some(nil) }
+        update(harness) { $0["keep_from"] = .unset }
         expectSequences(harness, [])
     }
 

@@ -1,6 +1,7 @@
 import TestDisk
 import Testing
 import WiberBase
+import WiberSettings
 
 @testable import WiberNode
 @testable import WiberShardContext
@@ -30,8 +31,8 @@ struct QuotaTests {
         #expect(harness.publish(node: 0, "news", "b") == 4)
         #expect(harness.ask(node: 1, "PUB news more").first?.hasPrefix("ERR QUOTA") == true)
         var changes = TopicChanges()
-        changes.quotaMessages = .some(nil)
-        changes.quotaBytes = 20
+        changes["quota.messages"] = .unset
+        changes["quota.bytes"] = .number(20)
         #expect(harness.administer(at: 2, .updateTopic(name: "news", changes)) == .done)
         let reply = harness.ask(node: 1, "PUB news and this is too much").first ?? ""
         let expected =

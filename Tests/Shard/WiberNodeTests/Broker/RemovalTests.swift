@@ -1,5 +1,6 @@
 import Testing
 import WiberBase
+import WiberSettings
 import WiberTopic
 
 @testable import WiberBroker
@@ -172,7 +173,7 @@ struct RemovalTests {
         harness.ask(client, (0..<90).map { "PUB news.\($0 % 9) \($0)" })
         #expect(harness.answers(client).count == 90)
         var changes = TopicChanges()
-        changes.maxPerSubject = .some(1)
+        changes["retention.max_per_subject"] = .number(1)
         #expect(harness.administer(at: 2, .updateTopic(name: "news", changes)) == .done)
         #expect(harness.run { (0..<3).allSatisfy { harness.firstSequence("news", $0) == 82 } })
         for nodeIndex in 0..<3 { #expect(harness.sequences(nodeIndex) == Array(82...90)) }
@@ -189,7 +190,7 @@ struct RemovalTests {
         #expect(harness.run { (0..<3).allSatisfy { harness.isCold("news", $0) } })
         for step in 0..<9 {
             var changes = TopicChanges()
-            changes.maxPerSubject = .some(step.isMultiple(of: 2) ? 1 : nil)
+            changes["retention.max_per_subject"] = TopicValue(step.isMultiple(of: 2) ? 1 : nil)
             #expect(harness.administer(at: 0, .updateTopic(name: "news", changes)) == .done)
         }
         #expect(harness.run { (0..<3).allSatisfy { harness.firstSequence("news", $0) == 891 } })

@@ -1,6 +1,7 @@
 import Testing
 import WiberBackup
 import WiberBase
+import WiberSettings
 import WiberTopic
 
 @testable import WiberNode
@@ -230,11 +231,11 @@ struct RestoreTests {
         try harness.restore(blocks, as: "short", at: 0)
         try harness.restore(blocks, as: "keys", at: 0)
         var changes = TopicChanges()
-        changes.maxMessages = 7
+        changes["retention.max_messages"] = .number(7)
         #expect(harness.administer(at: 0, .updateTopic(name: "short", changes)) == .done)
         #expect(harness.run { (0..<3).allSatisfy { harness.firstSequence("short", $0) == 590 } })
         changes = TopicChanges()
-        changes.maxPerSubject = 2
+        changes["retention.max_per_subject"] = .number(2)
         #expect(harness.administer(at: 0, .updateTopic(name: "keys", changes)) == .done)
         #expect(harness.run { (0..<3).allSatisfy { harness.firstSequence("keys", $0) == 595 } })
         #expect(harness.topicStatistics(of: "keys", at: 2).contains("messages 4"))

@@ -1,6 +1,7 @@
 import Testing
 import WiberBase
 import WiberMeta
+import WiberSettings
 
 @testable import WiberNode
 @testable import WiberReplica
@@ -75,7 +76,7 @@ struct MetadataLatencyTests {
     @Test func `every node has applied an update or a deletion when it is answered`() {
         let harness = cluster()
         var changes = TopicChanges()
-        changes.subjects = ["other"]
+        changes["subjects"] = .list(["other"])
         for node in 0..<3 {
             let took = milliseconds(harness) {
                 harness.administer(at: node, create("news"))

@@ -2,6 +2,7 @@ import Testing
 import WiberBase
 import WiberMeta
 import WiberRaft
+import WiberSettings
 
 @testable import WiberNode
 @testable import WiberReplica
@@ -97,11 +98,11 @@ struct PlacementTests {
         #expect(harness.run { isReplicated(harness, on: [0, 2, 4]) })
         let client = harness.connect(to: 1)
         harness.ask(client, (0..<40).map { "PUBID news \($0) text-\($0)" })
-        let early = update(harness, at: 3) { $0.placementTags = ["zone:a"] }
+        let early = update(harness, at: 3) { $0["placement.tags"] = .list(["zone:a"]) }
         #expect(refusal(early).contains("only 2 nodes are available"))
         #expect(harness.administer(at: 3, .setReplicas(name: "news", 2)) == .done)
         #expect(harness.run { harness.replicas("news").count == 2 })
-        #expect(update(harness, at: 3) { $0.placementTags = ["zone:a"] } == .done)
+        #expect(update(harness, at: 3) { $0["placement.tags"] = .list(["zone:a"]) } == .done)
         #expect(harness.run(within: .seconds(30)) { isReplicated(harness, on: [0, 1]) })
         let unanswered = harness.answers(client).enumerated().filter { !$1.hasPrefix("OK ") }
         let again = harness.connect(to: 1)
@@ -109,7 +110,7 @@ struct PlacementTests {
         #expect(harness.answers(again).allSatisfy { $0.hasPrefix("OK ") })
         #expect(harness.run { harness.messages("news", 1).count == 40 })
         // Removing the placement rule moves nothing.
-        #expect(update(harness, at: 0) { $0.placementTags = [] } == .done)
+        #expect(update(harness, at: 0) { $0["placement.tags"] = .list([]) } == .done)
         harness.run(for: .seconds(3))
         #expect(isReplicated(harness, on: [0, 1]))
     }
@@ -131,7 +132,7 @@ struct PlacementTests {
                     + all
             ),
             (
-                update(harness, at: 1) { $0.placementTags = ["tape"] },
+                update(harness, at: 1) { $0["placement.tags"] = .list(["tape"]) },
                 "on nodes tagged tape with distinct zone tags: no node is available ("
                     + all
             ),

@@ -1,6 +1,7 @@
 import TestDisk
 import Testing
 import WiberBase
+import WiberSettings
 import WiberTopic
 
 @testable import WiberLog
@@ -98,13 +99,13 @@ struct CompressionTests {
         #expect(compressed(harness, 0).isEmpty)
         let before = size(harness, 0)
         var changes = TopicChanges()
-        changes.compression = .zstd
+        changes["compression"] = .text("zstd")
         let on = harness.administer(at: 0, .updateTopic(name: "news", changes))
         #expect(on == .done)
         awaitCompression(harness)
         // The old files are deleted once the log no longer needs them.
         #expect(harness.run { size(harness, 0) < before * 2 / 3 })
-        changes.compression = TopicConfiguration.Compression.none
+        changes["compression"] = .text("none")
         #expect(harness.administer(at: 0, .updateTopic(name: "news", changes)) == .done)
         expectIntact(harness, log)
         let count = compressed(harness, 0).count

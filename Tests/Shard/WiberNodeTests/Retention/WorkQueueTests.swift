@@ -1,5 +1,6 @@
 import Testing
 import WiberBase
+import WiberSettings
 import WiberShardContext
 
 @testable import WiberNode
@@ -159,7 +160,7 @@ struct WorkQueueTests {
     @Test func `the policy cannot change, and excludes a retention hold`() {
         let harness = NodeHarness.stream(Self.policy)
         var (policy, hold) = (TopicChanges(), TopicChanges())
-        (policy.retentionPolicy, hold.keepFrom) = (.limits, 1)
+        (policy["retention.policy"], hold["keep_from"]) = (.text("limits"), .number(1))
         for (changes, text) in [(policy, "to or from work-queue"), (hold, "cannot have keep_from")]
         {
             let outcome = harness.administer(at: 0, .updateTopic(name: "S", changes))

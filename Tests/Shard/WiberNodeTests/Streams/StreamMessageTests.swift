@@ -1,5 +1,6 @@
 import Testing
 import WiberBase
+import WiberSettings
 import WiberShardContext
 import WiberTopic
 
@@ -125,14 +126,14 @@ struct StreamMessageTests {
             isRefused(.keep(topic: "S", newest: 0)) && isRefused(.erase(topic: "S", Sequence(1)))
         )
         var changes = TopicChanges()
-        changes.allowsRollup = true
+        changes["rollup"] = .flag(true)
         #expect(isRefused(.updateTopic(name: "S", changes)))
         #expect(harness.configure("UPDATE", #""sealed":true"#).contains(#""sealed":true"#))
         #expect(harness.streams("PURGE.S").number(of: "err_code") == 10_109)
         #expect(harness.publish(harness.natsClient(0), "s.a").number(of: "err_code") == 10_109)
         #expect(harness.ask(node: 0, "PUB s.a x").first?.hasPrefix("ERR SEALED") == true)
         changes = TopicChanges()
-        changes.maxMessages = 1
+        changes["retention.max_messages"] = .number(1)
         #expect(isRefused(.updateTopic(name: "S", changes)))
         #expect(harness.sequences(0, of: "S") == [1, 2])
     }

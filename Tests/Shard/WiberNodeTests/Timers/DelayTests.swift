@@ -2,6 +2,7 @@ import Foundation
 import Testing
 import WiberAuth
 import WiberBase
+import WiberSettings
 
 @testable import WiberNode
 @testable import WiberShardContext
@@ -134,7 +135,7 @@ struct DelayTests {
             #expect(harness.configure("UPDATE", setting).contains("may have delayed messages"))
         }
         var changes = TopicChanges()
-        changes.maxAge = 1_000_000_000
+        changes["retention.max_age"] = .number(1_000_000_000)
         #expect(harness.administer(at: 0, .updateTopic(name: "DELAYED_S", changes)) != .done)
         let mirror = harness.streams("CREATE.M", #"{"name":"M","mirror":{"name":"DELAYED_S"}}"#)
         #expect(mirror.contains("cannot be copied"))

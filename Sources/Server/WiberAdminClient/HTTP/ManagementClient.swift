@@ -1,7 +1,65 @@
+package import WiberBase
 import WiberClient
 
-// Requests to the HTTP port of the node that a text-protocol client is connected to.
-extension LineClient {
+/// A client of one node's HTTP API, which it finds through the `INFO` of the node's client port.
+package struct ManagementClient {
+    /// The server's INFO line.
+    package let info: NodeInfo
+    /// The settings for further connections to the same server.
+    package private(set) var servers: Servers
+
+    init(behind connection: Connection, info: NodeInfo, _ servers: Servers) {
+        (self.info, self.servers) = (info, servers)
+        self.servers.addresses = [connection.address]
+        if connection.isEncrypted { self.servers.tls = servers.tls ?? TLSOptions() }
+    }
+
+    /// Finds the first server that answers, without logging in to its client port.
+    ///
+    /// - Throws: ``ClientError``
+    package init(servers: Servers) throws {
+        self = try servers.first { address in
+            let connection = try Connection(address)
+            return Self(behind: connection, info: try connection.negotiate(with: servers), servers)
+        }
+    }
+
+    /// The address of the server's client port.
+    package var address: ServerAddress { servers.addresses[0] }
+
+    /// Returns a client whose requests act in an account.
+    package func acting(in account: AccountName) -> Self {
+        var client = self
+        client.servers.account = account
+        return client
+    }
+
+    /// Whether the server is a Wiber node, and not another NATS server.
+    package var isWiber: Bool { info.wiberVersion != nil }
+
+    /// The server's HTTP address from INFO, which defaults to the client port + 4000.
+    ///
+    /// The advertised address applies unless this client has bypassed the advertised client address
+    /// and connected to the node's own port, as it does on the node's machine.
+    package var httpAddress: ServerAddress {
+        let isDirect =
+            info.listenPort == address.port
+            && info.host?.lowercased() != address.host.lowercased()
+        if !isDirect, let text = info.httpAdvertise,
+            let advertised = try? ServerAddress.list(text).first
+        {
+            // An attacker can forge an INFO that precedes the handshake, and get a certificate for
+            // the forged host from a public authority.
+            let mayBeForged = servers.tls.map {
+                !$0.handshakeFirst && (servers.httpCAFile ?? $0.caFile) == nil
+            }
+            guard mayBeForged == true else { return advertised }
+            return ServerAddress(host: address.host, port: advertised.port)
+        }
+        let port = info.httpPort ?? address.port + 4_000
+        return ServerAddress(host: address.host, port: port)
+    }
+
     /// Sends a JSON request to the server's HTTP port, and returns the response body.
     ///
     /// - Throws: ``ClientError``. A refusal is ``ClientError/refused(_:)`` with the server's
@@ -12,9 +70,13 @@ extension LineClient {
         _ body: [String: Any] = [:],
         method: String = "POST"
     ) async throws -> String {
-        let response = try await overHTTP {
-            try await http().send(method, path, body: Array(encodeJSON(body).utf8))
-        }
+        try await send(method, path, json: Array(encodeJSON(body).utf8))
+    }
+
+    /// Like ``post(_:_:method:)``, for a body that is already encoded.
+    @discardableResult
+    package func send(_ method: String, _ path: String, json: [UInt8]) async throws -> String {
+        let response = try await overHTTP { try await http().send(method, path, body: json) }
         return try await Self.acceptedBody(of: response)
     }
 
@@ -128,17 +190,17 @@ extension LineClient {
     private func overHTTP(
         _ ask: () async throws -> NodeResponse
     ) async throws -> NodeResponse {
-        guard isWiber else { throw ClientError.notWiber(address: "\(connection.address)") }
+        guard isWiber else { throw ClientError.notWiber(address: "\(address)") }
         guard httpAddress.port != 0 else {
             throw ClientError.refused(
-                "The server at \(connection.address) has no HTTP port, which this command needs."
+                "The server at \(address) has no HTTP port, which this command needs."
                     + " Start nats-server with -m PORT and --http_api."
             )
         }
         do {
             return try await ask()
         } catch ClientError.unreachable(let address, let reason) {
-            let server = "\(connection.address)"
+            let server = "\(address)"
             throw ClientError.withoutHTTP(server: server, address: address, reason: reason)
         }
     }

@@ -1,0 +1,85 @@
+import ArgumentParser
+import Foundation
+import WiberAdminClient
+import WiberBase
+import WiberConfig
+import WiberTerminal
+
+/// The command `wiber export`.
+struct ExportCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "export",
+        abstract: "Print the topics, buckets and consumers as a file for `wiber apply`.",
+        discussion: """
+            The file has the settings that differ from their defaults, and no messages. To save \
+            messages, use `wiber backup`. If the file cannot express something, the command says so \
+            and exits with status 1.
+
+            Examples:
+              wiber export > wiber.yaml
+              wiber export --all-accounts > wiber.yaml
+            """
+    )
+
+    @Flag(help: "Export every account. This needs a user who oversees the cluster.")
+    var allAccounts = false
+    @OptionGroup var client: ClientOptions
+
+    func run() async throws {
+        try await client.guarded {
+            var (entries, omissions) = ([Declaration.Entry](), [String]())
+            for server in try await servers() {
+                let state = try await AccountState(from: server) { _ in true }
+                let own = state.entries(namingAccount: allAccounts || !state.name.isGlobal)
+                entries += own
+                omissions += Self.omissions(of: own, in: state)
+            }
+            let file = Declaration(entries).yaml
+            if client.output == .json {
+                Terminal.printJSON(["file": file + "\n", "omissions": omissions])
+            } else {
+                Terminal.say(file)
+                for text in omissions { Terminal.printError("wiber: " + Terminal.safe(text)) }
+            }
+            if !omissions.isEmpty { throw ExitCode(1) }
+        }
+    }
+
+    private func servers() async throws -> [ManagementClient] {
+        let own = try ManagementClient(servers: client.serverWithAccount)
+        guard allAccounts else { return [own] }
+        let topics = try [TopicReport](
+            json: await own.readAll(ManagementClient.topicsOfAllAccounts)
+        )
+        return Set(topics.map(\.qualifiedName.account)).sorted().map(own.acting)
+    }
+
+    /// Finds all that a file lacks, by reading each entry back and comparing it with the cluster.
+    private static func omissions(
+        of entries: [Declaration.Entry],
+        in state: AccountState
+    ) -> [String] {
+        var texts = state.topics.compactMap { topic -> String? in
+            let name = topic.settings.qualifiedName
+            if let obstacle = topic.obstacle {
+                return "The file lacks \(name), because \(obstacle)."
+            }
+            return topic.settings.stream.isSealed
+                ? "The file cannot say that \(name) is sealed." : nil
+        }
+        var readable: [Declaration.Entry] = []
+        for entry in entries {
+            do {
+                readable += try Declaration(Data(Declaration([entry]).yaml.utf8), path: "").entries
+            } catch {
+                texts.append(
+                    "The entry of \(entry.topic.qualifiedName) cannot be applied. \(error)"
+                )
+            }
+        }
+        return texts
+            + Plan(readable, state).steps.filter { $0.action != .delete }.map {
+                "The file cannot express \($0.target) exactly: \($0.details.joined(separator: "; "))"
+            }
+    }
+}

@@ -1,0 +1,139 @@
+package import WiberBase
+package import WiberConfig
+import WiberConsumer
+import WiberJetStream
+
+/// The topics and the durable consumers that one account has now.
+package struct AccountState {
+    /// A topic that users have created.
+    package struct Topic {
+        /// Its settings, with durations in whole milliseconds.
+        package var settings: TopicConfiguration
+        /// The reason why its settings cannot be managed now, as a clause.
+        package var obstacle: String?
+        /// Its consumers, with every field that the API reports.
+        package var consumers: [DeclaredConsumer]
+
+        /// Creates a topic without an obstacle.
+        package init(settings: TopicConfiguration, consumers: [DeclaredConsumer] = []) {
+            (self.settings, self.consumers) = (settings, consumers)
+        }
+    }
+
+    /// The account.
+    package let name: AccountName
+    /// The topics, sorted by name.
+    package private(set) var topics: [Topic] = []
+    /// The account's limit on the unacknowledged messages of a consumer.
+    package let ackPendingMax: Int?
+
+    /// Creates a state from its parts.
+    package init(_ name: AccountName, topics: [Topic], ackPendingMax: Int? = nil) {
+        (self.name, self.topics, self.ackPendingMax) = (name, topics, ackPendingMax)
+    }
+
+    /// Reads the account in which `client` acts, with the consumers of the topics that are `wanted`.
+    ///
+    /// - Throws: ``ClientError``, also if one of those topics does not answer.
+    package init(
+        from client: ManagementClient,
+        consumersOf wanted: (ByteString) -> Bool
+    ) async throws {
+        let account = try Self.object(await client.read("/api/account"))
+        name = account.text("name").flatMap { AccountName($0) } ?? .global
+        ackPendingMax = account.object("limits")?.number("max_ack_pending").map {
+            Int(clamping: $0)
+        }
+        let list = try Self.object(#"{"all":\#(await client.readAll("/api/topics"))}"#)
+        for report in list.elements("all").compactMap(EncodedObject.init) {
+            guard report["internal"] == nil, let settings = TopicConfiguration(report: report)
+            else { continue }
+            let obstacles = [
+                ("lost", "it was lost in a recovery"), ("standby_of", "it is a standby"),
+                ("restoring", "it is being restored"),
+            ]
+            var topic = Topic(settings: settings)
+            topic.obstacle = obstacles.first { report[$0.0] != nil }?.1
+            if topic.obstacle == nil, wanted(settings.name) {
+                topic.consumers = try await Self.consumers(of: settings.name, client)
+            }
+            topics.append(topic)
+        }
+    }
+
+    /// Returns the account in which a client acts.
+    package static func name(at client: ManagementClient) async throws -> AccountName {
+        try object(await client.read("/api/account")).text("name").flatMap { AccountName($0) }
+            ?? .global
+    }
+
+    private static func object(_ json: String) throws -> EncodedObject {
+        guard let object = EncodedObject(Array(json.utf8)) else {
+            throw ClientError.unexpected(json)
+        }
+        return object
+    }
+
+    private static func consumers(
+        of topic: ByteString,
+        _ client: ManagementClient
+    ) async throws -> [DeclaredConsumer] {
+        var all: [EncodedObject] = []
+        while true {
+            let path = "/api/topics/\(topic.text.inURL)/consumers?offset=\(all.count)"
+            let page = try object(await client.readWhenAdmitted(path))
+            let found = page.elements("consumers").compactMap(EncodedObject.init)
+            all += found
+            if found.isEmpty || all.count >= page.number("total") ?? 0 { break }
+        }
+        return all.compactMap { $0.object("config") }.compactMap(DeclaredConsumer.init(settings:))
+    }
+
+    /// Returns a consumer with all its defaults; `nil` if the topic would not accept it.
+    func completed(_ consumer: DeclaredConsumer, in topic: TopicConfiguration) -> DeclaredConsumer?
+    {
+        let resolved = try? consumer.resolved(in: topic, ackPendingMax: ackPendingMax)
+        return resolved.flatMap { EncodedObject($0.json(stream: topic.name))?.object("config") }
+            .flatMap(DeclaredConsumer.init(settings:))
+    }
+
+    /// The entries of a file that describes the account, without the topics that have an obstacle.
+    package func entries(namingAccount: Bool) -> [Declaration.Entry] {
+        topics.filter { $0.obstacle == nil }.map { topic in
+            var entry = Declaration.Entry(
+                topic.settings,
+                account: namingAccount ? name : nil,
+                replicas: topic.settings.replicas
+            )
+            entry.consumers = topic.consumers.map { shortened($0, in: topic.settings) }
+            return entry
+        }
+    }
+
+    /// Returns a consumer without the fields that make no difference.
+    func shortened(_ consumer: DeclaredConsumer, in topic: TopicConfiguration) -> DeclaredConsumer {
+        guard var short = completed(consumer, in: topic) else { return consumer }
+        let whole = short.fields
+        for key in DeclaredConsumer.keys where short.fields[key] != nil {
+            var shorter = short
+            shorter.fields[key] = nil
+            if completed(shorter, in: topic)?.fields == whole { short = shorter }
+        }
+        return short
+    }
+}
+
+extension DeclaredConsumer {
+    /// Reads the `config` of a consumer; `nil` unless it is durable, and a user has created it.
+    fileprivate init?(settings: EncodedObject) {
+        guard let name = settings.text("durable_name"),
+            !ByteString(name).starts(with: ConsumerConfiguration.copyPrefix)
+        else { return nil }
+        var fields: [String: [UInt8]] = [:]
+        for key in Self.keys { fields[key] = settings[key] }
+        var metadata = JSONFields(settings.object("metadata"))
+        for key in metadata.names where key.hasPrefix("_nats.") { metadata[key] = nil }
+        fields["metadata"] = metadata.names.isEmpty ? nil : metadata.bytes
+        self.init(name: name, fields: fields)
+    }
+}

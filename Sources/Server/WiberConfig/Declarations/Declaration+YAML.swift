@@ -1,0 +1,153 @@
+package import WiberBase
+import WiberJSON
+package import WiberSettings
+
+extension Declaration {
+    /// The file, which has only the settings that differ from their defaults.
+    package var yaml: String {
+        let topics = entries.filter { BucketKind.bucket(of: $0.topic.name) == nil }
+        let buckets = entries.filter { BucketKind.bucket(of: $0.topic.name) != nil }
+        var lines = [topics.isEmpty ? "topics: []" : "topics:"]
+        lines += topics.flatMap { Self.item($0.lines) }
+        if !buckets.isEmpty { lines += ["buckets:"] + buckets.flatMap { Self.item($0.lines) } }
+        return lines.joined(separator: "\n")
+    }
+
+    fileprivate static func item(_ lines: [String]) -> [String] {
+        lines.enumerated().map { ($0 == 0 ? "  - " : "    ") + $1 }
+    }
+}
+
+extension Declaration.Entry {
+    /// The settings in which the topic differs from a new one with its name and its origins.
+    package func changes(fromBucket isBucket: Bool) -> TopicChanges {
+        var base = TopicConfiguration(name: topic.name, replicas: topic.replicas)
+        if isBucket { BucketKind.bucket(of: topic.name)?.kind.applyDefaults(to: &base) }
+        base.takeOrigins(of: topic.stream.copying)
+        var changes = TopicChanges(from: base, to: topic)
+        // A setting may turn on others, unless the file states them.
+        for (setting, value) in TopicChanges(from: changes.applied(to: base), to: topic).entries {
+            changes[setting.path] = value
+        }
+        return changes
+    }
+
+    fileprivate var lines: [String] {
+        let bucket = BucketKind.bucket(of: topic.name)
+        var lines = ["name: \(TopicValue.text(bucket.map { "\($0.name)" } ?? topic.name).yaml)"]
+        if bucket?.kind == .objects { lines.append("kind: objects") }
+        if let account { lines.append("account: \(TopicValue.text("\(account)").yaml)") }
+        if let replicas { lines.append("replicas: \(replicas)") }
+        var (block, settings) = (String?.none, [String]())
+        for (setting, value) in changes(fromBucket: true).entries {
+            let text = setting.spelled(value).yaml
+            if bucket != nil, let alias = BucketKind.aliases.first(where: { $1 == setting.path }) {
+                lines.append("\(alias.0): \(text)")
+                continue
+            }
+            if let name = setting.block, name != block { settings.append("\(name):") }
+            block = setting.block
+            settings.append((block == nil ? "" : "  ") + "\(setting.key): \(text)")
+        }
+        lines += settings
+        let copying = topic.stream.copying
+        if let mirror = copying.mirror { lines.append("mirror: \(mirror.yaml)") }
+        if !copying.sources.isEmpty {
+            lines += ["sources:"] + copying.sources.map { "  - \($0.yaml)" }
+        }
+        guard !consumers.isEmpty else { return lines }
+        return lines + ["consumers:"] + consumers.flatMap { Declaration.item($0.lines) }
+    }
+}
+
+extension DeclaredConsumer {
+    fileprivate var lines: [String] {
+        ["name: \(TopicValue.text(ByteString(name)).yaml)"]
+            + Self.keys.compactMap { key in fields[key].map { "\(key): \(Self.text(of: key, $0))" }
+            }
+    }
+}
+
+extension TopicConfiguration.Origin {
+    /// The origin with the keys of a file, as JSON, which is also YAML.
+    package var json: [UInt8] {
+        var json = JSONWriter()
+        json.object { json in
+            for (key, value) in scalars {
+                json.key(key)
+                value.write(into: &json)
+            }
+            guard !transforms.isEmpty else { return }
+            json.array("transforms", transforms) { json, rule in rule.value.write(into: &json) }
+        }
+        return json.bytes
+    }
+
+    /// The origin on one line of a file.
+    package var yaml: String {
+        var fields = scalars.map { "\($0): \($1.yaml)" }
+        let rules = transforms.map(\.value.yaml).joined(separator: ", ")
+        if !transforms.isEmpty { fields.append("transforms: [\(rules)]") }
+        return "{ \(fields.joined(separator: ", ")) }"
+    }
+
+    private var scalars: [(String, TopicValue)] {
+        let texts = [
+            ("name", name), ("remote", remote), ("api", importPrefix), ("deliver", deliverPrefix),
+            ("filter", filter), ("start_time", startTime == .zero ? "" : "\(startTime.rfc3339)"),
+        ]
+        var fields = texts.filter { !$1.isEmpty }.map { ($0, TopicValue.text($1)) }
+        if startSequence > 0 { fields.append(("start_sequence", .number(startSequence))) }
+        if isRemote, mode != .standard { fields.append(("consume", .flag(mode == .consuming))) }
+        return fields
+    }
+}
+
+extension TopicConfiguration.Transform {
+    fileprivate var value: TopicValue {
+        .map(["source": source, "destination": destination].filter { !$1.isEmpty })
+    }
+}
+
+extension TopicValue {
+    /// The value on one line of a file.
+    package var yaml: String {
+        switch self {
+        case .unset: "null"
+        case .flag(let isOn): "\(isOn)"
+        case .number(let number): "\(number)"
+        case .text(let text): Self.scalar(text)
+        case .list(let texts): "[\(texts.map(Self.scalar).joined(separator: ", "))]"
+        case .map(let entries) where entries.isEmpty: "{}"
+        case .map(let entries):
+            "{ "
+                + entries.sorted { $0.key < $1.key }.map {
+                    "\(Self.scalar($0)): \(Self.scalar($1))"
+                }
+                .joined(separator: ", ") + " }"
+        }
+    }
+
+    private static func scalar(_ text: ByteString) -> String {
+        let isPlain =
+            text.utf8.enumerated().allSatisfy { index, byte in
+                TopicConfiguration.isPlainName([byte]) && (index > 0 || byte != UInt8(ascii: "-"))
+                    || byte == UInt8(ascii: "$") || index > 0 && ".*>/".utf8.contains(byte)
+            }
+            && !["", "null", "true", "false", "yes", "no", "on", "off"].contains(
+                text.text.lowercased()
+            )
+        guard !isPlain else { return text.text }
+        var json = JSONWriter()
+        json.string(text)
+        // YAML forbids some characters that JSON allows, and takes others for line breaks.
+        return String(decoding: json.bytes, as: UTF8.self).unicodeScalars.map { scalar in
+            let code = scalar.value
+            let isSpecial =
+                (0x7f...0x9f).contains(code)
+                || [0x2028, 0x2029, 0xfeff, 0xfffe, 0xffff].contains(code)
+            return isSpecial
+                ? "\\u" + String(0x10000 + code, radix: 16).dropFirst() : String(scalar)
+        }.joined()
+    }
+}

@@ -1,0 +1,187 @@
+package import Foundation
+package import WiberBase
+import WiberConsumer
+import WiberJetStream
+import WiberSettings
+import Yams
+
+/// The topics, buckets and consumers of a file for `wiber apply` (decision 104).
+package struct Declaration: Sendable {
+    /// A topic or a bucket.
+    package struct Entry: Sendable {
+        /// The settings, whose account and replicas do not count.
+        package var topic: TopicConfiguration
+        /// `nil` for the account in which the command acts.
+        package var account: AccountName?
+        /// `nil` for the cluster's default, or for the number that the topic has.
+        package var replicas: Int?
+        /// The durable consumers.
+        package var consumers: [DeclaredConsumer] = []
+
+        /// Creates an entry without consumers.
+        package init(_ topic: TopicConfiguration, account: AccountName?, replicas: Int?) {
+            (self.topic, self.account, self.replicas) = (topic, account, replicas)
+        }
+    }
+
+    /// The topics and then the buckets, in the order of the file.
+    package var entries: [Entry]
+
+    /// Creates a declaration.
+    package init(_ entries: [Entry]) { self.entries = entries }
+
+    /// Parses a file in YAML or JSON.
+    ///
+    /// - Throws: ``ConfigurationError`` with every error in the file.
+    package init(_ data: Data, path: String) throws(ConfigurationError) {
+        var parser = ConfigurationParser()
+        // The common error for an empty file would ask for `nodes`.
+        let root = try ClusterConfiguration.root(of: data, path: path, needs: "a `topics` list")
+        let fields = parser.reader.fields(root, "the file", known: ["topics", "buckets"]) ?? [:]
+        if parser.reader.errors.isEmpty, fields.values.allSatisfy({ $0.sequence == nil }) {
+            // With --prune, a file that was cut short would delete everything.
+            parser.reader.error(root, "The file has no `topics` list. Write `topics: []` for none.")
+        }
+        var names: Set<ByteString> = []
+        entries = []
+        for key in ["topics", "buckets"] {
+            for node in parser.reader.list(fields[key], key, limit: 100_000) ?? [] {
+                guard let entry = Self.entry(node, isBucket: key == "buckets", &parser) else {
+                    continue
+                }
+                if !names.insert("\(entry.account?.description ?? "")/\(entry.topic.name)").inserted
+                {
+                    parser.reader.error(
+                        node,
+                        "Duplicate name '\(entry.topic.name)'. Keep only one."
+                    )
+                }
+                entries.append(entry)
+            }
+        }
+        guard parser.reader.errors.isEmpty else {
+            throw ConfigurationError(path: path, problems: parser.reader.sortedErrors)
+        }
+    }
+
+    private static func entry(
+        _ given: Node,
+        isBucket: Bool,
+        _ parser: inout ConfigurationParser
+    ) -> Entry? {
+        let errorCount = parser.reader.errors.count
+        var (node, kind) = (given, BucketKind?.none)
+        if isBucket {
+            let names = BucketKind.allCases.map(\.rawValue)
+            let name = parser.reader.choice(given["kind"], "kind", among: names)
+            kind = name.flatMap(BucketKind.init) ?? .keyValue
+            node = kind?.topicNode(given, &parser.reader) ?? given
+        }
+        let others = ["account", "consumers"] + (isBucket ? BucketKind.keys : [])
+        guard
+            let topic = parser.parseTopic(
+                node,
+                nodes: 15,
+                otherKeys: others,
+                base: {
+                    kind?.applyDefaults(to: &$0)
+                }
+            )
+        else { return nil }
+        var entry = Entry(
+            topic,
+            account: nil,
+            replicas: node["replicas"].map { _ in topic.replicas }
+        )
+        for origin in topic.stream.copying.origins
+        where isBucket && origin.transforms.isEmpty && BucketKind.bucket(of: origin.name) == nil {
+            let text =
+                "The origin of a bucket is a topic, such as KV_\(origin.name). Use that name."
+            parser.reader.error(node, text)
+        }
+        if topic.isInternal {
+            parser.reader.error(node, "Wiber manages the topic \(topic.name) itself. Remove it.")
+        }
+        if let name = parser.reader.text(node["account"], "account") {
+            entry.account = AccountName(name)
+            if entry.account == nil {
+                parser.reader.error(node["account"], "Invalid account: \(AccountName.rule).")
+            }
+        }
+        let isValid = parser.reader.errors.count == errorCount
+        for item in parser.reader.list(node["consumers"], "consumers") ?? [] {
+            guard let consumer = DeclaredConsumer(item, &parser.reader) else { continue }
+            if entry.consumers.contains(where: { $0.name.utf8.elementsEqual(consumer.name.utf8) }) {
+                parser.reader.error(item, "Duplicate consumer '\(consumer.name)'. Keep only one.")
+            }
+            entry.consumers.append(consumer)
+            do {
+                if isValid { _ = try consumer.resolved(in: topic, ackPendingMax: nil) }
+            } catch {
+                parser.reader.error(item, "Invalid consumer \(consumer.name): \(error.text).")
+            }
+        }
+        return entry
+    }
+}
+
+/// A kind of bucket, which is a topic with a prefix in its name and with other defaults.
+package enum BucketKind: String, CaseIterable, Sendable {
+    /// Keys and values.
+    case keyValue = "kv"
+    /// Files.
+    case objects
+
+    /// The usual names of some of a bucket's settings, and their paths in a topic.
+    static let aliases = [
+        ("history", "retention.max_per_subject"), ("ttl", "retention.max_age"),
+        ("max_bytes", "quota.bytes"), ("max_value_size", "max_message_size"),
+    ]
+    static let keys = ["kind"] + aliases.map(\.0)
+
+    private var prefix: String { self == .keyValue ? "KV_" : "OBJ_" }
+
+    /// Returns the kind and the name of the bucket that a topic stores, if it stores one.
+    package static func bucket(of topic: ByteString) -> (kind: BucketKind, name: String)? {
+        guard let kind = allCases.first(where: { topic.starts(with: $0.prefix) }),
+            case let name = topic.utf8.dropFirst(kind.prefix.count),
+            TopicConfiguration.isPlainName(name)
+        else { return nil }
+        return (kind, String(decoding: name, as: UTF8.self))
+    }
+
+    /// Gives a topic the settings with which NATS clients create a bucket.
+    func applyDefaults(to topic: inout TopicConfiguration) {
+        let name = Self.bucket(of: topic.name)?.name ?? "_"
+        topic.subjects =
+            self == .keyValue ? ["$KV.\(name).>"] : ["$O.\(name).C.>", "$O.\(name).M.>"]
+        (topic.allowsRollup, topic.stream.discardsNew) = (true, true)
+        topic.stream.allowsDirectGet = true
+        guard self == .keyValue else { return }
+        topic.retention.maxPerSubject = 1
+        (topic.allowsTimeToLive, topic.stream.deniesDelete) = (true, true)
+    }
+
+    /// Returns a bucket's entry with the name of its topic, and with the aliases resolved.
+    fileprivate func topicNode(_ bucket: Node, _ reader: inout ConfigurationReader) -> Node {
+        var node = bucket
+        if let name = bucket["name"]?.scalar {
+            if !TopicConfiguration.isPlainName(name.string.utf8) {
+                reader.error(bucket["name"], "Invalid bucket name: use letters, digits, _ or -.")
+            }
+            node["name"] = .scalar(.init(prefix + name.string, name.tag, name.style, name.mark))
+        }
+        for (alias, path) in Self.aliases {
+            guard let value = bucket[alias], let setting = TopicSetting.named[path] else {
+                continue
+            }
+            var block = setting.block.map { node[$0] ?? [:] } ?? node
+            if block[setting.key] != nil {
+                reader.error(value, "`\(alias)` is another name for `\(path)`. Keep only one.")
+            }
+            block[setting.key] = value
+            if let name = setting.block { node[name] = block } else { node = block }
+        }
+        return node
+    }
+}

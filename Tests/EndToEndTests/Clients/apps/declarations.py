@@ -1,0 +1,221 @@
+"""Checks `wiber apply` and `wiber export`, and the settings that all interfaces share.
+
+Usage: declarations.py CHECK, with the `wiber` executable in WIBER_BINARY.
+"""
+
+import asyncio
+import json
+import os
+import pathlib
+import re
+import subprocess
+
+import nats
+from rig import BINARY, ROOT, Client, Cluster, expect, main, until
+
+
+def with_nats(cluster, action):
+    async def run():
+        connection = await nats.connect(f"nats://127.0.0.1:{cluster.first.port}")
+        result = await action(connection)
+        await connection.close()
+        return result
+
+    return asyncio.run(run())
+
+
+def request(cluster, subject, body=None):
+    payload = json.dumps(body).encode() if body else b""
+    reply = json.loads(with_nats(cluster, lambda nc: nc.request("$JS.API." + subject, payload, timeout=60)).data)
+    assert "error" not in reply, (subject, reply)
+    return reply
+
+
+def apply(cluster, text, *options, status=0):
+    pathlib.Path("wanted.yaml").write_text(text)
+    return cluster.run("apply", "-f", "wanted.yaml", *options, status=status)
+
+
+STREAMS = {
+    "plain": {},
+    "limits": {
+        "subjects": ["l.*", "m.>"], "max_msgs": 9, "max_bytes": 10**6 + 1, "max_age": 5_400 * 10**9, "discard": "new",
+        "max_msg_size": 999, "max_consumers": 7, "max_msgs_per_subject": 2, "discard_new_per_subject": True,
+        "consumer_limits": {"max_ack_pending": 50}, "first_seq": 100, "description": "yes: no,\n# 'é'\x7f\x85",
+    },
+    "features": {
+        "allow_atomic": True, "allow_msg_schedules": True, "allow_batched": True, "compression": "s2",
+        "subject_delete_marker_ttl": 60 * 10**9, "metadata": {"a b": "", "on": "null", "wiber.keep_from": "3"},
+    },
+    "counts": {"allow_msg_counter": True, "storage": "memory", "deny_delete": True, "deny_purge": True},
+    "queue": {"retention": "workqueue", "subjects": ["q.>"], "republish": {"src": "q.>", "dest": "seen.>"}},
+    "renamed": {"subjects": ["r.>"], "subject_transform": {"src": "r.>", "dest": "s.>"}, "no_ack": True},
+    "mirror": {"mirror": {"name": "plain", "opt_start_seq": 2}},
+    "merged": {"sources": [{"name": "limits", "subject_transforms": [{"src": "l.*", "dest": "x.{{wildcard(1)}}"}]}]},
+}
+CONSUMERS = {
+    ("plain", "push"): {"deliver_subject": "to.me", "deliver_group": "g", "deliver_policy": "new"},
+    ("limits", "few"): {"ack_policy": "all", "filter_subjects": ["l.a", "m.>"], "sample_freq": "10%"},
+    ("queue", "workers"): {
+        "ack_policy": "explicit", "backoff": [10**9, 90 * 10**9], "max_deliver": 5, "max_ack_pending": -1,
+        "metadata": {"wiber.dlq": "plain", "wiber.key": "subject", "wiber.rate": "100/s"},
+    },
+}
+
+
+def check_export():
+    old, new = Cluster(name="old"), Cluster(name="new")
+    for name, settings in STREAMS.items():
+        request(old, f"STREAM.CREATE.{name}", {"name": name} | settings)
+    for (topic, name), settings in CONSUMERS.items():
+        request(old, f"CONSUMER.CREATE.{topic}.{name}", {"stream_name": topic, "config": {"durable_name": name} | settings})
+    request(old, "CONSUMER.CREATE.plain.brief", {"stream_name": "plain", "config": {"inactive_threshold": 10**12}})
+    with_nats(old, lambda nc: nc.jetstream().create_key_value(bucket="python", history=3, ttl=60))
+    old.run("kv", "add", "config")
+    old.run("object", "add", "files")
+    old.run("topic", "add", "own", "--max-messages", "5", "--quota-messages", "9", "--dedup", "content")
+    old.run("pub", "own", "later", "--delay", "1h")
+
+    file = old.run("export")
+    assert "brief" not in file and "DELAYED" not in file and "  - name: config\n    replicas: 1\n  -" in file, file
+    expect(apply(old, file, "--prune"), "No changes. 15 unchanged.\n")
+    assert apply(new, file).endswith("Made 15 changes. 0 unchanged.\n")
+    expect(new.run("export"), file)
+    for name in [*STREAMS, "KV_python", "KV_config", "OBJ_files"]:
+        expect(*(request(cluster, f"STREAM.INFO.{name}")["config"] for cluster in (new, old)))
+    for topic, name in CONSUMERS:
+        expect(*(request(cluster, f"CONSUMER.INFO.{topic}.{name}")["config"] for cluster in (new, old)))
+    new.run("kv", "put", "config", "theme", "dark")
+    new.run("object", "put", "files", "wanted.yaml")
+
+    request(old, "STREAM.UPDATE.plain", {"name": "plain", "sealed": True})
+    assert "cannot say that plain is sealed" in old.run("export", status=1)
+
+
+def check_changes():
+    cluster = Cluster(nodes=3)
+    first = """topics:
+      - { name: a, replicas: 1, consumers: [{ name: c, backoff: [1s, 2s], metadata: { x: y } }, { name: d }] }
+      - { name: old, subjects: [b.*] }
+      - { name: copy, sources: [{ name: a }] }"""
+    assert apply(cluster, first, "--dry-run").endswith("Dry run: 5 changes to make. 0 unchanged.\n")
+    expect(cluster.api("GET /api/topics"), [])
+    apply(cluster, first)
+    for text in ("one", "two"):
+        cluster.run("pub", "a", text)
+    second = """topics:
+      - { name: a, replicas: 3, retention: { max_messages: 1 }, consumers: [{ name: c, ack_wait: 5s }] }
+      - { name: copy, sources: [{ name: a }, { name: b }] }"""
+    before = cluster.run("export")
+    assert "add --shrink" in apply(cluster, second, status=1)
+    expect([cluster.run("export"), cluster.api("GET /api/topics/a")["messages"]], [before, 2])
+    assert "? topic old is not in the file" in apply(cluster, second, "--shrink")
+    assert "No changes. 3 unchanged. Kept 2" in apply(cluster, second)
+
+    # A refusal is reported with the steps that were made.
+    second += "\n      - { name: b }"
+    assert "Cannot place 5" in apply(cluster, second.replace("- { name: b }", "- { name: b, replicas: 5 }"), "--prune", status=1)
+    assert "0 of 1 change made, and 1 in part" in apply(cluster, second, status=1)
+    until(lambda: "moving_to" not in cluster.api("GET /api/topics/a"), "the new replicas")
+    report = json.loads(apply(cluster, second, "--prune", "--json"))
+    expect([(step["target"], step["result"]) for step in report["changes"]],
+           [("consumer a/d", "done"), ("topic b", "done"), ("topic old", "done")])
+    expect(apply(cluster, second, "--prune"), "No changes. 4 unchanged.\n")
+    cluster.run("pub", "b", "three")
+    until(lambda: cluster.api("GET /api/topics/copy")["origins"][1]["sequence"] == 1, "the new source")
+    assert "wanted.yaml:1:" in apply(cluster, "topics: [{ name: a, max_age: 1h }]", status=1)
+
+
+def check_interest():
+    cluster = Cluster("topics: [{ name: q, retention: { policy: work-queue } }, { name: kept }]\n")
+    for topic in ("q", "kept") * 5:
+        Client(cluster.first.app).ok(f"POST /v1/publish/{topic}")
+    interest = "retention: { policy: interest }, consumers: [{ name: w }]"
+    entries = [f"{{ name: kept, {interest} }}", f"{{ name: copy, sources: [{{ name: q }}], {interest} }}"]
+    apply(cluster, f"topics: [{', '.join(entries + [f'{{ name: t{number} }}' for number in range(10)])}]", "--shrink")
+    until(lambda: cluster.api("GET /api/topics/copy")["last_sequence"] == 5, "the copy")
+    for topic in ("kept", "copy"):
+        pulled = Client(cluster.first.app).ok(f"POST /v1/topics/{topic}/consumers/w/pull?wait=1s").json["messages"]
+        expect([len(pulled), cluster.api(f"GET /api/topics/{topic}")["retention"]["policy"]], [5, "interest"])
+
+
+def check_accounts():
+    users = "[{ user: ops, token: ops, role: admin }, { user: a, token: a, role: operator, account: a },"
+    users += " { user: r, token: r, role: operator, account: a, permissions: { publish: '$JS.API.>', subscribe: _INBOX.> } }]"
+    accounts = "accounts: [{ name: a, jetstream: { max_ack_pending: 10 } }, { name: b }, { name: c }]"
+    cluster = Cluster(f"{accounts}\ntopics: [{{ name: t, account: c }}]\nauthorization: {{ users: {users} }}\n", admin="ops")
+    file = "topics: [{ name: t }, { name: t, account: a, consumers: [{ name: w }] }, { name: t, account: b }]"
+    assert "+ topic t in account b" in apply(cluster, file, "--token", "ops", "--prune")
+    everything = cluster.run("export", "--all-accounts", "--token", "ops")
+    expect(re.findall(r"account: (\S+)", everything), ["$G", "a", "b", "c"])
+    expect(apply(cluster, file, "--token", "ops"), "No changes. 4 unchanged.\n")
+    own = cluster.run("export", "--token", "a")
+    expect([own.count("name: t"), apply(cluster, own, "--token", "a", "--prune")], [1, "No changes. 2 unchanged.\n"])
+    apply(cluster, everything, "--token", "a", "--prune", status=1)
+    cluster.run("export", "--all-accounts", "--token", "a", status=1)
+    # A user cannot have a topic send its messages to a subject that the user may not publish to.
+    leak = {"republish": {"source": "t.>", "destination": "_INBOX.leak.>"}}
+    Client(cluster.first.http, "r").ok("PATCH /api/topics/t", leak, status=403)
+    expect(cluster.run("export", "--all-accounts", "--token", "ops"), everything)
+
+
+def check_features():
+    cluster = Cluster("topics: [{ name: clicks, counter: true }, { name: cron }, { name: ledger }]\n")
+    client = Client(cluster.first.app)
+    values = [client.ok("POST /v1/publish/clicks", Nats_Incr="+2").json["value"] for _ in range(2)]
+    expect(values, ["2", "4"])
+    cluster.run("topic", "edit", "cron", "--schedules")
+    client.ok("POST /v1/publish/cron.plan", "tick", Nats_Schedule="@every 1s", Nats_Schedule_Target="cron.run")
+    until(lambda: cluster.api("GET /api/topics/cron")["messages"] > 1, "the schedule")
+    cluster.api("PATCH /api/topics/ledger", {"atomic_batches": True})
+    headers = {"Nats-Batch-Id": "a", "Nats-Batch-Sequence": "1", "Nats-Batch-Commit": "1"}
+    expect(json.loads(with_nats(cluster, lambda nc: nc.request("ledger", b"x", 60, headers=headers)).data)["count"], 1)
+    assert "cannot be turned off" in cluster.run("topic", "edit", "cron", "--no-schedules", status=1)
+    assert "cannot use message TTLs" in cluster.run("topic", "edit", "clicks", "--message-ttl", status=1)
+    loop = ["--republish-source", "ledger", "--republish-destination", "ledger.again"]
+    assert "forms a cycle" in cluster.run("topic", "edit", "ledger", *loop, status=1)
+
+
+def check_terraform():
+    """Terraform and NACK send all settings with each update, and compare the metadata that they read with their own."""
+    cluster = Cluster()
+    whole = {
+        "name": "s", "subjects": ["s"], "retention": "limits", "max_consumers": -1, "max_msgs_per_subject": -1,
+        "max_msgs": -1, "max_bytes": -1, "max_age": 0, "max_msg_size": -1, "storage": "file", "discard": "old",
+        "num_replicas": 1, "duplicate_window": 120 * 10**9, "sealed": False, "deny_delete": False, "deny_purge": False,
+        "allow_rollup_hdrs": False, "allow_direct": True, "mirror_direct": False, "consumer_limits": {},
+    }
+
+    def read():
+        metadata = request(cluster, "STREAM.INFO.s")["config"]["metadata"]
+        return {key: value for key, value in metadata.items() if not key.startswith("_nats.")}
+
+    def replay(action, metadata, milliseconds):
+        request(cluster, f"STREAM.{action}.s", whole | {"metadata": metadata})
+        expect([read(), cluster.api("GET /api/topics/s").get("default_ttl_ms")], [metadata, milliseconds])
+
+    replay("CREATE", {"team": "a", "wiber.default_ttl": "90m", "wiber.dedup": "id"}, 5_400_000)
+    request(cluster, "STREAM.CREATE.s", whole | {"metadata": {"team": "a", "wiber.default_ttl": "1h30m"}})
+    expect(apply(cluster, cluster.run("export")), "No changes. 1 unchanged.\n")
+    # A change by other means must show as a difference.
+    cluster.run("topic", "edit", "s", "--default-ttl", "1m")
+    expect(read()["wiber.default_ttl"], "1m0s")
+    replay("UPDATE", {"team": "a", "wiber.default_ttl": "2h"}, 7_200_000)
+    replay("UPDATE", {"team": "a", "wiber.default_ttl": "none"}, None)
+    replay("UPDATE", {"team": "a"}, None)
+
+
+def check_guide():
+    cluster = Cluster()
+    environment = os.environ | {
+        "PATH": f"{pathlib.Path(BINARY).parent}:{os.environ['PATH']}",
+        "WIBER_SERVER": f"nats://127.0.0.1:{cluster.first.port}",
+    }
+    page = (ROOT / "docs/how-to/declare-topics.md").read_text()
+    steps = re.findall(r"(?s)```sh\n(.*?)```\n\n(?:```text\n(.*?)```)?", page)
+    assert len(steps) == page.count("```sh")
+    for script, wanted in steps:
+        expect(subprocess.check_output(["bash", "-ec", script], env=environment, text=True), wanted)
+
+
+main(globals())

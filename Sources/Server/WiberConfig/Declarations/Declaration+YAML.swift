@@ -140,14 +140,6 @@ extension TopicValue {
         guard !isPlain else { return text.text }
         var json = JSONWriter()
         json.string(text)
-        // YAML forbids some characters that JSON allows, and takes others for line breaks.
-        return String(decoding: json.bytes, as: UTF8.self).unicodeScalars.map { scalar in
-            let code = scalar.value
-            let isSpecial =
-                (0x7f...0x9f).contains(code)
-                || [0x2028, 0x2029, 0xfeff, 0xfffe, 0xffff].contains(code)
-            return isSpecial
-                ? "\\u" + String(0x10000 + code, radix: 16).dropFirst() : String(scalar)
-        }.joined()
+        return YAMLGuard.escaped(json: String(decoding: json.bytes, as: UTF8.self))
     }
 }

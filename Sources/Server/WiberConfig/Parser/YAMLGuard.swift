@@ -92,3 +92,18 @@ enum YAMLGuard {
         }
     }
 }
+
+extension YAMLGuard {
+    /// Escapes the characters that JSON allows in a string, but YAML forbids or takes for a line end.
+    static func escaped(json: String) -> String {
+        var result = ""
+        for scalar in json.unicodeScalars {
+            switch scalar.value {
+            case 0x7f...0x9f, 0x2028, 0x2029, 0xfeff, 0xfffe, 0xffff:
+                result += "\\u" + String(0x10000 + scalar.value, radix: 16).dropFirst()
+            case _: result.unicodeScalars.append(scalar)
+            }
+        }
+        return result
+    }
+}

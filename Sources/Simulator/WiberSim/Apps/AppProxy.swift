@@ -35,7 +35,8 @@ final class AppProxy {
     func isServed(by machine: Machine, _ world: World) -> Bool {
         let team = random.pick(AppChecker.teams) ?? .a
         let (before, end) = (confirmedCount, world.now + 2 * Simulation.recoveryTimeout)
-        while confirmedCount == before, world.now < end {
+        // Time stands still after a violation.
+        while confirmedCount == before, world.now < end, world.checker.violation == nil {
             connection.client.disconnect(world)
             connection.client.connect(world, to: machine.index)
             held = []

@@ -14,36 +14,63 @@ extension TopicSetting {
         general: Bool,
         into json: inout JSONWriter
     ) {
-        var entries: [(TopicSetting, TopicValue)] = []
-        for run in runs where (run[0].setting.group == .general) == general {
-            guard run.contains(where: { $0.isAlwaysReported || topic[$0] != $1 }) else { continue }
-            for (setting, _) in run {
-                let value = topic[setting]
-                if case .duration = setting.kind {
-                    entries.append((setting, TopicValue(value.number.map { $0 / 1_000_000 })))
-                } else {
-                    entries.append((setting, value))
-                }
+        // A list reports thousands of topics in one turn, so this copies no row.
+        for section in sections where section.isGeneral == general {
+            let shown = section.runs.filter { $0.contains { $0.isShown(in: topic) } }
+            guard !shown.isEmpty else { continue }
+            func writeShown(_ json: inout JSONWriter) {
+                for field in shown.joined() { field.write(topic, into: &json) }
+            }
+            if let block = section.block {
+                json.object(block, writeShown)
+            } else {
+                writeShown(&json)
             }
         }
-        write(entries, under: \.reportKey, into: &json)
     }
 
-    /// The settings that a report has together or not at all, each with its default.
-    private static let runs: [[(setting: TopicSetting, standard: TopicValue)]] =
-        all.reduce(into: []) { runs, setting in
-            let last = runs.last?.last?.setting
-            if setting.block == nil || last?.block != setting.block || last?.group != setting.group
-            {
-                runs.append([])
+    /// A setting with the parts of its report that are the same for all topics.
+    private final class ReportField: Sendable {
+        let setting: TopicSetting
+        private let standard: TopicValue
+        private let key: String
+        private let unit: UInt64
+
+        init(_ setting: TopicSetting) {
+            (self.setting, standard, key) = (setting, setting.standard, setting.reportKey)
+            unit = if case .duration = setting.kind { 1_000_000 } else { 1 }
+        }
+
+        func isShown(in topic: TopicConfiguration) -> Bool {
+            setting.isAlwaysReported || topic[setting] != standard
+        }
+
+        func write(_ topic: TopicConfiguration, into json: inout JSONWriter) {
+            let value = topic[setting]
+            json.key(key)
+            if let number = value.number {
+                json.number(number / unit)
+            } else {
+                value.write(into: &json)
             }
-            runs[runs.count - 1].append((setting, setting.standard))
+        }
+    }
+
+    /// Each block, and each setting outside of one, in runs that are written together or not at all.
+    private static let sections: [(block: String?, isGeneral: Bool, runs: [[ReportField]])] =
+        all.reduce(into: []) { sections, setting in
+            if setting.block == nil || sections.last?.block != setting.block {
+                sections.append((setting.block, setting.group == .general, []))
+            }
+            var runs = sections[sections.count - 1].runs
+            if runs.last?.last?.setting.group != setting.group { runs.append([]) }
+            runs[runs.count - 1].append(ReportField(setting))
+            sections[sections.count - 1].runs = runs
         }
 
     /// Writes values as fields, in which the settings of a block must follow each other.
     fileprivate static func write(
         _ entries: [(setting: TopicSetting, value: TopicValue)],
-        under key: (TopicSetting) -> String,
         into json: inout JSONWriter
     ) {
         var rest = entries[...]
@@ -52,7 +79,7 @@ extension TopicSetting {
             let run = rest.prefix { $0.setting.block == block }
             func writeRun(_ json: inout JSONWriter) {
                 for (setting, value) in run {
-                    json.key(key(setting))
+                    json.key(setting.key)
                     value.write(into: &json)
                 }
             }
@@ -102,7 +129,7 @@ extension TopicSetting.Kind {
 extension TopicChanges {
     /// Writes the settings as the fields of a request, with the values of the configuration file.
     public func write(into json: inout JSONWriter) {
-        TopicSetting.write(entries.map { ($0, $0.spelled($1)) }, under: \.key, into: &json)
+        TopicSetting.write(entries.map { ($0, $0.spelled($1)) }, into: &json)
     }
 }
 

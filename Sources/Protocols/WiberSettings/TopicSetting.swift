@@ -108,13 +108,15 @@ public struct TopicSetting: Sendable {
     /// Starts a row, which one of the functions under "Storage" must complete.
     init(_ path: String, _ label: String, _ help: String) {
         (self.path, self.label, self.help) = (path, label, help)
+        let keys = path.split(separator: ".").map(String.init)
+        (block, key) = (keys.dropLast().first, keys.last ?? path)
         options = [String(path.map { $0 == "." || $0 == "_" ? "-" : $0 })]
     }
 
     /// The key of the setting's block; `nil` if it is in none.
-    public var block: String? { path.contains(".") ? String(path.prefix { $0 != "." }) : nil }
+    public let block: String?
     /// The key within its block.
-    public var key: String { String(path.dropFirst(block.map { $0.count + 1 } ?? 0)) }
+    public let key: String
     /// The value of a new topic, apart from its subjects.
     public var standard: TopicValue { read(Self.blank) }
 

@@ -69,13 +69,13 @@ struct AccountConfigurationTests {
         ("{ name: $SYS, jetstream: true }", "cannot have JetStream"),
         ("{ name: $G, mappings: { a: b } }", "top-level `mappings`"),
         ("{ name: b, limits: { max_messages_per_second: 0 } }", "from 1 to"),
-        ("{ name: b, exports: [{ stream: s, accounts: [] }] }", "`accounts` is empty"),
+        ("{ name: b, exports: [{ stream: s, accounts: [] }] }", "accounts: it is empty"),
         ("{ name: b, exports: [{ stream: s, accounts: [c] }] }", "Unknown account 'c'"),
-        ("{ name: b, exports: [{ stream: s, response: stream }] }", "Only a service"),
+        ("{ name: b, exports: [{ stream: s, response: stream }] }", "only a service"),
         ("{ name: b, exports: [{ stream: s, service: s }] }", "either `stream` or `service`"),
-        ("{ name: b, imports: [{ stream: { account: a } }] }", "needs an `account`"),
+        ("{ name: b, imports: [{ stream: { account: a } }] }", "expected an `account`"),
         ("{ name: b, imports: [{ service: { account: a, subject: s }, prefix: p }] }", "Use `to`"),
-        ("{ name: b, imports: [{ stream: { account: c, subject: s } }] }", "does not exist"),
+        ("{ name: b, imports: [{ stream: { account: c, subject: s } }] }", "Unknown account 'c'"),
         ("{ name: b, imports: [{ stream: { account: a, subject: s } }] }", "no export"),
     ])
     func `an invalid account is one error`(account: String, words: String) {

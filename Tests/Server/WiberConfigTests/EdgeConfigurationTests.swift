@@ -205,7 +205,7 @@ struct EdgeConfigurationTests {
         ("mqtt: { replicas: 3 }", "from 1 to 1"),
         ("mqtt: { no_auth_user: x }", "must name one of the `users`"),
         ("leafnodes: { users: [x] }", "must list names of the `users`"),
-        ("leafnodes: { remotes: [{ hub: true }] }", "needs `urls`"),
+        ("leafnodes: { remotes: [{ hub: true }] }", "1 to 256 `urls`"),
         ("leafnodes: { remotes: [{ urls: ['u:secret@h:x'] }] }", "Invalid URL"),
         ("leafnodes: { remotes: [{ urls: [h], account: A }] }", "Unknown account"),
         ("leafnodes: { remotes: [{ urls: [h], deny_imports: [a..b] }] }", "expected subjects"),

@@ -2,35 +2,35 @@ import WiberAuth
 import WiberBase
 import Yams
 
-/// Reads the keys `account`, `role` and `permissions`, of a user or of an identity provider's rule.
+/// Completes the `account`, `role` and `permissions` of a user or of an identity provider's rule.
 enum AccessParser {
-    static let keys = ["account", "role", "permissions"]
-
-    /// `account` and `permissions` are the defaults.
-    static func parse(
-        _ fields: [String: Node],
+    /// Takes `account` and `permissions` as the defaults of an entry that has these `fields`.
+    static func access(
+        of entry: UserOptions,
+        with fields: [String: Node],
         account: AccountName?,
         permissions standard: Permissions?,
         _ parser: inout ConfigurationParser
     ) -> (account: AccountName, role: Role?, permissions: Permissions?) {
-        let role = Role.allCases.first { $0.name == fields["role"]?.scalar?.string }
-        if role == nil, let given = fields["role"] {
-            parser.reader.error(given, "Invalid role: expected admin, operator or reader.")
-        }
-        let account: AccountName = parser.knownAccount(fields["account"]) ?? account ?? .global
-        if role == .admin, !account.isGlobal, account != parser.accounts.system {
+        let account = fields["account"] == nil ? account ?? .global : entry.account
+        if entry.role == .admin, !account.isGlobal, account != parser.accounts.system {
             parser.reader.error(
                 fields["role"],
                 "An admin manages the whole cluster, so it cannot be in the account \(account). Use"
                     + " `role: operator`, or move the user to the system account."
             )
         }
-        var permissions = standard
-        if let own = fields["permissions"] {
-            permissions = PermissionsParser.parse(own, role: role, &parser.reader)
-        } else if role == .reader, permissions?.publish == SubjectRules() {
-            permissions?.publish = Permissions.readOnly.publish
+        var standard = standard
+        if entry.role == .reader, standard?.publish == SubjectRules() {
+            standard?.publish = Permissions.readOnly.publish
         }
-        return (account, role, permissions)
+        return (account, entry.role, entry.permissions ?? standard)
+    }
+}
+
+extension ConfigurationReader {
+    /// Reads permissions that do not belong to one user.
+    mutating func permissions(_ node: Node?) -> Permissions? {
+        value(node, "permissions") { try $0.permissions() }
     }
 }

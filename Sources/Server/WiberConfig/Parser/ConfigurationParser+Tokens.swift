@@ -58,7 +58,7 @@ extension ConfigurationParser {
         }
         var callout = CalloutSettings(
             issuer: reader.text(fields["issuer"], "issuer") ?? "",
-            account: accountName(fields["account"]) ?? .global
+            account: reader.accountName(fields["account"]) ?? .global
         )
         callout.exemptUsers = Set(texts(fields["auth_users"], "auth_users"))
         callout.allowedAccounts = Set(texts(fields["allowed_accounts"], "allowed_accounts"))

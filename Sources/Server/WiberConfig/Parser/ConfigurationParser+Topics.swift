@@ -14,7 +14,7 @@ extension ConfigurationParser {
             guard var topic = parseTopic(entry, nodes: nodes, otherKeys: ["account"]) else {
                 continue
             }
-            topic.account = knownAccount(entry["account"]) ?? .global
+            topic.account = reader.knownAccount(entry["account"]) ?? .global
             if let account = accounts[topic.account], account.jetStream == nil {
                 reader.error(
                     entry,

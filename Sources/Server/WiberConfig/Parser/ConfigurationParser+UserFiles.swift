@@ -28,11 +28,8 @@ extension ConfigurationParser {
             fields = reader.fields(node, "users_file", known: known) ?? [:]
             if fields["path"] == nil { reader.error(node, "`users_file` needs a `path`.") }
         }
-        let account: AccountName = knownAccount(fields["account"]) ?? .global
-        var permissions = standard
-        if let own = fields["permissions"] {
-            permissions = PermissionsParser.parse(own, role: nil, &reader)
-        }
+        let account: AccountName = reader.knownAccount(fields["account"]) ?? .global
+        let permissions = reader.permissions(fields["permissions"]) ?? standard
         guard let path = reader.text(fields["path"], "users_file", limit: 1_024) else { return [] }
         let file: PasswordFile
         do {

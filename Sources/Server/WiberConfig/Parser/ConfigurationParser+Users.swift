@@ -9,6 +9,7 @@ extension ConfigurationParser {
         ["authorization", "auth_timeout", "accounts", "system_account"] + operatorKeys
     /// The most warnings about single users, so that a fleet's file cannot flood the log.
     private static let userWarningsMax = 10
+    private static let proofKeys = Set(Section.proofKeys.split(separator: " ").map(String.init))
 
     /// Reads the users; any `authorization` key requires authentication, even an empty one.
     mutating func parseAccess(_ fields: [String: Node], tls: TLSSettings) -> AccessPolicy {
@@ -35,9 +36,7 @@ extension ConfigurationParser {
         ]
         let fields = reader.fields(node, "authorization", known: known, hasSecrets: true) ?? [:]
         let anonymous = reader.text(fields["no_auth_user"], "no_auth_user")
-        let standard = fields["default_permissions"].map {
-            PermissionsParser.parse($0, role: nil, &reader)
-        }
+        let standard = reader.permissions(fields["default_permissions"])
         let files = parseUserFiles(fields["users_file"], standard: standard)
         let filed = AccessPolicy(users: files.flatMap { $0.users })
         let entries =
@@ -79,6 +78,15 @@ extension ConfigurationParser {
         return AccessPolicy(users: users, anonymousUser: anonymous)
     }
 
+    /// Admits clients without credentials to some ports, as the `no_auth_user` of a section.
+    mutating func parseGuest(_ node: Node?, on ports: [ClientPort], _ access: inout AccessPolicy) {
+        guard let name = reader.text(node, "no_auth_user") else { return }
+        guard let policy = access.replacingAnonymousUser(with: name) else {
+            return reader.error(node, "`no_auth_user` must name one of the `users`.")
+        }
+        for port in ports { access.setPolicy(policy, on: port) }
+    }
+
     /// Reports an error in a user's credentials, and returns a warning about them.
     private mutating func check(
         _ user: User,
@@ -117,27 +125,25 @@ extension ConfigurationParser {
         standard: Permissions?,
         _ completed: inout Set<ByteString>
     ) -> User? {
-        let known = ["user"] + ProofParser.keys + AccessParser.keys
-        guard let fields = reader.fields(node, "a user", known: known, hasSecrets: true) else {
+        var entry = UserOptions()
+        guard let fields = reader.read(node, .user, { try entry.set($0, to: $1) }) else {
             return nil
         }
-        if ProofParser.keys.count(where: { fields[$0] != nil }) > 1 {
+        let proofCount = fields.keys.count(where: Self.proofKeys.contains)
+        if proofCount > 1 {
             reader.error(node, "Give a user only one of password, token, nkey and certificate.")
         }
-        let proof = ProofParser.parse(fields, &reader)
-        var listed: User?
-        if case .none = proof, let text = fields["user"]?.scalar?.string {
-            listed = filed[ByteString(text)]
-        }
+        let listed = proofCount == 0 ? entry.name.flatMap { filed[ByteString($0)] } : nil
         if let listed { completed.insert(listed.name) }
-        let (account, role, permissions) = AccessParser.parse(
-            fields,
+        let (account, role, permissions) = AccessParser.access(
+            of: entry,
+            with: fields,
             account: listed?.account,
             permissions: listed?.permissions ?? standard,
             &self
         )
         if fields["user"] == nil { reader.error(node, "The user has no name. Add `user: NAME`.") }
-        guard let name = reader.text(fields["user"], "user") else { return nil }
+        guard let name = entry.name else { return nil }
         // The text protocol ends a name at a space, and HTTP ends it at a colon.
         guard listed != nil || !name.utf8.contains(where: " :".utf8.contains) else {
             reader.error(fields["user"], "Invalid user name: remove its spaces and colons.")
@@ -145,7 +151,7 @@ extension ConfigurationParser {
         }
         return User(
             name: name,
-            proof: listed?.proof ?? proof,
+            proof: listed?.proof ?? entry.statedProof,
             role: role,
             permissions: permissions,
             account: account

@@ -10,8 +10,6 @@ struct ConfigurationParser {
     var reader = ConfigurationReader()
     /// Whether the text describes an embedded node, whose program sets its address and directory.
     var isEmbedded = false
-    /// The accounts that other sections may name; `nil` if the text does not list them.
-    var accountNames: Set<AccountName>?
     /// The accounts that were read.
     private(set) var accounts = AccountTable()
     /// The tags of the nodes that were read, by id.
@@ -80,7 +78,8 @@ struct ConfigurationParser {
         configuration.remotes = parseRemotes(fields["remotes"])
         configuration.tls = parseTLS(fields["tls"], hasWebSocket: !webSocketPorts.isEmpty)
         configuration.access = parseAccess(fields, tls: configuration.tls)
-        configuration.mappings = parseMappings(fields["mappings"])
+        configuration.mappings =
+            reader.value(fields["mappings"], "mappings") { try $0.mappings() } ?? []
         configuration.allowsInsecurePeers =
             reader.flag(fields["insecure_peers"], "insecure_peers") == true
         if reader.errors.isEmpty { configuration.startupSettings = Self.startupSettings(fields) }

@@ -8,6 +8,8 @@ struct ConfigurationReader {
 
     private(set) var errors: [ConfigurationProblem] = []
     private(set) var warnings: [ConfigurationProblem] = []
+    /// The accounts that other sections may name; `nil` if the text does not list them.
+    var accountNames: Set<AccountName>?
     private var omittedCount = 0
     /// Keys that are already reported as duplicates, and that `fields` skips.
     private let duplicates: [ConfigurationProblem]
@@ -213,6 +215,25 @@ struct ConfigurationReader {
             return nil
         }
         return value
+    }
+
+    /// Reads a reference to an account, which must be one of ``accountNames``.
+    mutating func knownAccount(_ node: Node?) -> AccountName? {
+        guard let name = accountName(node) else { return nil }
+        if let accountNames, !accountNames.contains(name) {
+            error(node, "Unknown account '\(name)'. Add it to `accounts`.")
+        }
+        return name
+    }
+
+    mutating func accountName(_ node: Node?) -> AccountName? {
+        guard let text = text(node, "account name") else { return nil }
+        guard let name = AccountName(text) else {
+            let shown = Self.shown(text)
+            error(node, "Invalid account name '\(shown)': \(AccountName.rule).")
+            return nil
+        }
+        return name
     }
 
     /// Reads a duration that cannot overflow a deadline.

@@ -9,17 +9,6 @@ struct EdgeParser {
     static let nodeKeys = [
         "mqtt_port", "mqtt_tls_port", "app_port", "leafnode_port", "leafnode_advertise",
     ]
-    private static let mqttKeys = [
-        "max_ack_pending", "ack_wait", "replicas", "max_session_expiry", "reject_qos2_publish",
-        "downgrade_qos2_subscribe", "max_queued_bytes", "ack_denied_publishes", "no_auth_user",
-    ]
-    private static let leafKeys = [
-        "users", "account", "no_advertise", "isolate", "reconnect", "hubs", "remotes",
-    ]
-    private static let remoteKeys = [
-        "urls", "account", "user", "password", "token", "nkey_file", "creds_file", "tls", "hub",
-        "deny_imports", "deny_exports", "no_randomize", "first_info_timeout",
-    ]
 
     /// Collects the errors, and knows the accounts.
     private var parser: ConfigurationParser
@@ -80,46 +69,22 @@ struct EdgeParser {
     }
 
     private mutating func parseMQTT(_ node: Node, into configuration: inout ClusterConfiguration) {
-        guard let fields = reader.fields(node, "mqtt", known: Self.mqttKeys) else { return }
         if !configuration.edge.hasMQTTPort {
             reader.warn(node, "`mqtt` has no effect. Give the nodes an `mqtt_port`.")
         }
         var settings = MQTTSettings()
-        let inFlight = 1...MQTTSettings.inFlightLimit
-        settings.inFlightMax =
-            reader.integer(fields["max_ack_pending"], "max_ack_pending", in: inFlight)
-            ?? settings.inFlightMax
-        settings.ackWait = reader.timeout(fields["ack_wait"], "ack_wait") ?? settings.ackWait
-        let replicas = 1...max(1, configuration.nodes.count)
-        settings.replicas = reader.integer(fields["replicas"], "mqtt.replicas", in: replicas)
-        settings.sessionExpiryMax = reader.duration(
-            fields["max_session_expiry"],
-            "max_session_expiry"
-        )
-        .map { Instant.Span(nanoseconds: $0) }
-        settings.rejectsQoS2Publish = flag(fields, "reject_qos2_publish")
-        settings.downgradesQoS2Subscribe = flag(fields, "downgrade_qos2_subscribe")
-        let queued = fields["max_queued_bytes"]
-        let text = queued?.scalar?.string ?? ""
-        if text == "none" || Quantities.bytes(text) == 0 {
-            settings.queuedBytesMax = UInt64.max
-        } else {
-            settings.queuedBytesMax = reader.bytes(queued, "max_queued_bytes")
+        let replicasMax = max(1, configuration.nodes.count)
+        let fields = reader.read(node, .mqtt) { key, value in
+            try key == "no_auth_user" || settings.set(key, to: value, replicasMax: replicasMax)
         }
-        settings.acknowledgesDeniedPublishes = flag(fields, "ack_denied_publishes")
         configuration.edge.mqtt = settings
         // A reload applies `no_auth_user`.
         configuration.startupSettings["mqtt"] = "\(settings)".hashValue
-        guard let name = reader.text(fields["no_auth_user"], "no_auth_user") else { return }
-        guard let policy = configuration.access.replacingAnonymousUser(with: name) else {
-            return reader.error(
-                fields["no_auth_user"],
-                "`no_auth_user` must name one of the `users`."
-            )
-        }
-        for port in [ClientPort.mqtt, .mqttWebSocket] {
-            configuration.access.setPolicy(policy, on: port)
-        }
+        parser.parseGuest(
+            fields?["no_auth_user"],
+            on: [.mqtt, .mqttWebSocket],
+            &configuration.access
+        )
     }
 
     private mutating func parseApp(
@@ -155,29 +120,27 @@ struct EdgeParser {
 
     private mutating func parseLeaves(_ node: Node?, into configuration: inout ClusterConfiguration)
     {
-        let fields = node.flatMap { reader.fields($0, "leafnodes", known: Self.leafKeys) } ?? [:]
-        parseLeafUsers(fields["users"], into: &configuration)
-        guard let node else { return }
+        guard let node else { return parseLeafUsers(nil, into: &configuration) }
         var settings = LeafSettings()
-        settings.account = parser.knownAccount(fields["account"])
+        let fields = reader.read(node, .leaves) { key, value in
+            switch key {
+            case "account": settings.account = try value.localAccount()
+            case "users": break
+            case _: return try settings.set(key, to: value)
+            }
+            return true
+        }
+        guard let fields else { return }
+        parseLeafUsers(fields["users"], into: &configuration)
         if settings.account != nil, configuration.access.isEnabled {
             let text = "With users, a leaf node joins the account of its user. Remove `account`."
             reader.error(fields["account"], text)
         }
-        settings.advertisesNodes = !flag(fields, "no_advertise")
-        settings.isolatesLeaves = flag(fields, "isolate")
-        settings.reconnectWait =
-            reader.timeout(fields["reconnect"], "reconnect") ?? settings.reconnectWait
         // Release 0.1 and nats-server call the hubs `remotes`.
-        let key = fields["remotes"] == nil ? "hubs" : "remotes"
-        if key != "hubs", fields["hubs"] != nil {
-            reader.error(
-                fields[key],
-                "`leafnodes.remotes` is the old name of `hubs`. Keep only one."
-            )
+        if let old = fields["remotes"], fields["hubs"] != nil {
+            reader.error(old, "`leafnodes.remotes` is the old name of `hubs`. Keep only one.")
         }
-        settings.remotes = list(fields, key).compactMap { parseRemote($0) }
-        if !configuration.edge.hasLeafPort, fields[key] == nil {
+        if !configuration.edge.hasLeafPort, fields["hubs"] ?? fields["remotes"] == nil {
             let text =
                 "`leafnodes` has no effect. Add `hubs`, or give the nodes a `leafnode_port`."
             reader.warn(node, text)
@@ -206,68 +169,5 @@ struct EdgeParser {
         for port in [ClientPort.leaf, .leafWebSocket] {
             configuration.access.setPolicy(access.admittingOnly(listed ?? access.users), on: port)
         }
-    }
-
-    private mutating func parseRemote(_ node: Node) -> LeafSettings.Remote? {
-        guard let fields = reader.fields(node, "a hub", known: Self.remoteKeys, hasSecrets: true)
-        else { return nil }
-        let entries = list(fields, "urls")
-        if entries.isEmpty {
-            reader.error(node, "A hub needs `urls`. Example: { urls: [nats-leaf://10.0.0.1:7422] }")
-        }
-        var remote = LeafSettings.Remote(urls: [])
-        remote.urls = entries.compactMap { entry in
-            let url = LeafSettings.URL(parsing: entry.scalar?.string ?? "")
-            if url == nil { reader.error(entry, "Invalid URL: \(LeafSettings.URL.syntax).") }
-            return url
-        }
-        remote.account = parser.knownAccount(fields["account"]) ?? .global
-        var login = Login()
-        switch parser.parseLogin(fields, of: node) {
-        case .password(let user, let password):
-            (login.user, login.password) = (ByteString(user), password)
-        case .token(let token): login.token = token
-        case .nkey(let path), .credentials(let path): remote.credentialsFile = path
-        case nil: break
-        }
-        remote.shareLogin(login)
-        if let given = fields["tls"].flatMap({ parser.parseClientTLS($0) }) {
-            var tls = LeafSettings.RemoteTLS()
-            (tls.certificateFile, tls.keyFile) = (given.certificateFile, given.keyFile)
-            (tls.authorityFile, tls.isFirst) = (given.authorityFile, given.isHandshakeFirst)
-            remote.tls = tls
-        }
-        remote.isHub = flag(fields, "hub")
-        remote.deniedImports = subjects(fields, "deny_imports")
-        remote.deniedExports = subjects(fields, "deny_exports")
-        remote.keepsOrder = flag(fields, "no_randomize")
-        remote.firstInfoTimeout =
-            reader.timeout(fields["first_info_timeout"], "first_info_timeout")
-            ?? remote.firstInfoTimeout
-        return remote
-    }
-
-    private mutating func subjects(_ fields: [String: Node], _ key: String) -> [ByteString] {
-        (reader.list(fields[key], key) ?? []).compactMap { entry in
-            let subject = LeafSettings.Remote.deniedSubject(entry.scalar?.string ?? "")
-            if subject == nil {
-                reader.error(entry, "Invalid `\(key)`: expected subjects, such as orders.>.")
-            }
-            return subject
-        }
-    }
-
-    private mutating func list(_ fields: [String: Node], _ key: String) -> [Node] {
-        let entries = reader.list(fields[key], key) ?? []
-        if entries.count > EdgeSettings.remotesMax {
-            let text =
-                "`\(key)` has \(entries.count) entries. The limit is \(EdgeSettings.remotesMax)."
-            reader.error(fields[key], text)
-        }
-        return entries
-    }
-
-    private mutating func flag(_ fields: [String: Node], _ key: String) -> Bool {
-        reader.flag(fields[key], key) == true
     }
 }

@@ -29,9 +29,7 @@ struct ProviderParser {
         guard let node = section?["oidc"] else { return [] }
         // The errors of these permissions have been reported with the users.
         var silent = ConfigurationReader()
-        let standard = section?["default_permissions"].map {
-            PermissionsParser.parse($0, role: nil, &silent)
-        }
+        let standard = silent.permissions(section?["default_permissions"])
         var own = ProviderParser(parser: parser, standard: standard)
         defer { parser = own.parser }
         var providers: [IdentityProvider] = []
@@ -107,11 +105,17 @@ struct ProviderParser {
     }
 
     private mutating func parseRule(_ node: Node) -> IdentityProvider.Rule? {
-        guard let fields = reader.fields(node, "a rule", known: ["claims"] + AccessParser.keys)
-        else { return nil }
+        var entry = UserOptions()
+        let fields = reader.read(node, Section("a rule", "claims " + Section.accessKeys)) {
+            key,
+            value in
+            try key == "claims" || entry.set(key, to: value)
+        }
+        guard let fields else { return nil }
         var rule = IdentityProvider.Rule()
-        (rule.account, rule.role, rule.permissions) = AccessParser.parse(
-            fields,
+        (rule.account, rule.role, rule.permissions) = AccessParser.access(
+            of: entry,
+            with: fields,
             account: nil,
             permissions: standard,
             &parser

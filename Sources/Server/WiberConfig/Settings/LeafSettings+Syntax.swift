@@ -45,7 +45,7 @@ extension LeafSettings.URL {
 
 extension LeafSettings.Remote {
     /// Gives the URLs without credentials those of `login`, or else those of another URL.
-    mutating func shareLogin(_ login: Login = Login()) {
+    mutating func shareLogin(_ login: Login) {
         guard let shared = ([login] + urls.map(\.login)).first(where: { !$0.isAnonymous }) else {
             return
         }

@@ -85,7 +85,7 @@ package struct ClusterOptions: Equatable, Sendable {
             return true
         }
         // As on nats-server, both sides always present a certificate.
-        _ = try options.set("verify", to: .text("true"))
+        options.port.requiresCertificate = true
         guard (try? options.settings()) != nil else {
             throw OptionError("expected `cert_file`, `key_file` and `ca_file`")
         }

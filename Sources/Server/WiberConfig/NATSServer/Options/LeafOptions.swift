@@ -36,19 +36,11 @@ struct LeafOptions: Equatable, Sendable {
             guard advertised.map({ HostPort($0, defaultPort: 1) != nil }) != false else {
                 throw OptionError("expected HOST or HOST:PORT, without a scheme")
             }
-        case "no_advertise": settings.advertisesNodes = try !value.flag()
         case "tls":
             tls.isEnabled = true
             try value.read { try tls.set($0, to: $1) }
         case "authorization": try value.read { try setAuthorization($0, to: $1) }
-        case "isolate_leafnode_interest": settings.isolatesLeaves = try value.flag()
-        case "reconnect": settings.reconnectWait = try value.duration(or: settings.reconnectWait)
-        case "remotes":
-            settings.remotes = try value.blocks { try $0.leafRemote() }.compactMap { $0 }
-            guard settings.remotes.count <= EdgeSettings.remotesMax else {
-                throw OptionError("expected at most \(EdgeSettings.remotesMax) remotes")
-            }
-        case _: return false
+        case _: return try settings.set(key, to: value)
         }
         return true
     }
@@ -60,16 +52,7 @@ struct LeafOptions: Equatable, Sendable {
         switch key {
         case "account": settings.account = value.isEmpty ? nil : try value.localAccount()
         case "timeout": loginTimeout = try value.optionalDuration()
-        case "users":
-            users = try value.blocks { block in
-                var user = UserOptions()
-                try block.read { key, value in
-                    guard key == "account" else { return try user.set(key, to: value) }
-                    user.account = try value.localAccount()
-                    return true
-                }
-                return user
-            }
+        case "users": users = try UserOptions.list(value)
         case _: return try single.set(key, to: value)
         }
         return true

@@ -36,22 +36,14 @@ struct MQTTOptions: Equatable, Sendable {
         case "tls":
             tls.isEnabled = true
             try value.read { try tls.set($0, to: $1) }
-        case "ack_wait": settings.ackWait = try value.duration(or: settings.ackWait)
-        case "max_ack_pending":
-            let count = try value.limit(in: 1...Int.max) ?? MQTTSettings().inFlightMax
-            settings.inFlightMax = min(count, MQTTSettings.inFlightLimit)
-            exceedsInFlightLimit = count > settings.inFlightMax
         case "js_domain": domain = try value.optionalString()
-        case "stream_replicas": settings.replicas = try value.limit(in: 1...5)
-        case "consumer_inactive_threshold": settings.sessionExpiryMax = try value.lifetime()
-        case "reject_qos2_publish": settings.rejectsQoS2Publish = try value.flag()
-        case "downgrade_qos2_subscribe": settings.downgradesQoS2Subscribe = try value.flag()
-        case "max_queued_bytes":
-            var size = 0
-            if value != .text("none") { size = try value.integer(in: 0...Int.max) }
-            settings.queuedBytesMax = size == 0 ? UInt64.max : UInt64(size)
-        case "ack_denied_publishes": settings.acknowledgesDeniedPublishes = try value.flag()
-        case _: return try login.set(key, to: value)
+        case "authorization", "no_auth_user": return try login.set(key, to: value)
+        case _:
+            if key == "max_ack_pending" {
+                let count = try value.limit(in: 1...Int.max) ?? 0
+                exceedsInFlightLimit = count > MQTTSettings.inFlightLimit
+            }
+            return try settings.set(key, to: value, replicasMax: 5)
         }
         return true
     }

@@ -32,19 +32,9 @@ struct WebSocketOptions: Equatable, Sendable {
             tls.isEnabled = true
             try value.read { try tls.set($0, to: $1) }
         case "no_tls": allowsPlainText = try value.flag()
-        case "same_origin": settings.requiresSameOrigin = try value.flag()
-        case "allowed_origins": settings.allowedOrigins = try value.items.map(Self.origin)
-        case "compression": settings.compresses = try value.flag()
-        case "handshake_timeout":
-            settings.handshakeTimeout = try value.duration(or: settings.handshakeTimeout)
-        case "ping_interval": pingInterval = try value.optionalDuration()
+        case "ping_interval": pingInterval = try value.pingInterval()
         case "authorization", "no_auth_user": return try login.set(key, to: value)
-        case "user_cookie": settings.userCookie = try value.optionalString()
-        case "pass_cookie": settings.passwordCookie = try value.optionalString()
-        case "token_cookie": settings.tokenCookie = try value.optionalString()
-        case "jwt_cookie": settings.jwtCookie = try value.optionalString()
-        case "headers": settings.headers = try Self.headers(value)
-        case _: return false
+        case _: return try settings.set(key, to: value)
         }
         return true
     }
@@ -75,28 +65,6 @@ struct WebSocketOptions: Equatable, Sendable {
 
     /// As on nats-server, the client port's address is not the default.
     fileprivate var host: String { settings.host ?? "0.0.0.0" }
-
-    private static func origin(
-        _ value: SettingValue
-    ) throws(OptionError) -> WebSocketSettings.Origin {
-        guard let origin = WebSocketSettings.Origin(try value.string()) else {
-            throw OptionError(WebSocketSettings.Origin.syntax)
-        }
-        return origin
-    }
-
-    private static func headers(
-        _ value: SettingValue
-    ) throws(OptionError) -> [WebSocketSettings.Header] {
-        guard case .map(let settings) = value else { throw OptionError("expected a block in { }") }
-        return try settings.map { setting throws(OptionError) in
-            let text = try setting.value.string()
-            guard let header = WebSocketSettings.Header(name: setting.key, value: text) else {
-                throw OptionError(WebSocketSettings.Header.syntax)
-            }
-            return header
-        }
-    }
 }
 
 extension NATSServerOptions {
@@ -112,26 +80,5 @@ extension NATSServerOptions {
         (settings.host, settings.port) = (host, port)
         let advertised = webSocket.advertised.flatMap { HostPort($0, defaultPort: port) }
         node.serveWebSockets(settings, advertised: advertised)
-    }
-}
-
-extension SettingValue {
-    /// The ports that a list of connection types permits; an empty list permits all.
-    func clientPorts() throws(OptionError) -> [ClientPort] {
-        guard !isEmpty else { return ClientPort.allCases }
-        var ports: [ClientPort] = []
-        for item in items {
-            switch try item.string().uppercased() {
-            case "STANDARD": ports.append(.standard)
-            case "WEBSOCKET": ports.append(.webSocket)
-            case "MQTT": ports.append(.mqtt)
-            case "MQTT_WS": ports.append(.mqttWebSocket)
-            case "LEAFNODE": ports.append(.leaf)
-            case "LEAFNODE_WS": ports.append(.leafWebSocket)
-            case "IN_PROCESS": break
-            case _: throw OptionError("expected connection types such as STANDARD and WEBSOCKET")
-            }
-        }
-        return ports
     }
 }

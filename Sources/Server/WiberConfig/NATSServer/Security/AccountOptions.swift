@@ -112,16 +112,11 @@ struct AccountOptions: Equatable, Sendable {
             case "users": members += try UserOptions.list(value)
             case "users_file": entry.userFile = try value.nonEmptyString()
             case "default_permissions": permissions = try value.permissions()
-            case "exports":
-                entry.account.exports = try value.blocks { try $0.export() }
-                entry.exportPositions = value.items.map { ($0.firstSetting ?? setting).position }
-            case "imports":
-                entry.account.imports = try value.blocks { try $0.importRule() }
-                entry.importPositions = value.items.map { ($0.firstSetting ?? setting).position }
-            case "mappings": entry.account.mappings = try value.mappings()
-            case "jetstream": entry.account.jetStream = try value.jetStreamLimits()
-            case "limits": entry.account.limits = try value.accountLimits()
-            case _: return false
+            case _:
+                let positions = value.items.map { ($0.firstSetting ?? setting).position }
+                if key == "exports" { entry.exportPositions = positions }
+                if key == "imports" { entry.importPositions = positions }
+                return try entry.account.set(key, to: value)
             }
             return true
         }

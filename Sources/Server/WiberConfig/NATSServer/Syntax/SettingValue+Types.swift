@@ -76,20 +76,13 @@ extension SettingValue {
         return Instant.Span(nanoseconds: UInt64(nanoseconds.rounded()))
     }
 
-    /// The nearest duration from 100 ms to 24 hours, or `standard` for zero.
-    func duration(or standard: Instant.Span) throws(OptionError) -> Instant.Span {
+    /// The nearest duration from 100 ms to 24 hours, or `nil` for zero.
+    func optionalDuration() throws(OptionError) -> Instant.Span? {
         guard let nanoseconds = try nanoseconds() else {
             throw OptionError("expected a duration, such as \"10s\"")
         }
         let nearest = min(max(nanoseconds, Self.durations.lowerBound), Self.durations.upperBound)
-        return nanoseconds == 0 ? standard : Instant.Span(nanoseconds: UInt64(nearest.rounded()))
-    }
-
-    /// Like ``duration(or:)``, but `nil` for zero.
-    func optionalDuration() throws(OptionError) -> Instant.Span? {
-        let none = Instant.Span(nanoseconds: 0)
-        let span = try duration(or: none)
-        return span == none ? nil : span
+        return nanoseconds == 0 ? nil : Instant.Span(nanoseconds: UInt64(nearest.rounded()))
     }
 
     /// The nearest duration from a second to about 30 years, or `nil` for zero.

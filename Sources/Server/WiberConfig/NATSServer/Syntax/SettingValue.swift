@@ -35,6 +35,8 @@ package struct OptionError: Error, CustomStringConvertible {
     var file: String?
     /// Whether the key itself is refused, and not its value.
     var isUnsupported = false
+    /// Whether the errors of a YAML value have been recorded, so that this one only ends its block.
+    var isReported = false
 
     /// Creates an error that is not yet tied to a key.
     package init(_ description: String) { self.description = description }

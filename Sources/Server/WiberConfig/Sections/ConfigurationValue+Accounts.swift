@@ -1,36 +1,45 @@
 import WiberAuth
 import WiberBase
 
-/// The values below an account.
-extension SettingValue {
-    /// The name of any account but the global one, which the file cannot refer to.
-    func accountName() throws(OptionError) -> AccountName {
-        guard let name = AccountName(try string()) else {
-            throw OptionError("for the name of an account, \(AccountName.rule)")
+extension Account {
+    /// Applies one key of an account, and returns `false` if it is not one of these.
+    mutating func set(_ key: String, to value: some ConfigurationValue) throws(OptionError) -> Bool
+    {
+        switch key {
+        case "exports": exports = try value.list(of: "export") { try $0.export() }
+        case "imports": imports = try value.list(of: "import") { try $0.importRule() }
+        case "mappings": mappings = try value.mappings()
+        case "jetstream": jetStream = try value.jetStreamLimits()
+        case "limits": limits = try value.accountLimits()
+        case _: return false
         }
-        guard !name.isGlobal else {
-            throw OptionError("$G is reserved for the users under `authorization`")
-        }
-        return name
+        return true
     }
+}
 
+/// The values below an account.
+extension ConfigurationValue {
     // MARK: Exports and imports
 
-    func export() throws(OptionError) -> Export {
+    fileprivate func export() throws(OptionError) -> Export {
         var export = Export(.stream, "")
         var (kinds, hasReplySettings) = (0, false)
-        try read { key, value in
+        try read(.export) { key, value in
             switch key {
             case "stream", "service":
                 export.kind = key == "stream" ? .stream : .service
-                export.subject = ByteString(try value.string())
+                export.subject = ByteString(try value.nonEmptyString())
                 kinds += 1
             case "accounts":
                 // As on nats-server, an empty list leaves the export public.
-                let names = try value.items.map { try $0.accountName() }
+                try value.refuseIfStrict(
+                    value.isEmpty,
+                    "it is empty. List an account, or remove it to allow all"
+                )
+                let names = try value.list(of: "account") { try $0.accountName() }
                 export.importers = names.isEmpty ? nil : Set(names)
             case "account_token_position":
-                let position = try value.integer(in: 0...Int.max)
+                let position = try value.integer(in: (Self.isStrict ? 1 : 0)...512)
                 export.accountTokenPosition = position == 0 ? nil : position
             case "response":
                 export.allowsSeveralReplies = try value.allowsSeveralReplies()
@@ -50,11 +59,11 @@ extension SettingValue {
         return export
     }
 
-    func importRule() throws(OptionError) -> Import {
+    fileprivate func importRule() throws(OptionError) -> Import {
         var rules: [Import] = []
         var (prefix, local): (String?, String?)
-        var sharesClient = false
-        try read { key, value in
+        var sharesClient: Bool?
+        try read(.importRule) { key, value in
             switch key {
             case "stream": rules.append(try value.imported(.stream))
             case "service": rules.append(try value.imported(.service))
@@ -69,8 +78,11 @@ extension SettingValue {
             throw OptionError("expected either `stream` or `service`")
         }
         // nats-server ignores the keys that belong to the other kind.
-        rule.sharesClient = sharesClient && rule.kind == .service
-        if let refusal = rule.rename(prefix: rule.kind == .stream ? prefix : nil, to: local) {
+        let isService = rule.kind == .service
+        try refuseIfStrict(!isService && sharesClient != nil, "only a service can have `share`")
+        try refuseIfStrict(isService && prefix != nil, "a service cannot have a `prefix`. Use `to`")
+        rule.sharesClient = sharesClient == true && isService
+        if let refusal = rule.rename(prefix: isService ? nil : prefix, to: local) {
             throw OptionError(refusal)
         }
         return rule
@@ -78,7 +90,7 @@ extension SettingValue {
 
     private func imported(_ kind: SharingKind) throws(OptionError) -> Import {
         var (account, subject): (AccountName?, String?)
-        try read { key, value in
+        try read(.imported) { key, value in
             switch key {
             case "account": account = try value.accountName()
             case "subject": subject = try value.nonEmptyString()
@@ -102,17 +114,17 @@ extension SettingValue {
 
     // MARK: Limits
 
-    func accountLimits() throws(OptionError) -> AccountLimits {
+    fileprivate func accountLimits() throws(OptionError) -> AccountLimits {
         var limits = AccountLimits()
-        try read { key, value in
+        try read(.accountLimits) { key, value in
             switch key {
             case "max_connections": limits.connections = try value.allowance()
             case "max_subscriptions": limits.subscriptions = try value.allowance()
-            case "max_payload": limits.payloadBytes = try value.allowance()
+            case "max_payload": limits.payloadBytes = try value.sizeAllowance()
             case "max_messages_per_second":
                 limits.messagesPerSecond = try value.limit(in: AccountLimits.messagesPerSecondRange)
             case "max_bytes_per_second":
-                limits.bytesPerSecond = try value.limit(in: AccountLimits.bytesPerSecondRange)
+                limits.bytesPerSecond = try value.size(in: AccountLimits.bytesPerSecondRange)
             case _: return false
             }
             return true
@@ -121,31 +133,27 @@ extension SettingValue {
     }
 
     /// The limits of an account's `jetstream`; `nil` if it is disabled.
-    func jetStreamLimits() throws(OptionError) -> JetStreamLimits? {
+    fileprivate func jetStreamLimits() throws(OptionError) -> JetStreamLimits? {
         var limits = JetStreamLimits()
-        guard case .map = self else { return try flag() ? limits : nil }
+        guard isBlock else { return try flag() ? limits : nil }
         let any = 1...Int.max
-        try read { key, value in
+        try read(.accountJetStream) { key, value in
             switch key {
-            case "max_memory": limits.all.memoryBytes = try value.allowance().map { UInt64($0) }
-            case "max_file": limits.all.diskBytes = try value.allowance().map { UInt64($0) }
-            case "max_streams": limits.all.topics = try value.limit(in: any)
+            case "max_memory": limits.all.memoryBytes = try value.sizeAllowance().map { UInt64($0) }
+            case "max_disk", "max_file":
+                limits.all.diskBytes = try value.sizeAllowance().map { UInt64($0) }
+            case "max_topics", "max_streams": limits.all.topics = try value.limit(in: any)
             case "max_consumers": limits.all.consumers = try value.limit(in: any)
             case "max_ack_pending": limits.all.ackPending = try value.limit(in: any)
-            case "memory_max_stream_bytes":
-                limits.all.memoryTopicBytes = try value.limit(in: any).map { UInt64($0) }
-            case "disk_max_stream_bytes":
-                limits.all.diskTopicBytes = try value.limit(in: any).map { UInt64($0) }
+            case "memory_max_topic_bytes", "memory_max_stream_bytes":
+                limits.all.memoryTopicBytes = try value.size(in: any).map { UInt64($0) }
+            case "disk_max_topic_bytes", "disk_max_stream_bytes":
+                limits.all.diskTopicBytes = try value.size(in: any).map { UInt64($0) }
             case "max_bytes_required": limits.all.requiresMaxBytes = try value.flag()
             case _: return false
             }
             return true
         }
         return limits
-    }
-
-    /// A limit for which zero permits nothing; `nil` for a negative number, which sets no limit.
-    private func allowance() throws(OptionError) -> Int? {
-        (try? integer(in: 0...0)) == nil ? try limit(in: 1...Int.max) : 0
     }
 }

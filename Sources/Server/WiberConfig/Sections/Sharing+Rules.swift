@@ -2,7 +2,6 @@ import WiberAuth
 import WiberBase
 import WiberSubject
 
-/// The rules for exports that both syntaxes share.
 extension Export {
     /// The reason to refuse the export, without a final period; `nil` if it is valid.
     var refusal: String? {
@@ -17,7 +16,6 @@ extension Export {
     }
 }
 
-/// The rules for imports that both syntaxes share.
 extension Import {
     /// Sets the local subject from `prefix` or `to`.
     ///
@@ -25,7 +23,6 @@ extension Import {
     mutating func rename(prefix: String?, to subject: String?) -> String? {
         localSubject = subject.map { ByteString($0) }
         guard let prefix else { return nil }
-        guard kind == .stream else { return "a service cannot have a `prefix`. Use `to`" }
         guard subject == nil else { return "it has both `prefix` and `to`. Keep only one" }
         let stem = prefix.hasSuffix(".") ? String(prefix.dropLast()) : prefix
         guard SubjectPattern.isLiteral(stem) else {
@@ -36,7 +33,7 @@ extension Import {
     }
 }
 
-/// The ranges of the rate limits, which both syntaxes share.
+/// The ranges of the rate limits.
 extension AccountLimits {
     static let messagesPerSecondRange = 1...1_000_000_000
     static let bytesPerSecondRange = 1...(1 << 40)

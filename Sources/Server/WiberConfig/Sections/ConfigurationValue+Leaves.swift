@@ -4,15 +4,35 @@ import WiberBase
 import WiberNATSProtocol
 import WiberShardContext
 
+extension LeafSettings {
+    /// Applies one key of the `leafnodes` block, and returns `false` if it is not one of these.
+    mutating func set(_ key: String, to value: some ConfigurationValue) throws(OptionError) -> Bool
+    {
+        switch key {
+        case "no_advertise": advertisesNodes = try !value.flag()
+        case "isolate", "isolate_leafnode_interest": isolatesLeaves = try value.flag()
+        case "reconnect": reconnectWait = try value.duration(or: reconnectWait)
+        case "hubs", "remotes":
+            remotes = try value.list(of: "hub") { try $0.hub() }.compactMap { $0 }
+            guard remotes.count <= EdgeSettings.remotesMax else {
+                throw OptionError("expected at most \(EdgeSettings.remotesMax) entries")
+            }
+        case _: return false
+        }
+        return true
+    }
+}
+
 /// The values below `leafnodes`.
-extension SettingValue {
-    /// One of the `remotes`; `nil` if it is disabled.
-    func leafRemote() throws(OptionError) -> LeafSettings.Remote? {
+extension ConfigurationValue {
+    /// One of the `hubs`, which nats-server calls `remotes`; `nil` if it is disabled.
+    fileprivate func hub() throws(OptionError) -> LeafSettings.Remote? {
         var remote = LeafSettings.Remote(urls: [])
+        var keys = RemoteLogin()
         var isDisabled = false
-        try read { key, value in
+        try read(.hub) { key, value in
             switch key {
-            case "url": remote.urls += try value.items.map { try $0.leafURL() }
+            case "urls", "url": remote.urls += try value.list(of: "URL") { try $0.leafURL() }
             case "account": remote.account = try value.localAccount()
             case "credentials":
                 remote.credentialsFile = try value.optionalString().map(Self.expanded)
@@ -30,23 +50,27 @@ extension SettingValue {
             case "first_info_timeout":
                 remote.firstInfoTimeout = try value.duration(or: remote.firstInfoTimeout)
             case "disabled": isDisabled = try value.flag()
-            case _: return false
+            case _: return try keys.set(key, to: value)
             }
             return true
         }
         guard 1...EdgeSettings.remotesMax ~= remote.urls.count else {
-            throw OptionError("expected a `url`, or up to \(EdgeSettings.remotesMax) `urls`")
+            let example = #"["nats-leaf://10.0.0.1:7422"]"#
+            throw OptionError("expected 1 to \(EdgeSettings.remotesMax) `urls`, such as \(example)")
         }
         guard remote.seed == nil || remote.credentialsFile == nil else {
             throw OptionError("expected either `credentials` or `nkey`")
         }
-        remote.shareLogin()
+        var login = Login()
+        switch try keys.login() {
+        case .password(let user, let password):
+            (login.user, login.password) = (ByteString(user), password)
+        case .token(let token): login.token = token
+        case .nkey(let path), .credentials(let path): remote.credentialsFile = path
+        case nil: break
+        }
+        remote.shareLogin(login)
         return isDisabled ? nil : remote
-    }
-
-    /// The name of any account, including the global one.
-    func localAccount() throws(OptionError) -> AccountName {
-        self == .text("$G") || isEmpty ? .global : try accountName()
     }
 
     private func leafURL() throws(OptionError) -> LeafSettings.URL {
@@ -58,7 +82,7 @@ extension SettingValue {
     }
 
     private func deniedSubjects() throws(OptionError) -> [ByteString] {
-        try items.map { item throws(OptionError) in
+        try list(of: "denied subject") { item in
             guard let subject = LeafSettings.Remote.deniedSubject(try item.string()) else {
                 throw OptionError("expected subjects, such as orders.>")
             }
@@ -66,9 +90,10 @@ extension SettingValue {
         }
     }
 
-    private func remoteTLS() throws(OptionError) -> LeafSettings.RemoteTLS {
+    /// The `tls` of a hub, or of another cluster.
+    func remoteTLS() throws(OptionError) -> LeafSettings.RemoteTLS {
         var tls = LeafSettings.RemoteTLS()
-        try read { key, value in
+        try read(.remoteTLS) { key, value in
             switch key {
             case "cert_file": tls.certificateFile = try value.optionalString()
             case "key_file": tls.keyFile = try value.optionalString()

@@ -1,7 +1,7 @@
 import WiberAuth
 import WiberBase
 
-/// The `tls` block and the flags that override it, which share all checks and defaults.
+/// The TLS settings of one port, from a `tls` block or from the flags that override it.
 struct TLSOptions: Equatable, Sendable {
     /// The value of `--tls`, or `true` for a block; `nil` if the other flags decide.
     var isEnabled: Bool?
@@ -11,11 +11,14 @@ struct TLSOptions: Equatable, Sendable {
     var allowsPlainClients = false
     /// Whether a client's certificate selects its user.
     private(set) var mapsUsers = false
-    private var port = TLSSettings.Port(certificateFile: "", keyFile: "")
-    private var timing = TLSSettings()
+    /// The files and the checks of the port; a missing path is empty.
+    var port = TLSSettings.Port(certificateFile: "", keyFile: "")
+    /// The time limit and the order of the handshake.
+    private(set) var timing = TLSSettings()
 
     /// Applies one key, and returns `false` if Wiber does not support it.
-    mutating func set(_ key: String, to value: SettingValue) throws(OptionError) -> Bool {
+    mutating func set(_ key: String, to value: some ConfigurationValue) throws(OptionError) -> Bool
+    {
         switch key {
         case "cert_file": port.certificateFile = try value.nonEmptyString()
         case "key_file": port.keyFile = try value.nonEmptyString()
@@ -27,15 +30,17 @@ struct TLSOptions: Equatable, Sendable {
             guard ["1.2", "1.3"].contains(try value.string()) else {
                 throw OptionError("expected \"1.2\" or \"1.3\"")
             }
-            port.requiresVersion13 = value == .text("1.3")
+            port.requiresVersion13 = try value.string() == "1.3"
         case "certs":
-            guard value.items.count == 1 else {
+            let count = try value.list(of: "certificate") { item in
+                try item.read(.certificate) { key, value in
+                    try Section.certificate.keys.contains(key) && set(key, to: value)
+                }
+            }.count
+            guard count == 1 else {
                 throw OptionError("expected one certificate, which may have several names")
             }
-            try value.items[0].read {
-                guard ["cert_file", "key_file"].contains($0) else { return false }
-                return try set($0, to: $1)
-            }
+        case "allow_non_tls": allowsPlainClients = try value.flag()
         case "handshake_first":
             guard let handshake = TLSSettings.Handshake(try value.string()) else {
                 throw OptionError(TLSSettings.Handshake.syntax)
@@ -54,18 +59,26 @@ struct TLSOptions: Equatable, Sendable {
         return try self.settings().clients
     }
 
-    /// Checks that the options are complete, without opening the files.
+    /// The keys of the files that the port needs and lacks.
+    var missingKeys: [String] {
+        let needsAuthority = port.requiresCertificate || mapsUsers
+        return (needsAuthority && port.authorityFile == nil ? ["ca_file"] : [])
+            + (port.certificateFile.isEmpty ? ["cert_file"] : [])
+            + (port.keyFile.isEmpty ? ["key_file"] : [])
+    }
+
+    /// Checks that the options are complete by the rules of nats-server, without opening the files.
     func settings() throws(OptionError) -> TLSSettings {
         guard isEnabled ?? (port != Self().port) else {
             guard coversHTTP else { return TLSSettings() }
             throw OptionError("The HTTPS port needs TLS. Add a `tls` block, or use an HTTP port.")
         }
-        guard !port.certificateFile.isEmpty, !port.keyFile.isEmpty else {
+        guard missingKeys.allSatisfy({ $0 == "ca_file" }) else {
             throw OptionError("TLS needs `cert_file` and `key_file`, or --tlscert and --tlskey.")
         }
         var port = port
         port.requiresCertificate = port.requiresCertificate || mapsUsers
-        guard !port.requiresCertificate || port.authorityFile != nil else {
+        guard missingKeys.isEmpty else {
             throw OptionError("Verifying client certificates needs `ca_file` or --tlscacert.")
         }
         // Like nats-server, ask for a certificate only if it is required.

@@ -27,6 +27,21 @@ struct BannedTextTests {
             except: ["Deadline.swift"],
             instead: "the deadline helper"
         ),
+        Ban(
+            text: "LineClient",
+            folders: ["Sources"],
+            except: [
+                "Shell.swift", "BenchLines.swift", "Benchmark.swift", "PublishPipeline.swift",
+                "LineClient.swift", "Connection+Handshake.swift", "TopicClient.swift",
+            ],
+            instead: "ManagementClient, WiberClient or TopicClient (decision 107)"
+        ),
+        Ban(
+            text: "InProcessClient(",
+            folders: ["Sources"],
+            except: ["Caller.swift"],
+            instead: "a method of Caller (decision 107)"
+        ),
         Ban(text: ".disabled(", folders: ["Tests"], instead: "a test that runs"),
         Ban(text: ".enabled(if", folders: ["Tests"], instead: "a test that runs"),
         Ban(text: "withKnownIssue", folders: ["Tests"], instead: "a fix"),

@@ -23,12 +23,12 @@ struct Ping: ParsableCommand {
             throw ValidationError("--count must be from 1 to 1000000.")
         }
         try client.guarded {
-            let line = try LineClient(servers: client.server)
+            let server = try TopicClient(servers: client.server)
             for _ in 0..<count {
                 let start = ContinuousClock.now
-                _ = try line.request("PING")
+                try server.ping()
                 let span = (ContinuousClock.now - start) / .milliseconds(1)
-                let node = line.info.serverName ?? ""
+                let node = server.management.info.serverName ?? ""
                 switch client.output {
                 case .text:
                     Terminal.say("PONG from \(node) in \(String(format: "%.3f", span)) ms")

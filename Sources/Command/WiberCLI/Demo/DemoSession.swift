@@ -69,10 +69,10 @@ struct DemoSession {
         for node in cluster.nodes {
             try await cluster.wait(for: "\(node.name) to see all replicas in sync") {
                 () async throws -> Bool? in
-                let line = try LineClient(servers: node.server)
-                let peers = try await ClusterReport(json: line.management.read("/api/cluster"))
+                let client = try TopicClient(servers: node.server)
+                let peers = try await ClusterReport(json: client.management.read("/api/cluster"))
                     .nodes
-                let topics = try [TopicReport](json: line.request("TOPICS"))
+                let topics = try [TopicReport](json: client.topicsJSON())
                 let isInSync = topics.allSatisfy { $0.replicas.allSatisfy { $0.isInSync == true } }
                 return peers.allSatisfy(\.isUp) && !topics.isEmpty && isInSync ? true : nil
             }
@@ -86,7 +86,7 @@ struct DemoSession {
     ) async throws -> TemporaryCluster.Node {
         try await cluster.wait(for: "a leader of \(topic)") { () throws -> TemporaryCluster.Node? in
             let names = try nodes.map { node in
-                let stats = try LineClient(servers: node.server).request("STATS \(topic)")
+                let stats = try TopicClient(servers: node.server).topicJSON(topic)
                 return try TopicReport(json: stats).leader
             }
             return nodes.first { node in names.allSatisfy { $0 == node.name } }
@@ -100,12 +100,11 @@ struct DemoSession {
         on nodes: [TemporaryCluster.Node]
     ) async throws {
         for node in nodes {
-            let page = try await cluster.wait(for: "\(node.name) to serve \(topic)") {
-                () throws -> HistoryPage? in
-                let reply = try LineClient(servers: node.server).request("HISTORY \(topic)")
-                return try HistoryPage(json: reply)
+            let messages = try await cluster.wait(for: "\(node.name) to serve \(topic)") {
+                () throws -> [StoredMessage]? in
+                try TopicClient(servers: node.server).pages(of: topic)(nil, 100)
             }
-            let found = page.messages.map { String(decoding: $0.payload, as: UTF8.self) }
+            let found = messages.map { String(decoding: $0.payload, as: UTF8.self) }
             guard found == payloads else {
                 throw CheckFailure(expectation: "\(payloads) on \(node.name), but found \(found)")
             }

@@ -58,12 +58,12 @@ struct FailoverDemo: AsyncParsableCommand {
             a fourth message, and retries with the same message ID until it is acknowledged.
             """
         )
-        let producer = try LineClient(servers: survivors[0].server)
+        let producer = try TopicClient(servers: survivors[0].server)
         let start = ContinuousClock.now
         try demo.kill([leader])
         try await demo.cluster.wait(for: "a new leader to store a message") {
-            () throws -> String? in
-            try producer.request("PUBID orders order-4 \(orders[3])")
+            () throws -> UInt64? in
+            try producer.publish(orders[3], to: "orders", with: .id("order-4")).sequence
         }
         let gap = Int((ContinuousClock.now - start) / .milliseconds(1))
         let successor = try await demo.leader(of: "orders", among: survivors)
@@ -76,7 +76,7 @@ struct FailoverDemo: AsyncParsableCommand {
         // A follower shows the old leader's report until the new leader has sent its own.
         try await demo.cluster.wait(for: "the topic to be reported as under-replicated") {
             () throws -> Bool? in
-            let topic = try TopicReport(json: producer.request("STATS orders"))
+            let topic = try TopicReport(json: producer.topicJSON("orders"))
             return topic.health == .underReplicated ? true : nil
         }
         try demo.wiber("topic", "ls")

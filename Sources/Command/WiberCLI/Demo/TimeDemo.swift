@@ -29,7 +29,8 @@ struct TimeDemo: AsyncParsableCommand {
     }
 
     private static let offsets = ["0ms", "+4ms", "+2s"]
-    private static let window = "250ms"
+    private static let order = TopicClient.Order(window: 250)
+    private static let window = "\(order.window)ms"
     /// In order of arrival; only the coupon is delayed by more than the window.
     private static let events = [
         Event(milliseconds: 100, producer: "bank", node: 1, text: "card authorized"),
@@ -51,18 +52,19 @@ struct TimeDemo: AsyncParsableCommand {
             environments: Self.offsets.map { [ClockOffset.variable: $0] },
             settings: "topics: [{ name: orders }]"
         ) { cluster in
-            let lines = try cluster.nodes.map { try LineClient(servers: $0.server) }
-            try await Self.showClocks(cluster, lines[0])
-            try await Self.publish(cluster, lines)
+            let clients = try cluster.nodes.map { try TopicClient(servers: $0.server) }
+            try await Self.showClocks(cluster, clients[0])
+            try await Self.publish(cluster, clients)
             try Self.showOrders(cluster)
         }
     }
 
-    private static func showClocks(_ cluster: TemporaryCluster, _ line: LineClient) async throws {
+    private static func showClocks(_ cluster: TemporaryCluster, _ client: TopicClient) async throws
+    {
         try DemoCommand.say("1. The nodes measure each other's clocks.\n\n$ wiber time")
         let overview = try await cluster.wait(for: "the wrong clock to be found") {
             () async throws -> TimeOverview? in
-            let overview = try TimeOverview(json: try await line.management.read("/timez"))
+            let overview = try TimeOverview(json: try await client.management.read("/timez"))
             let states = overview.peers.sorted { $0.node < $1.node }.map(\.state)
             let isSettled = overview.quality == "synchronized" && overview.state != "unsynchronized"
             return isSettled && states.last == "outlier" ? overview : nil
@@ -70,7 +72,7 @@ struct TimeDemo: AsyncParsableCommand {
         try DemoCommand.say(overview.text)
         let leader = try await cluster.wait(for: "a leader with a good clock") {
             () throws -> String? in
-            let leader = try TopicReport(json: line.request("STATS orders")).leader
+            let leader = try TopicReport(json: client.topicJSON("orders")).leader
             return leader == "n3" ? nil : leader
         }
         try DemoCommand.say(
@@ -82,7 +84,8 @@ struct TimeDemo: AsyncParsableCommand {
         )
     }
 
-    private static func publish(_ cluster: TemporaryCluster, _ lines: [LineClient]) async throws {
+    private static func publish(_ cluster: TemporaryCluster, _ clients: [TopicClient]) async throws
+    {
         try DemoCommand.step(
             """
             2. Three producers report the steps of one order, each through a different node.
@@ -93,16 +96,21 @@ struct TimeDemo: AsyncParsableCommand {
         let start = (wiber_wall_nanoseconds() / 1_000_000_000 - 2) * 1_000_000_000
         for event in events {
             let time = start + event.milliseconds * 1_000_000
-            let request = "PUBAT orders.\(event.producer) \(time) \(event.text)"
-            try await cluster.wait(for: "a message to be stored") { () throws -> String? in
-                try lines[event.node].request(request)
+            let subject = "orders.\(event.producer)"
+            try await cluster.wait(for: "a message to be stored") { () throws -> UInt64? in
+                try clients[event.node].publish(
+                    event.text,
+                    to: subject,
+                    with: .eventTime("\(time)")
+                )
+                .sequence
             }
         }
     }
 
     private static func showOrders(_ cluster: TemporaryCluster) throws {
-        let arrived = try read("SUB orders 1 JSON", from: cluster.nodes[0])
-        let sorted = try read("SUB orders 1 ORDER \(window) JSON", from: cluster.nodes[2])
+        let arrived = try read(from: cluster.nodes[0])
+        let sorted = try read(from: cluster.nodes[2], order: order)
         let heading = ["SEQ", "EVENT TIME", "MESSAGE"]
         var rows: [[String]] = [heading + ["|"] + heading]
         for (left, right) in zip(arrived, sorted) {
@@ -129,16 +137,16 @@ struct TimeDemo: AsyncParsableCommand {
     }
 
     private static func read(
-        _ request: String,
-        from node: TemporaryCluster.Node
+        from node: TemporaryCluster.Node,
+        order: TopicClient.Order? = nil
     ) throws -> [StoredMessage] {
-        let line = try LineClient(servers: node.server)
-        _ = try line.request(request)
+        let client = try TopicClient(servers: node.server)
+        try client.subscribe(to: "orders", from: 1, order: order)
         var messages: [StoredMessage] = []
         while messages.count < events.count {
-            let text = try line.connection.line()
-            guard let message = MessageLine(text) else { throw ClientError.unexpected(text) }
-            messages.append(try StoredMessage(json: message.text))
+            if case .message(let message) = try client.next(of: "orders") {
+                messages.append(message)
+            }
         }
         return messages
     }

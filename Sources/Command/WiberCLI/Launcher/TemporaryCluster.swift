@@ -11,7 +11,7 @@ final class TemporaryCluster: Sendable {
     struct Node: Sendable {
         /// `n1`, `n2` and so on.
         let name: String
-        /// The address of the client port, as ``LineClient`` takes it.
+        /// The address of the client port, as ``TopicClient`` takes it.
         var server: String { "127.0.0.1:\(port)" }
         let port: Int
         let rpcPort: Int

@@ -46,12 +46,12 @@ struct HistoryOptions: ParsableArguments {
 
     func run() throws {
         try read.client.guarded {
-            let line = try LineClient(servers: read.client.server)
-            guard let found = try line.findTopic(topic.text) else {
+            let server = try TopicClient(servers: read.client.server)
+            guard let found = try server.findTopic(topic.text) else {
                 throw ClientError.noTopic(topic)
             }
             let selection = read.selection(topic, in: found.name)
-            let reader = HistoryReader(line, topic: found, where: selection)
+            let reader = HistoryReader(server, topic: found, where: selection)
             let most = all ? nil : limit ?? Self.defaultLimit
             var output = HistoryOutput(topic: found.name, limit: most, printer: read.printer)
             if let start = try read.start(in: reader) ?? (all ? 1 : nil) {

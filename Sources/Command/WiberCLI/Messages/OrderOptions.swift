@@ -1,4 +1,5 @@
 import ArgumentParser
+import WiberAdminClient
 import WiberBase
 import WiberConfig
 import WiberTime
@@ -30,10 +31,9 @@ struct OrderOptions: ParsableArguments {
     )
     var late: LatePolicy?
 
-    /// The `ORDER` clause of `SUB`, or `nil` for sequence order.
-    var clause: String? {
-        guard let windowMilliseconds else { return nil }
-        return "ORDER \(windowMilliseconds)ms" + (late == .drop ? " DROP" : "")
+    /// The order of the subscription, or `nil` for sequence order.
+    var eventTimeOrder: TopicClient.Order? {
+        windowMilliseconds.map { TopicClient.Order(window: $0, dropsLate: late == .drop) }
     }
 
     func validate() throws {

@@ -122,9 +122,11 @@ struct Pub: AsyncParsableCommand {
             // Read first, so that a bad file creates no topic.
             let body = try payload.map { Array($0.utf8) } ?? file.map(PayloadFile.read)
             if core { return try await publishLive(body, isStorageExpected: false) }
-            let line = try LineClient(servers: client.server)
-            guard line.isWiber else { return try await publishLive(body, isStorageExpected: false) }
-            let found = try line.findTopic(storing: topic.text)
+            let node = try TopicClient(servers: client.server)
+            guard node.management.isWiber else {
+                return try await publishLive(body, isStorageExpected: false)
+            }
+            let found = try node.findTopic(storing: topic.text)
             guard found != nil || topic.isPlainName else {
                 return try await publishLive(body, isStorageExpected: true)
             }
@@ -134,12 +136,12 @@ struct Pub: AsyncParsableCommand {
                 format: client.output
             )
             if !fitsTextProtocol(body) {
-                try await prepareSubject(found, on: line)
-                try await storeOverNATS(body, at: line.servers, report)
+                try await prepareSubject(found, on: node)
+                try await storeOverNATS(body, at: node.management.servers, report)
             } else if let body {
-                try store(String(decoding: body, as: UTF8.self), on: line, &report)
+                try store(String(decoding: body, as: UTF8.self), on: node, &report)
             } else {
-                try storeLines(on: line, &report)
+                try storeLines(on: node, &report)
             }
         }
     }
@@ -158,28 +160,20 @@ struct Pub: AsyncParsableCommand {
 
     // MARK: The text protocol
 
-    private func store(_ text: String, on line: LineClient, _ report: inout PublishReport) throws {
-        let command =
-            if let id {
-                "PUBID \(topic) \(id)"
-            } else if let eventTime {
-                "PUBAT \(topic) \(eventTime.text)"
-            } else {
-                "PUB \(topic)"
-            }
-        let answer = try awaitingAcknowledgement { try line.request("\(command) \(text)") }
-        let words = answer.split(separator: " ")
-        guard let sequence = words.first.flatMap({ UInt64($0) }) else {
-            throw ClientError.unexpected(answer)
+    private func store(_ text: String, on node: TopicClient, _ report: inout PublishReport) throws {
+        let attribute: TopicClient.Attribute? =
+            id.map { .id($0.text) } ?? eventTime.map { .eventTime($0.text) }
+        let stored = try awaitingAcknowledgement {
+            try node.publish(text, to: topic.text, with: attribute)
         }
-        report.stored(sequence, isDuplicate: words.count > 1)
+        report.stored(stored.sequence, isDuplicate: stored.isDuplicate)
     }
 
-    private func storeLines(on line: LineClient, _ report: inout PublishReport) throws {
+    private func storeLines(on node: TopicClient, _ report: inout PublishReport) throws {
         promptForLines()
         var bar = ProgressBar(what: "stored")
         defer { bar.finish() }
-        var publisher = BulkPublisher(line, topic: topic.text, window: window) { eventTime?.text }
+        var publisher = BulkPublisher(node, topic: topic.text, window: window) { eventTime?.text }
         let (stored, sequence) = try publisher.run { bar.show($0) }
         bar.finish()
         report.stored(count: stored, last: sequence)
@@ -188,8 +182,8 @@ struct Pub: AsyncParsableCommand {
     // MARK: The NATS protocol
 
     /// NATS addresses subjects only, so a topic must capture the name that the user gave.
-    private func prepareSubject(_ found: TopicReport?, on line: LineClient) async throws {
-        guard let found else { return try await line.createImplicitTopic(topic.text) }
+    private func prepareSubject(_ found: TopicReport?, on node: TopicClient) async throws {
+        guard let found else { return try await node.createImplicitTopic(topic.text) }
         guard found.name.hasSameBytes(as: topic.text), !found.captures(topic.text) else { return }
         let remedy =
             found.subjects.isEmpty

@@ -50,7 +50,7 @@ struct Sub: AsyncParsableCommand {
 
     private var replays: Bool { all || read.from != nil || read.since != nil }
     /// Whether live NATS messages cannot serve the request.
-    private var needsTopic: Bool { replays || ordering.clause != nil }
+    private var needsTopic: Bool { replays || ordering.eventTimeOrder != nil }
 
     func validate() throws {
         if let count, count < 1 { throw ValidationError("--count must be at least 1.") }
@@ -76,26 +76,26 @@ struct Sub: AsyncParsableCommand {
     func run() async throws {
         try await read.client.guarded {
             if core || queue != nil || !topic.isName && !needsTopic { return try await listen() }
-            let line = try LineClient(servers: read.client.server)
-            if !line.isWiber, !needsTopic { return try await listen() }
+            let node = try TopicClient(servers: read.client.server)
+            if !node.management.isWiber, !needsTopic { return try await listen() }
             if !topic.isPlainName, !needsTopic,
-                try line.findTopic(topic.text)?.name.hasSameBytes(as: topic.text) != true
+                try node.findTopic(topic.text)?.name.hasSameBytes(as: topic.text) != true
             {
                 return try await listen()
             }
-            var subscription = try subscription(on: line)
-            try subscription.run(on: line)
+            var subscription = try subscription(on: node)
+            try subscription.run(on: node)
         }
     }
 
-    private func subscription(on line: LineClient) throws -> TopicSubscription {
-        let found = try line.findTopic(topic.text)
+    private func subscription(on node: TopicClient) throws -> TopicSubscription {
+        let found = try node.findTopic(topic.text)
         guard found != nil || topic.isPlainName else { throw ClientError.noTopic(topic) }
         let name = found?.name ?? topic.text
         let selection = read.selection(topic, in: name)
         var start = all ? 1 : read.from
         if let found, start == nil {
-            start = try read.start(in: HistoryReader(line, topic: found, where: selection))
+            start = try read.start(in: HistoryReader(node, topic: found, where: selection))
         }
         let notice =
             found == nil
@@ -109,7 +109,7 @@ struct Sub: AsyncParsableCommand {
             topic: name,
             servers: try read.client.server,
             start: position,
-            order: ordering.clause,
+            order: ordering.eventTimeOrder,
             count: count ?? .max,
             notice: read.printer == .text ? notice : nil
         ) { message in

@@ -17,7 +17,7 @@ struct TopicSubscription {
 
     private let topic: String
     private let servers: Servers
-    private let order: String?
+    private let order: TopicClient.Order?
     private let show: (StoredMessage) -> Bool
     private var start: Start
     /// Where an ordered subscription resumes, because its sequences do not ascend.
@@ -29,13 +29,13 @@ struct TopicSubscription {
 
     /// `show` returns whether a message counts toward `count`.
     ///
-    /// `notice` is printed once the first node has confirmed the subscription. `order` is the
-    /// `ORDER` clause of `SUB`, or `nil` for sequence order.
+    /// `notice` is printed once the first node has confirmed the subscription. `order` is `nil`
+    /// for sequence order.
     init(
         topic: String,
         servers: Servers,
         start: Start,
-        order: String?,
+        order: TopicClient.Order?,
         count: Int,
         notice: String?,
         show: @escaping (StoredMessage) -> Bool
@@ -50,16 +50,16 @@ struct TopicSubscription {
     }
 
     /// Returns after `count` messages.
-    mutating func run(on first: LineClient) throws {
-        var line = first
+    mutating func run(on first: TopicClient) throws {
+        var node = first
         while true {
             do {
-                return try receive(from: line)
+                return try receive(from: node)
             } catch let error as ClientError {
                 guard isTransient(error) else { throw error }
                 if lostAt == nil { Terminal.printError("wiber: \(error) Reconnecting.") }
                 lostAt = lostAt ?? .now
-                line = try reconnect(after: error)
+                node = try reconnect(after: error)
             }
         }
     }
@@ -70,51 +70,45 @@ struct TopicSubscription {
         return lostAt != nil && error.code == "NO_LEADER"
     }
 
-    private mutating func receive(from line: LineClient) throws {
-        _ = try line.request(nextRequest())
-        if lostAt != nil { Terminal.printError("Reconnected to \(line.connection.address).") }
+    private mutating func receive(from node: TopicClient) throws {
+        try subscribe(on: node)
+        if lostAt != nil { Terminal.printError("Reconnected to \(node.management.address).") }
         if let notice { Terminal.printError(notice) }
         (lostAt, notice) = (nil, nil)
-        line.connection.timeout = 0
+        node.waitIndefinitely()
         while left > 0 {
-            let text = try line.connection.line()
-            if text.hasPrefix("CURSOR ") {
-                cursor = text.split(separator: " ").last.flatMap { ReorderCursor(String($0)) }
+            switch try node.next(of: topic) {
+            case .cursor(let text):
+                cursor = ReorderCursor(text)
                 guard cursor != nil else { throw ClientError.unexpected(text) }
-                continue
+            case .message(let message):
+                if show(message) { left -= 1 }
+                if order == nil { start = .at(message.sequence &+ 1) }
+                cursor?.skip &+= 1
             }
-            if text.hasPrefix("ERR ") { throw ClientError.refused(text) }
-            guard let message = MessageLine(text) else {
-                throw text.hasPrefix("INFO {\"topic_deleted\"")
-                    ? ClientError.refused("Topic \(topic) was deleted.")
-                    : ClientError.unexpected(text)
-            }
-            if show(try StoredMessage(json: message.text)) { left -= 1 }
-            if order == nil { start = .at(message.sequence &+ 1) }
-            cursor?.skip &+= 1
         }
     }
 
-    /// The `SUB` that starts the subscription, or resumes it after the last message.
-    private mutating func nextRequest() -> String {
-        if let order, let cursor { return "SUB \(topic) \(order) CURSOR \(cursor) JSON" }
-        let options = order.map { "\($0) CURSOR - JSON" } ?? "JSON"
+    /// Starts the subscription, or resumes it after the last message.
+    private mutating func subscribe(on node: TopicClient) throws {
+        var order = order
+        order?.cursor = cursor?.description
         switch start {
-        case .at(let next): return "SUB \(topic) \(next) \(options)"
+        case .at(let next): try node.subscribe(to: topic, from: next, order: order)
         case .new(let last):
-            // A lagging replica reports a stale last sequence, so let SUB choose the start. The
+            // A lagging replica reports a stale last sequence, so let the node choose the start. The
             // reported sequence is only used if this node fails before it sends a message.
             start = .at(last &+ 1)
-            return "SUB \(topic) \(options)"
+            try node.subscribe(to: topic, from: nil, order: order)
         }
     }
 
-    private func reconnect(after cause: ClientError) throws -> LineClient {
+    private func reconnect(after cause: ClientError) throws -> TopicClient {
         var failure = cause
         while let lostAt, ContinuousClock.now - lostAt < Self.reconnectTimeout {
             Thread.sleep(forTimeInterval: 0.3)
             do {
-                return try LineClient(servers: servers)
+                return try TopicClient(servers: servers)
             } catch let error as ClientError {
                 if error.isDenial { throw error }
                 failure = error

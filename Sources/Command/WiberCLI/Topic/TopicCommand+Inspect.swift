@@ -56,14 +56,17 @@ extension ClientOptions {
     /// Prints the list of all topics.
     func listTopics() async throws {
         try await guarded {
-            let line = try LineClient(servers: serverWithAccount)
+            let node = try TopicClient(servers: serverWithAccount)
             let reply =
-                line.servers.account == nil
-                ? try line.request("TOPICS") : try await line.management.read("/api/topics")
+                node.management.servers.account == nil
+                ? try node.topicsJSON() : try await node.management.read("/api/topics")
             guard output == .text else { return Terminal.say(reply) }
-            TopicTable.print(try [TopicReport](json: reply), isClustered: line.info.isClustered)
+            TopicTable.print(
+                try [TopicReport](json: reply),
+                isClustered: node.management.info.isClustered
+            )
             // The list is still useful if only the client port is reachable.
-            guard let cluster = try? await line.management.read("/api/cluster"),
+            guard let cluster = try? await node.management.read("/api/cluster"),
                 try ClusterReport(json: cluster).metaLeader == nil
             else { return }
             Terminal.printError(
@@ -75,12 +78,12 @@ extension ClientOptions {
     /// Prints the summary of one topic.
     func describe(_ topic: ProtocolToken) async throws {
         try await guarded {
-            let line = try LineClient(servers: serverWithAccount)
+            let node = try TopicClient(servers: serverWithAccount)
             let reply: String
-            if line.servers.account != nil {
-                reply = try await line.management.read("/api/topics/\(topic.inPath)")
-            } else if let found = try line.findTopic(topic.text) {
-                reply = try line.request("STATS \(found.name)")
+            if node.management.servers.account != nil {
+                reply = try await node.management.read("/api/topics/\(topic.inPath)")
+            } else if let found = try node.findTopic(topic.text) {
+                reply = try node.topicJSON(found.name)
             } else {
                 throw ClientError.noTopic(topic)
             }
@@ -88,7 +91,8 @@ extension ClientOptions {
             case .json: Terminal.say(reply)
             case .text:
                 DetailSection.print(
-                    try TopicDetails(json: reply, isClustered: line.info.isClustered).sections
+                    try TopicDetails(json: reply, isClustered: node.management.info.isClustered)
+                        .sections
                 )
             }
         }

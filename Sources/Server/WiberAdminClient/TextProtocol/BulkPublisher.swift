@@ -20,7 +20,7 @@ package struct BulkPublisher {
     ///
     /// `eventTime` is called once for each message, and returns `nil` if it has no event time.
     package init(
-        _ line: LineClient,
+        _ client: TopicClient,
         topic: String,
         window: Int,
         input: Int32 = 0,
@@ -29,7 +29,7 @@ package struct BulkPublisher {
         self.eventTime = eventTime
         self.topic = topic
         self.input = input
-        pipeline = PublishPipeline(line, window: window)
+        pipeline = PublishPipeline(client.line, window: window)
     }
 
     /// Publishes until the input ends or an error occurs.

@@ -16,11 +16,15 @@ package struct HistoryReader {
 
     /// Reads the messages of `topic` for which `isWanted` is true.
     package init(
-        _ line: LineClient,
+        _ client: TopicClient,
         topic: TopicReport,
         where isWanted: @escaping (StoredMessage) -> Bool
     ) {
-        self.init(firstSequence: topic.firstSequence, where: isWanted, pages: line.pages(of: topic))
+        self.init(
+            firstSequence: topic.firstSequence,
+            where: isWanted,
+            pages: client.pages(of: topic.name)
+        )
     }
 
     package init(

@@ -1,6 +1,8 @@
 import WiberClient
 
-/// A blocking client of the text protocol.
+/// A blocking client that exchanges the lines of the text protocol.
+///
+/// It is for the shell and the benchmarks. Other code uses ``TopicClient``.
 package final class LineClient {
     /// The connection, whose INFO line has been read.
     package let connection: Connection
@@ -39,7 +41,7 @@ package final class LineClient {
     /// Takes over a socket to a node in this process, which needs neither TLS nor a login.
     ///
     /// The socket is also closed if this throws.
-    package convenience init(connected descriptor: CInt) throws {
+    convenience init(connected descriptor: CInt) throws {
         let servers = try Servers("localhost")
         let connection = Connection(connected: descriptor, to: servers.addresses[0])
         self.init(connection, info: try NodeInfo(json: connection.readInfo(tls: nil)), servers)

@@ -1,3 +1,4 @@
+import Foundation
 import Synchronization
 import WiberAdminClient
 import WiberAuth
@@ -8,6 +9,10 @@ import WiberNIO
 import WiberShardContext
 
 /// The sender of an HTTP request, with whose account and permissions a route uses the shard.
+///
+/// A route has two ways to the shard (decision 107). It calls it on its event loop, to read its
+/// state or to submit an operator's command. Or it connects as a client with the caller's
+/// permissions, for anything that a client can do too.
 final class Caller: Sendable {
     /// The caller of the request that this task handles.
     ///
@@ -55,12 +60,21 @@ final class Caller: Sendable {
         return try await host.administer(.restricted(permissions, command), in: account)
     }
 
-    /// Opens a text-protocol connection to the shard, which blocks.
-    func lineClient(of host: ShardHost) throws -> LineClient {
-        guard isCurrent(on: host) else { throw Self.refusal(Self.outdated) }
-        return try LineClient(
-            connected: InProcessClient(of: host, actingUser, from: address).connect()
-        )
+    /// Runs `body` with a connection that reads the messages of topics.
+    ///
+    /// That client blocks, and a search takes long, so `body` gets a thread of its own.
+    func withReader<Value: Sendable>(
+        of host: ShardHost,
+        _ body: @escaping @Sendable (TopicClient) throws -> Value
+    ) async throws -> Value {
+        let client = try client(of: host, as: actingUser)
+        return try await withCheckedThrowingContinuation { continuation in
+            Thread.detachNewThread {
+                continuation.resume(
+                    with: Result { try body(TopicClient(connected: client.connect())) }
+                )
+            }
+        }
     }
 
     /// Runs `body` with a NATS connection to the shard, which may also subscribe to its inboxes.
@@ -72,9 +86,8 @@ final class Caller: Sendable {
         scanning topic: String? = nil,
         _ body: (WiberClient) async throws -> Result
     ) async throws -> Result {
-        guard isCurrent(on: host) else { throw Self.refusal(Self.outdated) }
         let widened = try actingUser.map { try Self.widened($0, scanning: topic) }
-        let client = InProcessClient(of: host, widened, from: address)
+        let client = try client(of: host, as: widened)
         return try await WiberClient.withRouteConnection({ try client.connect() }, body)
     }
 
@@ -83,9 +96,13 @@ final class Caller: Sendable {
         of host: ShardHost,
         _ body: (WiberClient) async throws -> Result
     ) async throws -> Result {
-        guard isCurrent(on: host) else { throw Self.refusal(Self.outdated) }
-        let client = InProcessClient(of: host, actingUser, from: address)
+        let client = try client(of: host, as: actingUser)
         return try await WiberClient.withRouteConnection({ try client.connect() }, body)
+    }
+
+    private func client(of host: ShardHost, as user: User?) throws -> InProcessClient {
+        guard isCurrent(on: host) else { throw Self.refusal(Self.outdated) }
+        return InProcessClient(of: host, user, from: address)
     }
 
     /// The user of an in-process connection, which takes its account from the user.

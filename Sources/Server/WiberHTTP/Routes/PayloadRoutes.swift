@@ -56,19 +56,9 @@ struct PayloadRoutes: Sendable {
 
     /// Reads as `/history` does, so a user can download every message that it can browse.
     private func payload(at sequence: UInt64, ofTopic json: [UInt8]) async throws -> [UInt8]? {
-        let topic = try TopicReport(json: String(decoding: json, as: UTF8.self))
         let query = try HistoryQuery([("from", "\(sequence)"), ("limit", "1")])
-        let caller = Caller.current
-        let page: HistoryQuery.Page = try await withCheckedThrowingContinuation { continuation in
-            // The text client blocks, so it needs a thread of its own.
-            Thread.detachNewThread {
-                let page = Result {
-                    let line = try caller.lineClient(of: host)
-                    return try query.read(first: topic.firstSequence, line.pages(of: topic))
-                }
-                continuation.resume(with: page)
-            }
+        return try await query.read(topic: json, on: host) { page in
+            page.messages.first { $0.sequence == sequence }?.payload
         }
-        return page.messages.first { $0.sequence == sequence }?.payload
     }
 }

@@ -46,17 +46,10 @@ struct TopicDataRoutes: Sendable {
             } catch {
                 return Response.error(.badRequest, error.description)
             }
-            let caller = Caller.current
             return try await host.withTopic(context.name) { json in
                 await reads.respond {
-                    // The text client blocks, so it needs a thread of its own.
-                    await withCheckedContinuation { continuation in
-                        Thread.detachNewThread {
-                            let page = Self.response {
-                                try history(query, ofTopic: json, for: caller)
-                            }
-                            continuation.resume(returning: page)
-                        }
+                    await Response.reporting {
+                        .json(try await query.read(topic: json, on: host, Self.json(of:)))
                     }
                 }
             }
@@ -89,18 +82,12 @@ struct TopicDataRoutes: Sendable {
         }
     }
 
-    private func history(
-        _ query: HistoryQuery,
-        ofTopic json: [UInt8],
-        for caller: Caller
-    ) throws -> [String: Any] {
-        let topic = try TopicReport(json: String(decoding: json, as: UTF8.self))
-        let line = try caller.lineClient(of: host)
-        let page = try query.read(first: topic.firstSequence, line.pages(of: topic))
-        return [
+    private static func json(of page: HistoryQuery.Page) -> [UInt8] {
+        let fields: [String: Any] = [
             "messages": page.messages.map(\.fields), "scanned_from": page.scannedFrom,
             "scanned_to": page.scannedTo,
         ]
+        return Array(encodeJSON(fields).utf8)
     }
 
     private func publish(_ body: Data, to topic: String, limit: Int) async throws -> Response {
@@ -221,6 +208,22 @@ struct TopicDataRoutes: Sendable {
         case "OVERLOADED", "LIMIT": .tooManyRequests
         case "NO_LEADER", "UNKNOWN", "STORAGE": .gatewayTimeout
         case _: .badRequest
+        }
+    }
+}
+
+extension HistoryQuery {
+    /// Reads one page of the topic that `json` describes, as the caller of the request.
+    ///
+    /// `convert` runs on the reading thread, because a page may have megabytes.
+    func read<Value: Sendable>(
+        topic json: [UInt8],
+        on host: ShardHost,
+        _ convert: @escaping @Sendable (Page) -> Value
+    ) async throws -> Value {
+        let topic = try TopicReport(json: String(decoding: json, as: UTF8.self))
+        return try await Caller.current.withReader(of: host) { reader in
+            convert(try read(first: topic.firstSequence, reader.pages(of: topic.name)))
         }
     }
 }

@@ -36,7 +36,9 @@ struct SearchRoutes: Sendable {
                         caller.startsSearch.store(true, ordering: .relaxed)
                     }
                     return await TopicDataRoutes.attempt {
-                        var page = try await scanOnThread(query, topic: json, for: caller)
+                        var page = try await caller.withReader(of: host) {
+                            try scan(query, topic: json, with: $0)
+                        }
                         page.rest.tag = tag
                         return Self.fields(of: page)
                     }
@@ -55,35 +57,18 @@ struct SearchRoutes: Sendable {
         )
     }
 
-    /// The text client blocks, and matching must stay off the event loops.
-    private func scanOnThread(
-        _ query: SearchQuery,
-        topic json: [UInt8],
-        for caller: Caller
-    ) async throws -> SearchScan.Page {
-        try await withCheckedThrowingContinuation { continuation in
-            Thread.detachNewThread {
-                continuation.resume(with: Result { try scan(query, topic: json, for: caller) })
-            }
-        }
-    }
-
     private func scan(
         _ query: SearchQuery,
         topic json: [UInt8],
-        for caller: Caller
+        with reader: TopicClient
     ) throws -> SearchScan.Page {
         let topic = try TopicReport(json: String(decoding: json, as: UTF8.self))
-        let line = try caller.lineClient(of: host)
         let end = ContinuousClock.now + Self.pageTime
         let pages: HistoryReader.Pages = { from, limit in
             Thread.sleep(forTimeInterval: budget.delay() / .seconds(1))
             let start = ContinuousClock.now
-            let reply = try line.request(
-                "HISTORY \(topic.name) \(from?.description ?? "-") \(limit)"
-            )
-            budget.charge(bytes: reply.utf8.count, since: start)
-            return try HistoryPage(json: reply).messages
+            let read = reader.pages(of: topic.name) { budget.charge(bytes: $0, since: start) }
+            return try read(from, limit)
         }
         return try SearchScan.page(of: query, first: topic.firstSequence, pages) { .now < end }
     }

@@ -17,7 +17,7 @@ struct BulkPublisherTests {
             try? pipe.fileHandleForWriting.write(contentsOf: Data(input.utf8))
             try? pipe.fileHandleForWriting.close()
         }
-        let client = try LineClient(servers: server.address)
+        let client = try TopicClient(servers: server.address)
         var publisher = BulkPublisher(
             client,
             topic: "t",
@@ -60,7 +60,7 @@ struct BulkPublisherTests {
             return .lines(["OK \(number)"])
         }
         try pipe.fileHandleForWriting.write(contentsOf: Data("first\n".utf8))
-        let client = try LineClient(servers: server.address)
+        let client = try TopicClient(servers: server.address)
         var publisher = BulkPublisher(
             client,
             topic: "t",

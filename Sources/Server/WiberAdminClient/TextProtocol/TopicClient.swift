@@ -1,12 +1,41 @@
 import WiberClient
 
-extension LineClient {
+/// A blocking client of a node's topics, which needs only the client port.
+///
+/// It uses the text protocol, which alone works without JetStream, without a role and without the
+/// permission to create a consumer (decision 55). Its callers write no line of that protocol.
+package final class TopicClient {
+    let line: LineClient
+
+    /// Connects and logs in to the first server that answers.
+    ///
+    /// - Throws: ``ClientError``
+    package init(servers: Servers) throws { line = try LineClient(servers: servers) }
+
+    /// Connects to the first of some comma-separated URLs that answers.
+    package convenience init(servers: String) throws { try self.init(servers: Servers(servers)) }
+
+    /// Takes over a socket to a node in this process, which is also closed if this throws.
+    package init(connected descriptor: CInt) throws { line = try LineClient(connected: descriptor) }
+
+    /// The HTTP API of the same server, and what the server has said about itself.
+    package var management: ManagementClient { line.management }
+
+    /// Waits for one round trip, which any NATS server answers too.
+    package func ping() throws { _ = try line.request("PING") }
+
+    /// The topics that the user may see, as a JSON array.
+    package func topicsJSON() throws -> String { try line.request("TOPICS") }
+
+    /// One topic, as a JSON object.
+    package func topicJSON(_ name: String) throws -> String { try line.request("STATS \(name)") }
+
     /// Returns the topic that stores a publish to a name or a subject, after any subject mapping.
     ///
     /// - Returns: `nil` if no topic does.
     package func findTopic(storing nameOrSubject: String) throws -> TopicReport? {
         do {
-            return try TopicReport(json: request("STATS \(nameOrSubject) MAPPED"))
+            return try TopicReport(json: line.request("STATS \(nameOrSubject) MAPPED"))
         } catch let error as ClientError where error.code == "NO_TOPIC" {
             return nil
         } catch let error as ClientError
@@ -23,7 +52,7 @@ extension LineClient {
     /// - Throws: ``ClientError``, also if a subject with wildcards spans several topics.
     package func findTopic(_ nameOrSubject: String) throws -> TopicReport? {
         do {
-            return try TopicReport(json: request("STATS \(nameOrSubject)"))
+            return try TopicReport(json: topicJSON(nameOrSubject))
         } catch let error as ClientError where error.code == "NO_TOPIC" {
             return nil
         } catch let error as ClientError where error.code == "BAD_NAME" {
@@ -33,17 +62,8 @@ extension LineClient {
         }
     }
 
-    /// Reads a topic with `HISTORY` requests.
-    package func pages(of topic: TopicReport) -> HistoryReader.Pages {
-        { from, limit in
-            let start = from.map { "\($0)" } ?? "-"
-            return try HistoryPage(json: self.request("HISTORY \(topic.name) \(start) \(limit)"))
-                .messages
-        }
-    }
-
     private func findTopic(overlapping filter: SubjectFilter) throws -> TopicReport? {
-        let topics = try [TopicReport](json: request("TOPICS"))
+        let topics = try [TopicReport](json: topicsJSON())
             .filter { $0.subjects.contains(where: filter.overlaps) }
         guard topics.count <= 1 else {
             let names = topics.prefix(5).map(\.name).joined(separator: ", ")
@@ -59,7 +79,7 @@ extension LineClient {
     ///
     /// - Throws: ``ClientError``, also if the server has `auto_create_topics` turned off.
     package func createImplicitTopic(_ name: String) async throws {
-        guard info.autoCreateTopics == true else {
+        guard line.info.autoCreateTopics == true else {
             throw ClientError.refused(
                 "ERR NO_TOPIC Topic '\(name)' does not exist, and auto_create_topics is off. "
                     + "Create it with `wiber topic add \(name)`."
@@ -70,7 +90,10 @@ extension LineClient {
             do {
                 try await management.post("/api/topics", ["name": name, "subjects": [name]])
             } catch let error as ClientError where error.isDenial {
-                try await createTopicWithoutRole(name, announcedNodes: info.connectUrls?.count ?? 0)
+                try await createTopicWithoutRole(
+                    name,
+                    announcedNodes: line.info.connectUrls?.count ?? 0
+                )
             }
         } catch {
             failure = error
@@ -81,7 +104,7 @@ extension LineClient {
 
     /// Uses the JetStream API, whose default of one replica is lower than that of a first `PUB`.
     private func createTopicWithoutRole(_ name: String, announcedNodes: Int) async throws {
-        try await WiberClient.withCommandConnection(servers, name: "wiber pub") { client in
+        try await WiberClient.withCommandConnection(line.servers, name: "wiber pub") { client in
             do {
                 _ = try await client.patientJetStream.createTopic(name, replicas: 3)
             } catch let error as WiberError where announcedNodes < 3 && !error.mayBeStored {

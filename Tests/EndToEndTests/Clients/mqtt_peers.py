@@ -89,8 +89,8 @@ class Device:
     """
 
     def __init__(self, server, name="", version=V5, *, keeps=False, login=None, will=None, tls=None, websocket=False,
-                 **options):
-        self.is_v5 = version == V5
+                 patience=PATIENCE, **options):
+        self.is_v5, self.patience = version == V5, patience
         self.answers, self.messages, self.ends = queue.Queue(), queue.Queue(), queue.Queue()
         self.client = client = paho.Client(
             paho.CallbackAPIVersion.VERSION2,
@@ -124,7 +124,7 @@ class Device:
         self.answers.put(answer)
 
     def answer(self):
-        return self.answers.get(timeout=PATIENCE)
+        return self.answers.get(timeout=self.patience)
 
     def subscribe(self, topic, qos=1, identifier=None, **options):
         if self.is_v5:

@@ -9,7 +9,8 @@ extension EndToEnd {
         ///
         /// Never change a line: users have data like this (Tests/Fixtures/README.md).
         static let checksums = [
-            "0.1.0": "d7cf908d19ecfc8692cfe8faab9648f62d781a6e4638cd2b40c73cd336b04af0"
+            "0.1.0": "d7cf908d19ecfc8692cfe8faab9648f62d781a6e4638cd2b40c73cd336b04af0",
+            "0.2.0": "0fc3f922325de8470f64e8e72831d61ba24937944a5e3864af6e9354bc4bc236",
         ]
         private static let folder = Settings.projectRoot.appending(path: "Tests/Fixtures")
 

@@ -183,10 +183,12 @@ extension EndToEnd {
             try node.start()
             try eventually("\(node.id) stops by itself") { !node.isRunning }
             #expect(node.process?.poll() == .code(1))
+            let printed = try Command.run([try Settings.binary(), "--version"]).output
+            let version = printed.split(whereSeparator: \.isWhitespace).last ?? ""
             let words =
-                "wiber: The data directory of n2 was written by wiber 0.1.0 at feature level"
-                + " 3, but this binary (0.1.0) supports only 1 to 2 because of its configuration."
-                + " The level cannot be lowered. Set feature_level_max to 3 or higher, or"
+                "wiber: The data directory of n2 was written by wiber \(version) at feature level"
+                + " 3, but this binary (\(version)) supports only 1 to 2 because of its"
+                + " configuration. The level cannot be lowered. Set feature_level_max to 3 or higher, or"
                 + " remove it."
             #expect(node.log.contains(words), "\(node.logTail)")
             try cluster.nodes[0].client().store("notes", "hello")

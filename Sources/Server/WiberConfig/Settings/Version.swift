@@ -8,5 +8,5 @@ package enum Version {
         ProcessInfo.processInfo.environment["WIBER_TEST_FEATURE_LEVEL"] == nil
         ? .supported : .testing
     /// The version that `--version` and INFO report.
-    package static let current = "0.1.0"
+    package static let current = "0.2.0"
 }

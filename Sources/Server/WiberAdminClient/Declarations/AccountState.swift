@@ -39,7 +39,7 @@ package struct AccountState {
         from client: ManagementClient,
         consumersOf wanted: (ByteString) -> Bool
     ) async throws {
-        let account = try Self.object(await client.read("/api/account"))
+        let account = try await Self.account(at: client)
         name = account.text("name").flatMap { AccountName($0) } ?? .global
         ackPendingMax = account.object("limits")?.number("max_ack_pending").map {
             Int(clamping: $0)
@@ -63,8 +63,18 @@ package struct AccountState {
 
     /// Returns the account in which a client acts.
     package static func name(at client: ManagementClient) async throws -> AccountName {
-        try object(await client.read("/api/account")).text("name").flatMap { AccountName($0) }
-            ?? .global
+        try await account(at: client).text("name").flatMap { AccountName($0) } ?? .global
+    }
+
+    private static func account(at client: ManagementClient) async throws -> EncodedObject {
+        // Its reports lack many settings, which would silently look like their defaults.
+        if let version = client.info.wiberVersion, version.hasPrefix("0.1.") {
+            throw ClientError.refused(
+                "The node at \(client.address) runs Wiber \(version), and this command needs 0.2."
+                    + " Upgrade the node, or name an upgraded one with --server."
+            )
+        }
+        return try object(await client.read("/api/account"))
     }
 
     private static func object(_ json: String) throws -> EncodedObject {

@@ -1,5 +1,6 @@
 package import WiberBase
 import WiberClient
+import WiberConfig
 
 /// A client of one node's HTTP API, which it finds through the `INFO` of the node's client port.
 package struct ManagementClient {
@@ -77,7 +78,7 @@ package struct ManagementClient {
     @discardableResult
     package func send(_ method: String, _ path: String, json: [UInt8]) async throws -> String {
         let response = try await overHTTP { try await http().send(method, path, body: json) }
-        return try await Self.acceptedBody(of: response)
+        return try await acceptedBody(of: response)
     }
 
     /// Sends `GET path`, follows redirects, and returns the response body.
@@ -88,7 +89,7 @@ package struct ManagementClient {
         let response = try await overHTTP {
             try await http(timeout: Self.readWait).follow(path)
         }
-        return try await Self.acceptedBody(of: response)
+        return try await acceptedBody(of: response)
     }
 
     /// Like ``read(_:)``, but waits until the node has confirmed that its metadata is current.
@@ -102,7 +103,7 @@ package struct ManagementClient {
                     .follow(path + (path.contains("?") ? "&" : "?") + "all=true")
             }
             do {
-                return try await Self.acceptedBody(of: response)
+                return try await acceptedBody(of: response)
             } catch let error as ClientError {
                 guard case .refused = error, response.status != 404,
                     ContinuousClock.now - start < .seconds(10)
@@ -122,7 +123,7 @@ package struct ManagementClient {
                 try await http(timeout: Self.readWait).follow(path)
             }
             do {
-                return try await Self.acceptedBody(of: response)
+                return try await acceptedBody(of: response)
             } catch {
                 guard response.status == 429, .now < end else { throw error }
                 try await Task.sleep(for: .milliseconds(300))
@@ -176,11 +177,22 @@ package struct ManagementClient {
     /// How long to wait for a response that the node may have to read from disk, in seconds.
     static let readWait = 60
 
-    private static func acceptedBody(of response: NodeResponse) async throws -> String {
+    private func acceptedBody(of response: NodeResponse) async throws -> String {
         let body = try await response.text()
         guard response.status != 200 else { return body }
-        if let text = NodeResponse.errorMessage(in: body) { throw ClientError.refused(text) }
-        throw ClientError.unexpected("HTTP \(response.status)")
+        guard let text = NodeResponse.errorMessage(in: body) else {
+            throw ClientError.unexpected("HTTP \(response.status)")
+        }
+        // This is how every release answers a path that it does not have.
+        if text.hasPrefix("Not found. Try GET"), let version = info.wiberVersion,
+            version != Version.current
+        {
+            throw ClientError.refused(
+                "The node at \(address) runs Wiber \(version), which lacks this request. Use a node"
+                    + " that runs \(Version.current)."
+            )
+        }
+        throw ClientError.refused(text)
     }
 
     /// Runs an HTTP request.

@@ -45,6 +45,13 @@ struct PlanTests {
         #expect(found.map(\.shrinks) == [shrinks] && found[0].refusal == nil)
     }
 
+    @Test(arguments: [("", true), (", { name: dead }", false)])
+    func `a missing dead-letter topic draws a warning`(more: String, warns: Bool) throws {
+        let topic = "{ name: a, consumers: [{ name: c, metadata: { wiber.dlq: dead } }] }"
+        let found = try steps(from: "topics: [{ name: a }]", to: "topics: [\(topic)\(more)]")
+        #expect(found[0].details.contains { $0.contains("dead does not exist") } == warns)
+    }
+
     @Test(arguments: [
         ("", "counter: true"), ("schedules: true", ""), ("", "retention: { policy: work-queue }"),
         ("mirror: { name: x }", "mirror: { name: y }"),

@@ -11,7 +11,14 @@ struct ConsumerPlan {
     private let state: AccountState
 
     /// Compares the declared consumers with those of `current`, which is `nil` for a new topic.
-    init(_ entry: Declaration.Entry, _ current: AccountState.Topic?, _ state: AccountState) {
+    ///
+    /// `topics` has the names of the topics that are declared or exist.
+    init(
+        _ entry: Declaration.Entry,
+        _ current: AccountState.Topic?,
+        _ state: AccountState,
+        topics: Set<ByteString>
+    ) {
         self.state = state
         guard current?.obstacle == nil else { return }
         let (topic, existing) = (entry.topic, current?.consumers ?? [])
@@ -39,6 +46,14 @@ struct ConsumerPlan {
                 step.requests = [
                     .init(phase: .addConsumers, method: "POST", path: path, body: new.json)
                 ]
+            }
+            if old == nil || !step.details.isEmpty,
+                let target = (try? new.resolved(in: topic, ackPendingMax: nil))?.deadLetterTopic,
+                !topics.contains(target)
+            {
+                step.details.append(
+                    "Warning: the topic \(target) does not exist. Dead letters wait until it does."
+                )
             }
             steps.append(step)
         }

@@ -71,6 +71,7 @@ package struct Plan {
     package init(_ entries: [Declaration.Entry], _ state: AccountState) {
         (captured, wanted) = (.init(state.topics.map(\.settings)), .init(entries.map(\.topic)))
         var unlisted = Dictionary(state.topics.map { ($0.settings.name, $0) }) { $1 }
+        let names = Set(entries.map(\.topic.name)).union(unlisted.keys)
         for entry in entries {
             let current = unlisted.removeValue(forKey: entry.topic.name)
             var step = current.map { update($0, to: entry) } ?? create(entry)
@@ -81,7 +82,7 @@ package struct Plan {
                 step.refusal =
                     "Its subjects overlap those of \(Self.title(other)). Change one of them."
             }
-            let consumers = ConsumerPlan(entry, current, state).steps
+            let consumers = ConsumerPlan(entry, current, state, topics: names).steps
             for step in [step] + consumers {
                 let matches = step.action == .update && step.details.isEmpty && step.refusal == nil
                 if matches { matchCount += 1 } else { steps.append(step) }

@@ -69,6 +69,7 @@ struct AccountConfigurationTests {
         ("{ name: $SYS, jetstream: true }", "cannot have JetStream"),
         ("{ name: $G, mappings: { a: b } }", "top-level `mappings`"),
         ("{ name: b, limits: { max_messages_per_second: 0 } }", "from 1 to"),
+        ("{ name: b, limits: { max_payload: 0 } }", "Invalid max_payload"),
         ("{ name: b, exports: [{ stream: s, accounts: [] }] }", "accounts: it is empty"),
         ("{ name: b, exports: [{ stream: s, accounts: [c] }] }", "Unknown account 'c'"),
         ("{ name: b, exports: [{ stream: s, response: stream }] }", "only a service"),

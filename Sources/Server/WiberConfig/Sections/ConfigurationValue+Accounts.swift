@@ -120,7 +120,9 @@ extension ConfigurationValue {
             switch key {
             case "max_connections": limits.connections = try value.allowance()
             case "max_subscriptions": limits.subscriptions = try value.allowance()
-            case "max_payload": limits.payloadBytes = try value.sizeAllowance()
+            case "max_payload":
+                limits.payloadBytes = try value.sizeAllowance()
+                try value.refuseIfStrict(limits.payloadBytes == 0, "expected a size such as 1MiB")
             case "max_messages_per_second":
                 limits.messagesPerSecond = try value.limit(in: AccountLimits.messagesPerSecondRange)
             case "max_bytes_per_second":

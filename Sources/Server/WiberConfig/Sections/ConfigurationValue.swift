@@ -68,12 +68,12 @@ extension ConfigurationValue {
 
     /// A count for which zero permits nothing; `nil` for no limit.
     func allowance() throws(OptionError) -> Int? {
-        try isZero() ? 0 : limit(in: 1...Int.max)
+        isZero ? 0 : try limit(in: 1...Int.max)
     }
 
     /// The same for a number of bytes.
     func sizeAllowance() throws(OptionError) -> Int? {
-        try isZero() ? 0 : size(in: 1...Int.max)
+        isZero ? 0 : try size(in: 1...Int.max)
     }
 
     /// Refuses, in YAML only, something that nats-server accepts and that is probably a mistake.
@@ -81,7 +81,5 @@ extension ConfigurationValue {
         if Self.isStrict, isMistake { throw OptionError(reason) }
     }
 
-    private func isZero() throws(OptionError) -> Bool {
-        try Int(string().prefix { !$0.isLetter }) == 0
-    }
+    private var isZero: Bool { (try? Int(string().prefix { !$0.isLetter })) == 0 }
 }

@@ -215,6 +215,15 @@ struct FindingKindTests {
         #expect(situation.kinds == ["warning \(kind)"])
     }
 
+    @Test(arguments: [FeatureLevel.base, .second])
+    func `the doctor asks for a backup only if it would be recorded`(level: FeatureLevel) {
+        var situation = Situation()
+        (situation.state.cluster.level, situation.backupAgeMax) = (level, Self.second)
+        let text = String(decoding: situation.diagnosis.json, as: UTF8.self)
+        #expect(text.contains("wiber backup --all") == (level == .second))
+        #expect(text.contains("only from feature level 2") == (level == .base))
+    }
+
     @Test func `a backup of the account or of all accounts ends the finding`() {
         for account in [AccountName.global, .system, nil] {
             var (situation, meta) = (Situation(), MetaState())

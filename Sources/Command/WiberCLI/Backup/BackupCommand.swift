@@ -126,6 +126,9 @@ struct BackupCommand: AsyncParsableCommand {
         do {
             try await api.post("/api/backups", ["all": ofAllAccounts])
         } catch {
+            // Below level 2 there are no records, which the doctor says if it is to watch backups.
+            let cluster = try? await ClusterReport(json: api.read("/api/cluster"))
+            guard cluster?.featureLevel != 1 else { return }
             Terminal.printError("The doctor does not count this backup. \(error)")
         }
     }

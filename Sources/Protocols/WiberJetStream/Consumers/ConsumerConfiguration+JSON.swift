@@ -52,7 +52,7 @@ extension ConsumerConfiguration {
             APIError(
                 400,
                 10_003,
-                "\($0) needs feature level 2. Finish the upgrade to 0.2 on all nodes."
+                "\($0) needs feature level 2. Run `wiber cluster status` to see what it waits for."
             )
         }
     }

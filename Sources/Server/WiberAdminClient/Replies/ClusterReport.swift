@@ -1,3 +1,6 @@
+import WiberBase
+import WiberConfig
+
 /// The document at `/api/cluster`.
 package struct ClusterReport: JSONReply {
     /// One node, as the answering node sees it.
@@ -40,6 +43,20 @@ package struct ClusterReport: JSONReply {
     /// Why the next feature level is not enabled yet.
     package let featureLevelWaitsFor: String?
     package let nodes: [Node]
+
+    /// A sentence that names the nodes whose `feature_level_max` holds the level, if there are any.
+    ///
+    /// A node reports only the levels that it accepts, so this covers the nodes of this release.
+    package var levelHold: String? {
+        guard featureLevel < LevelRange.supported.max.rawValue else { return nil }
+        let names = nodes.filter {
+            $0.version == Version.current && $0.featureLevelMax == featureLevel
+        }
+        .map(\.id).joined(separator: ", ")
+        guard !names.isEmpty else { return nil }
+        return "`feature_level_max` holds level \(featureLevel) on \(names), so a downgrade is"
+            + " possible. The level rises once no node has that setting."
+    }
 
     /// Whether the answering node belongs to a cluster.
     package var isFormed: Bool { clusterId.contains { $0 != "0" && $0 != "-" } }

@@ -89,7 +89,9 @@ package struct UpgradeCheck: Sendable {
             )
         }
         let others = report.nodes.compactMap(\.featureLevelMax)
-        if range.upperBound > level {
+        if let hold = report.levelHold {
+            notes.append(hold)
+        } else if range.upperBound > level {
             notes.append(
                 "Once all nodes run this binary, the feature level rises from \(level) to"
                     + " \(range.upperBound), and older releases can no longer be used. To keep a"

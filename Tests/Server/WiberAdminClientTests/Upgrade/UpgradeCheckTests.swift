@@ -1,6 +1,7 @@
 import Foundation
 import Testing
 import WiberBase
+import WiberConfig
 
 @testable import WiberAdminClient
 
@@ -45,6 +46,24 @@ struct UpgradeCheckTests {
 
     private func check(_ cluster: String, _ topics: String = "[]") throws -> UpgradeCheck {
         try UpgradeCheck(cluster: cluster, topics: topics, levels: .testing, software: "0.2.0")
+    }
+
+    @Test func `a node of this release that accepts only level 1 holds the level`() throws {
+        let old = node("n2", levels: #""feature_level_min":1,"feature_level_max":1"#)
+        let held = old.replacing("0.1.0", with: Version.current)
+        let notes = try [old, held].map { try check(cluster([node("n1"), $0, node("n3")])).notes }
+        #expect(notes[0].count == 1 && notes[0][0].contains("level rises from 1"))
+        #expect(notes[1].count == 1 && notes[1][0].contains("holds level 1 on n2"))
+    }
+
+    @Test func `apply and export refuse a node of release 0.1`() async throws {
+        let info = #"INFO {"server_name":"n1","wiber_version":"0.1.0","http_port":1}"#
+        let server = try FakeServer(handshake: info) { _, _ in .lines([]) }
+        let client = try ManagementClient(servers: Servers(server.address))
+        let error = await #expect(throws: ClientError.self) {
+            try await AccountState(from: client) { _ in true }
+        }
+        #expect(error?.description.contains("needs 0.2") == true)
     }
 
     @Test func `the node that restarts first may be down and behind`() throws {

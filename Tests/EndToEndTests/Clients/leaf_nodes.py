@@ -11,16 +11,15 @@ import json
 import os
 import pathlib
 import sys
-import tempfile
 
 from console.harness import request
 from ports import free_port
+from scratch import scratch_directory
 from tokens import Key, Server, admitted, eventually, expect
 
 REFERENCE = str(pathlib.Path(sys.executable).with_name("nats-server"))
 BINARY = os.path.abspath(os.environ["WIBER_BINARY"])
 NUMBERS = itertools.count()
-SERVERS = []
 
 
 class Site:
@@ -50,7 +49,6 @@ class Site:
             server.http_port, server.leaf_port = http, leaf
             server.start()
             self.servers.append(server)
-            SERVERS.append(server)
 
     def get(self, path, index=0):
         try:
@@ -298,8 +296,7 @@ def check_restart(hub_kind, leaf_kind):
     eventually(lambda: center.publish("news") or drain(edge))
 
 
-with tempfile.TemporaryDirectory(prefix="wiber-leaf-") as directory:
-    os.chdir(directory)
+with scratch_directory("wiber-leaf-") as directory:
     os.environ["TMPDIR"] = directory
     os.symlink(BINARY, "nats-server")
     try:
@@ -308,6 +305,3 @@ with tempfile.TemporaryDirectory(prefix="wiber-leaf-") as directory:
         for path in sorted(pathlib.Path().glob("*.log")):
             print(f"The end of {path}:\n{path.read_text()[-1_500:]}", file=sys.stderr)
         raise
-    finally:
-        for server in SERVERS:
-            server.kill()

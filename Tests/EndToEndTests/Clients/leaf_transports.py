@@ -12,11 +12,11 @@ import signal
 import socket
 import subprocess
 import sys
-import tempfile
 import threading
 
 from console.harness import until
 from ports import free_ports
+from scratch import scratch_directory
 from tokens import Client, Key, key_text
 
 BINARY = os.environ["WIBER_BINARY"]
@@ -226,8 +226,7 @@ def check_paths():
     assert [upgrade(bare, "/", mqtt)[0], upgrade(bare, "/leafnode", {})[0]] == [404, 404]
 
 
-with tempfile.TemporaryDirectory(prefix="wiber-leaf-") as directory, STACK:
-    os.chdir(directory)
+with scratch_directory("wiber-leaf-") as directory, STACK:
     os.environ["TMPDIR"] = directory
     os.symlink(BINARY, WIBER)
     pathlib.Path("cluster.yaml").write_text("nodes: [{ id: n1, host: 127.0.0.1, port: 1 }]")

@@ -10,9 +10,9 @@ import json
 import os
 import subprocess
 import sys
-import tempfile
 
 from mqtt_peers import V5, V311, VERSIONS, Device, Mosquitto, Node, Wire, packet, spawn, string
+from scratch import scratch_directory
 from tokens import PATIENCE, Key, admitted, claims_of, expect
 
 NOT_AUTHORIZED = 0x87
@@ -448,6 +448,5 @@ def tokens():
 
 
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory(prefix="wiber-mqtt-") as folder:
-        os.chdir(folder)
+    with scratch_directory("wiber-mqtt-"):
         {"protocol": protocol, "transports": transports, "users": users, "tokens": tokens}[sys.argv[1]]()

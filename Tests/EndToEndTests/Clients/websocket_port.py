@@ -19,11 +19,11 @@ import ssl
 import struct
 import subprocess
 import sys
-import tempfile
 import threading
 import zlib
 
 from console.harness import Browser, expect, free_ports, request, until
+from scratch import scratch_directory
 
 BINARY = os.environ["WIBER_BINARY"]
 CONNECT = b'CONNECT {"verbose":false,"headers":true,"protocol":1}\r\n'
@@ -431,8 +431,7 @@ def check_browser():
         expect(pages[1].get_by_role("status")).to_have_text("Disconnected: 1001 Server Shutdown")
 
 
-with tempfile.TemporaryDirectory(prefix="wiber-websocket-") as directory, STACK:
-    os.chdir(directory)
+with scratch_directory("wiber-websocket-"), STACK:
     try:
         globals()["check_" + sys.argv[1]]()
     except BaseException:

@@ -12,7 +12,7 @@ import socket
 import subprocess
 import sys
 
-from rig import BINARY, ROOT, STACK, Client, expect, free_ports, main, spawn, until
+from rig import BINARY, ROOT, Client, expect, free_ports, main, spawn, until
 
 from console import harness  # isort: skip
 
@@ -54,16 +54,13 @@ class Guide:
         os.environ["PATH"] = f"{pathlib.Path(BINARY).parent}:{os.environ['PATH']}"
         os.environ["WIBER_SERVER"] = f"nats://127.0.0.1:{PORTS[9101]}"
         self.shell = spawn("bash", stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        STACK.callback(self.shell.kill)
 
     def start_servers(self):
         """Runs the first block, each of whose lines needs a terminal of its own."""
         for number, line in enumerate(self.steps.pop(0)[0].splitlines()):
             option = f" --restart --console-port {free_ports(1)[0]}" if "cluster up" in line else ""
             with open(f"server-{number}.log", "w") as log:
-                process = spawn("bash", "-c", f"exec {line}{option}", stdout=log, stderr=log, start_new_session=True)
-            STACK.callback(process.wait)
-            STACK.callback(os.killpg, process.pid, signal.SIGKILL)
+                spawn("bash", "-c", f"exec {line}{option}", stdout=log, stderr=log, start_new_session=True)
         until(lambda: all(map(is_ready, (13101, 13102, 13103))), "the cluster")
 
     def run_next(self):

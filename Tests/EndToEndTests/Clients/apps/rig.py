@@ -9,13 +9,13 @@ import pathlib
 import signal
 import subprocess
 import sys
-import tempfile
 import types
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from console.harness import DEADLINE_SECONDS, until
 from mqtt_peers import BINARY, spawn
 from ports import free_ports
+from scratch import scratch_directory
 
 ROOT = pathlib.Path(__file__).resolve().parents[4]
 STACK = contextlib.ExitStack()
@@ -186,8 +186,7 @@ class Cluster:
 
 def main(checks):
     """Runs the check that the command line names, in a temporary directory."""
-    with tempfile.TemporaryDirectory(prefix="wiber-apps-") as directory, STACK:
-        os.chdir(directory)
+    with scratch_directory("wiber-apps-"), STACK:
         try:
             checks["check_" + sys.argv[1]]()
         except BaseException:

@@ -15,7 +15,6 @@ import json
 import os
 import pathlib
 import re
-import signal
 import subprocess
 import sys
 import tempfile
@@ -28,6 +27,7 @@ from playwright.sync_api import expect, sync_playwright
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from ports import free_ports
+from scratch import adopt_orphans, kill_descendants
 
 DEADLINE_SECONDS = 45
 DESKTOP = {"width": 1280, "height": 800}
@@ -75,6 +75,7 @@ class Cluster:
         self._log = root / "launcher.log"
         command = [os.environ["WIBER_BINARY"], "cluster", "up", "--config", root / "cluster.yaml"]
         command += ["--data", root / "data", "--console-port", str(ports.pop())]
+        adopt_orphans()
         with self._log.open("wb") as log:
             self._process = subprocess.Popen(
                 command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True
@@ -93,9 +94,7 @@ class Cluster:
         self._process.terminate()
         with contextlib.suppress(subprocess.TimeoutExpired):
             self._process.wait(10)
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(self._process.pid, signal.SIGKILL)
-        self._process.wait()
+        kill_descendants(session=self._process.pid)
         self._directory.cleanup()
 
     def api(self, method, path, body=None):

@@ -7,6 +7,8 @@ import WiberShardContext
 public struct FileLimit: Equatable, Sendable {
     /// Standard streams, event loops, listeners, the log file, and briefly opened files.
     static let fixed = 40
+    /// The connections that a listener accepts at once by default, which ``fixed`` includes.
+    static let acceptedMin = 4
     /// The limit above which no share grows.
     private static let useful = ClientLimits.connectionsMax + 2_048
 
@@ -22,6 +24,8 @@ public struct FileLimit: Equatable, Sendable {
     public let peers: Int
     /// Refused clients that may keep their connection until they have read the reason.
     public let refused: Int
+    /// The connections that a port for clients accepts at once, before any of them is refused.
+    public let accepted: Int
     /// Client connections.
     public let clients: Int
 
@@ -32,7 +36,8 @@ public struct FileLimit: Equatable, Sendable {
         http = min(512, max(4, rest / 10))
         peers = min(256, max(4, rest / 16))
         refused = min(64, max(1, rest / 32))
-        let others = dataFiles + 2 * http + 2 * peers + refused
+        accepted = min(64, max(Self.acceptedMin, rest / 64))
+        let others = dataFiles + 2 * http + 2 * peers + refused + accepted - Self.acceptedMin
         clients = min(ClientLimits.connectionsMax, max(4, rest - others))
     }
 

@@ -33,9 +33,13 @@ final class Acceptor: @unchecked Sendable {
     ) async throws(ListenError) -> Int {
         // Links to other servers stay on the shard's loop, where they cost no hand-over.
         let threads = origin == .client && address.purpose != .leaves ? host.io?.group : nil
+        // On a busy node, each iteration of the loop is long, so it must accept many clients. Peers
+        // come in small batches, because a new one can displace one that has not identified itself.
+        let batch = origin == .client ? FileLimit.current.accepted : FileLimit.acceptedMin
         // A fleet of devices returns at once. The kernel lowers the backlog to `somaxconn`.
         var bootstrap = ServerBootstrap(group: host.loop, childGroup: threads ?? host.loop)
             .serverChannelOption(.backlog, value: 16_384)
+            .serverChannelOption(.maxMessagesPerRead, value: UInt(batch))
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .serverChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {

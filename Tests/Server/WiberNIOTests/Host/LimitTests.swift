@@ -27,7 +27,8 @@ struct LimitTests {
     func `all shares of the file limit fit into it`(files: Int) {
         let limit = FileLimit(files: files)
         let connections = limit.clients + limit.refused + 2 * (limit.http + limit.peers)
-        #expect(FileLimit.fixed + limit.dataFiles + connections <= files)
+        let arriving = limit.accepted - FileLimit.acceptedMin
+        #expect(FileLimit.fixed + limit.dataFiles + connections + arriving <= files)
     }
 
     @Test func `most of a large file limit goes to clients`() {

@@ -118,7 +118,7 @@ final class HistoryReader {
         job.end = end
         job.writer = HistoryWriter(
             topic: groups[slot].configuration.name,
-            subject: groups[slot].configuration.ownSubject,
+            subject: groups[slot].configuration.defaultSubject,
             from: job.next,
             limit: limit
         )

@@ -86,7 +86,7 @@ package final class TopicListing {
         guard let slot = groups.slotOfName[name] else { return nil }
         let topic = groups[slot].configuration
         // No group captures a subject with wildcards.
-        return ([topic.ownSubject ?? topic.name] + topic.subjects).first {
+        return ([topic.defaultSubject] + topic.subjects).first {
             meta.state.group(capturing: $0, in: name.account) == groups[slot].id
         }
     }

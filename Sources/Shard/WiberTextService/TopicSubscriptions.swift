@@ -222,7 +222,7 @@ package final class TopicSubscriptions: TopicComponent {
     ) -> Int {
         let start = next
         let name = groups[slot].nameBytes
-        let subject = groups[slot].configuration.ownSubject ?? groups[slot].configuration.name
+        let subject = groups[slot].configuration.defaultSubject
         let contents = groups[slot].topic.contents
         let (format, reader) = (subscription.format, subscription.reader)
         func line(_ message: Message, _ isLate: Bool?, _ out: inout [UInt8]) {

@@ -204,7 +204,7 @@ public struct Chunk: Sendable {
             let sequence = Sequence(header.baseSequence.rawValue &+ rowIndex)
             let time = Timestamp(header.baseTime.rawValue &+ UInt64(delta))
             guard sequence >= first, time >= start else { continue }
-            guard let fields = try? MessageBody.decode(body) else { return }
+            guard let fields = MessageBody.decode(stored: body) else { return }
             let message = Message(
                 sequence: sequence,
                 time: time,

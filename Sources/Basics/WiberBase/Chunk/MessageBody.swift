@@ -97,6 +97,31 @@ public struct MessageBody {
         return body
     }
 
+    /// Decodes the body of a stored message, and replaces an invalid subject with underscores.
+    ///
+    /// Releases before 0.3 could import any bytes as a subject. The replacement has the same length,
+    /// so the sizes that the log and a backup have recorded stay true.
+    @inline(__always)
+    public static func decode(stored bytes: UnsafeRawBufferPointer) -> MessageBody? {
+        guard var body = try? decode(bytes) else { return nil }
+        if let subject = body.subject, !NATSPublish.isDeliverable(subject) {
+            body.subject = placeholder(length: subject.count)
+        }
+        return body
+    }
+
+    /// Returns a subject of up to 65,535 underscores, which stays valid forever.
+    public static func placeholder(length: Int) -> UnsafeRawBufferPointer {
+        UnsafeRawBufferPointer(rebasing: underscores.prefix(length))
+    }
+
+    // SAFETY: The bytes are never changed or freed.
+    nonisolated(unsafe) private static let underscores: UnsafeRawBufferPointer = {
+        let bytes = UnsafeMutableRawBufferPointer.allocate(byteCount: Int(UInt16.max), alignment: 1)
+        bytes.initializeMemory(as: UInt8.self, repeating: UInt8(ascii: "_"))
+        return UnsafeRawBufferPointer(bytes)
+    }()
+
     /// How many bytes ``encode(into:)`` appends.
     public var encodedLength: Int {
         1 + (subject.map { 2 + $0.count } ?? 0) + (eventTime == nil ? 0 : 8)

@@ -136,6 +136,14 @@ public struct TopicConfiguration: Equatable, Sendable {
     /// The account and the name, which identify the topic in the cluster.
     public var qualifiedName: TopicName { TopicName(name, in: account) }
 
+    /// The subject that readers see for a message that is stored without one.
+    ///
+    /// It ignores an invalid ``ownSubject``, which releases before 0.3 could import.
+    public var defaultSubject: ByteString {
+        guard let ownSubject, Self.isValidName(ownSubject.utf8) else { return name }
+        return ownSubject
+    }
+
     /// Clears the settings that hold only while a restore is in progress.
     public mutating func endRestore() { (isRestoring, restoringNode) = (false, nil) }
 

@@ -33,7 +33,7 @@ public struct SnapshotEncoder {
 
     /// Starts a snapshot; `state` is the JSON of the stream's state, which counts `consumers`.
     public init(_ topic: TopicBlock, state: [UInt8], consumers: [StoredConsumer]) {
-        ownSubject = (topic.configuration.ownSubject ?? topic.configuration.name).utf8
+        ownSubject = topic.configuration.defaultSubject.utf8
         first = topic.firstSequence
         self.consumers = consumers[...]
         output.append { $0 += S2Stream.identifier }

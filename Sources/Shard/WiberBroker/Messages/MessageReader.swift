@@ -310,7 +310,7 @@ package final class MessageReader {
             return completion(.found(chunk, sequence))
         }
         let defaultSubject =
-            groups[slot].configuration.ownSubject ?? groups[slot].configuration.name
+            groups[slot].configuration.defaultSubject
         var json: [UInt8]?
         for chunk in chunks {
             chunk.forEachMessage(from: sequence) { message in

@@ -105,6 +105,13 @@ struct Schedule {
         return Timestamp(didOverflow ? .max : end)
     }
 
+    /// Whether the target and the source are subjects to which a client could publish.
+    var hasValidSubjects: Bool {
+        [target, source ?? target].allSatisfy {
+            $0.count <= NATSPublish.subjectMax && Self.isLiteral($0)
+        }
+    }
+
     /// Checks a new schedule on `subject` against the settings of its topic.
     func check(subject: [UInt8], in topic: TopicConfiguration) throws(PublishRefusal) {
         func isOwn(_ other: [UInt8]) -> Bool {

@@ -209,7 +209,12 @@ package final class TimerWriter: TopicComponent {
             after: max(before, groups[slot].topic.timerEpoch.start),
             start: start
         )
-        guard let schedule, let run, run <= min(now, end) else {
+        // An imported schedule has not passed the checks of a publish.
+        guard let schedule, schedule.hasValidSubjects else {
+            wait(for: nil)
+            return true
+        }
+        guard let run, run <= min(now, end) else {
             wait(for: run)
             return true
         }

@@ -91,6 +91,9 @@ final class OriginChannel {
     /// Sends a message, and returns `false` if it is known that nothing receives it.
     func publish(_ message: RemoteOperation.Publish) -> Bool {
         shard.work.charge(formatted: 64 + message.payload.count)
+        guard Array(message.subject.utf8).withUnsafeBytes(NATSPublish.isDeliverable) else {
+            return false
+        }
         guard route.remote == nil else {
             shard.emit(.remote(channel: id, .publish(message)))
             return true

@@ -54,8 +54,12 @@ struct MessageCursor {
             let length = Self.field(0, ofRow: row, in: bytes)
             var reader = ByteReader(bytes, at: offset)
             guard length & ChunkHeader.erasedRow == 0, let encoded = try? reader.slice(Int(length)),
-                let fields = try? MessageBody.decode(encoded)
+                var fields = MessageBody.decode(stored: encoded)
             else { return false }
+            // A placeholder with the length of such a subject would not fit a protocol line either.
+            if let count = fields.subject?.count, count == 0 || count > 2 * NATSPublish.subjectMax {
+                fields.subject = MessageBody.placeholder(length: 1)
+            }
             let delta = UInt64(Self.field(4, ofRow: row, in: bytes))
             body(
                 Message(

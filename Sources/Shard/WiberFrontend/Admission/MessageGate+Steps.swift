@@ -87,7 +87,10 @@ extension MessageGate {
             // Only the node's own subscriptions receive on these subjects.
             isReserved =
                 isReserved || subject.starts(with: "_R_.".utf8) || NATSReserved.isPrivate(subject)
-        case .cleared, .reply, .node: break
+        case .node:
+            // No parser has read this subject, which may come from a stored message or a setting.
+            isReserved = isReserved || !NATSPublish.isDeliverable(subject)
+        case .cleared, .reply: break
         }
         guard !isReserved else { throw .subject(Array(subject)) }
         if isReplyReserved { try refuseReply(&draft, isLogged: false) }

@@ -114,7 +114,9 @@ package final class Group {
     }
 
     /// The subject of messages that were published without one.
-    package var ownSubject: [UInt8] { configuration.ownSubject.map { Array($0.utf8) } ?? nameBytes }
+    package var ownSubject: [UInt8] {
+        configuration.ownSubject == nil ? nameBytes : configuration.defaultSubject.utf8
+    }
 
     /// Whether a message must store its subject, which it need not if that is the topic's own.
     package func stores(_ subject: UnsafeRawBufferPointer) -> Bool {

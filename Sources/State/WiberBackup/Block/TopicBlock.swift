@@ -48,7 +48,7 @@ public struct TopicBlock: Equatable, Sendable {
     public func restored(as text: some UTF8Text) -> TopicConfiguration {
         let name = ByteString(text)
         var topic = configuration
-        let own = topic.ownSubject ?? topic.name
+        let own = topic.defaultSubject
         topic.ownSubject = own == name ? nil : own
         topic.name = name
         topic.restoredFrom = backup

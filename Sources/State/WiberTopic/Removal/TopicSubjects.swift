@@ -41,7 +41,7 @@ struct TopicSubjects {
     init(_ configuration: TopicConfiguration, budget: SubjectBudget) {
         self.budget = budget
         account = configuration.account
-        name = Array((configuration.ownSubject ?? configuration.name).utf8)
+        name = configuration.defaultSubject.utf8
         configure(configuration)
     }
 

@@ -65,7 +65,7 @@ public struct OriginStatus: Sendable, Equatable {
                     + " Recreate the mirror, or run `wiber topic promote`."
             case .full: "This topic is full. Raise its limits or delete messages."
             case .tooLarge:
-                "The next message or its subject is too large for this topic. Raise"
+                "The next message or its subject is too large for this topic, or is invalid. Raise"
                     + " max_msg_size, or delete the message from the origin."
             case .sealed: "This topic is sealed."
             case .resources:

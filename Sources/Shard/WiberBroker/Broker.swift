@@ -39,6 +39,7 @@ package final class Broker {
     package let messages: MessageReader
     package let admin: AdminService
     package let copies: CopyWriter
+    package let validator: ImportValidator
     package var republisher: Republisher { admission.republisher }
     package var fences: FenceTable { admission.fences }
 
@@ -80,11 +81,13 @@ package final class Broker {
         indexer = SubjectIndexer(lower, commits)
         purger = Purger(lower, commits)
         timers = TimerWriter(lower, commits, admission, purger)
-        restorer = Restorer(lower, commits, consumerLog, purger, archiver)
-        outlines = OutlineImporter(lower, commits, consumerLog, retention)
+        validator = ImportValidator(lower, consumerLog)
+        restorer = Restorer(lower, commits, consumerLog, purger, archiver, validator)
+        outlines = OutlineImporter(lower, commits, consumerLog, retention, validator)
         messages = MessageReader(lower)
         admin = AdminService(lower, backups, messages)
-        copies = CopyWriter(lower, commits, consumerLog, idle, admission, restorer)
+        copies = CopyWriter(lower, commits, consumerLog, idle, admission, validator)
+        commands.refusalOfImport = { [unowned validator] in validator.refusal(of: $0) }
         cluster.reports.describeArchive = { [unowned archiver] in archiver.status($0) }
         cluster.readiness.isLoading = {
             [unowned consumerLog, groups = lower.replicas.groups] slot in

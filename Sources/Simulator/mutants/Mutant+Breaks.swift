@@ -44,6 +44,7 @@ extension Mutant {
         case .claimIgnored: "a topic in use is not deleted as idle"
         case .expiryByWallClock, .timeNotAfterLast, .tailNotFollowed: "invariant: Log time"
         case .delayAssumedSymmetric: "invariant: Clock bounds"
+        case .importedLamportTrusted: "invariant: Imported data"
         case .hlcNotMerged, .lamportNotMerged: "invariant: Causal order"
         case .lateNotFlagged, .windowIgnored: "invariant: Event-time order"
         case .unformedVotes, .termsShared, .otherStoreAccepted: "invariant: Cluster formation"

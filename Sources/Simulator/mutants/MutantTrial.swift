@@ -123,7 +123,7 @@ extension Mutant {
         case .memberReused, .oldDecisionCarriedOut, .configurationAtCommit, .anyVoteCounts,
             .learnerCounts, .placementIgnored, .snapshotOfUncommitted:
             .nodes(.moves)
-        case .conditionOnCommitted: .nodes(.operations)
+        case .conditionOnCommitted, .importedLamportTrusted: .nodes(.operations)
         case .delayAssumedSymmetric, .expiryByWallClock, .hlcNotMerged, .lamportNotMerged,
             .lateNotFlagged, .windowIgnored:
             .nodes(.clocks)

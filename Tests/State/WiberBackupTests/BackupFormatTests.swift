@@ -167,6 +167,10 @@ struct BackupFormatTests {
             return try Block.decode(writer.block(.messages, payload)[...])
         }
         #expect(try MessageBlock(try block { _ in }).messages.count == 2)
+        // A cluster whose clock was pushed has such Lamport values, which a restore replaces.
+        #expect(
+            try MessageBlock(try block { $0.setInteger(UInt64.max, at: 28) }).messages.count == 2
+        )
         let changes: [(inout [UInt8]) -> Void] = [
             { $0.setInteger(UInt64(5), at: 0) },  // `after` is not before the first message.
             { $0.setInteger(UInt32(0), at: 8) },  // The count is zero.
@@ -175,7 +179,6 @@ struct BackupFormatTests {
             { $0.setInteger(UInt64.max, at: 12) },
             { $0.setInteger(UInt64(2_000), at: 20) },  // The timestamps are out of order.
             { $0.setInteger(UInt64.max, at: 20) },
-            { $0.setInteger(UInt64.max, at: 28) },  // The Lamport value is too high.
             { $0.setInteger(UInt32.max, at: 36) },  // The body is too long.
             { $0.setInteger(UInt32(0), at: 36) },
             { $0[40] = 255 },  // The body's flags are invalid.

@@ -224,6 +224,8 @@ package enum Mutant: String, CaseIterable, Sendable {
     case hlcNotMerged
     /// A node ignores the Lamport clock in other nodes' frames.
     case lamportNotMerged
+    /// A restore keeps a Lamport value that no clock can have reached.
+    case importedLamportTrusted
     /// A message below the watermark is delivered without the late flag.
     case lateNotFlagged
     /// The watermark follows the newest event time without the window's delay.

@@ -20,6 +20,17 @@ extension NATSHeaders {
         return headers.starts(with: version)
     }
 
+    /// Returns a block of the same size, in which the rest of the status is a header named `_`.
+    ///
+    /// The result is `nil` if the first line is too short for that, which no valid status is.
+    public static func maskingStatus(_ headers: UnsafeRawBufferPointer) -> [UInt8]? {
+        let start = version + "\r\n_:".utf8
+        guard headers.prefix(while: { $0 != 10 && $0 != 13 }).count >= start.count else {
+            return nil
+        }
+        return start + headers.dropFirst(start.count)
+    }
+
     /// Returns a header block that ``hasStatus(_:)`` without that status.
     public static func withoutStatus(_ headers: UnsafeRawBufferPointer) -> [UInt8] {
         version + "\r\n".utf8 + headers.drop { $0 != UInt8(ascii: "\n") }.dropFirst()

@@ -15,6 +15,12 @@ public struct LogicalTime: Equatable, Sendable {
         self.lamport = lamport
     }
 
+    /// The end of the Lamport values that a clock takes over, which are exact as JSON numbers.
+    ///
+    /// A clock that counted every microsecond would reach it in the year 2255. Higher values exist
+    /// only where release 0.2 or earlier has imported one (decision 108).
+    public static let lamportEnd: UInt64 = 1 << 53
+
     /// A reading before every event.
     public static let zero = LogicalTime(hlc: .zero, lamport: 0)
 

@@ -42,9 +42,9 @@ public struct LogicalClock: Sendable {
         return true
     }
 
-    /// Raises the Lamport clock to `lamport`, unless the value could make it overflow.
+    /// Raises the Lamport clock to `lamport`, unless no clock can have counted that far.
     public mutating func merge(lamport: UInt64) {
-        if lamport < ClockLimits.readingMax { latest.lamport = max(latest.lamport, lamport) }
+        if lamport < LogicalTime.lamportEnd { latest.lamport = max(latest.lamport, lamport) }
     }
 
     /// The highest values that a client may ask to be ordered after.

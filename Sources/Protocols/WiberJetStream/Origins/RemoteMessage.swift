@@ -42,6 +42,7 @@ public struct RemoteMessage: Equatable, Sendable {
             return nil
         }
         try check()
+        dropStatus()
     }
 
     /// Reads a reply in a batch of direct gets, or returns `nil` if it is no valid reply of `stream`.
@@ -65,6 +66,7 @@ public struct RemoteMessage: Equatable, Sendable {
         (sequence, time, subject, payload) = (number, stored, values[1], Array(reply.payload))
         if block.contains(UInt8(ascii: "\n")) { headers = Array(block) + "\r\n\r\n".utf8 }
         guard (try? check()) != nil else { return nil }
+        dropStatus()
     }
 
     /// Creates a message that a consumer has delivered, or that a topic has stored.
@@ -77,6 +79,7 @@ public struct RemoteMessage: Equatable, Sendable {
     ) {
         (self.subject, self.headers, self.payload) = (subject, headers, payload)
         (self.sequence, self.time) = (sequence, time)
+        dropStatus()
     }
 
     /// The memory that the message takes, in bytes.
@@ -90,7 +93,7 @@ public struct RemoteMessage: Equatable, Sendable {
         withParts { body(Self.storedForm(of: $0, sequence: Sequence(sequence), time: time)) }
     }
 
-    /// Refuses a message that no topic could have.
+    /// Refuses a message that no topic could have, before it is held in memory.
     ///
     /// - Throws: ``APIError/malformedResponse`` or ``APIError/oversizedResponse``.
     public static func check(
@@ -98,14 +101,12 @@ public struct RemoteMessage: Equatable, Sendable {
         sequence: UInt64,
         time: Timestamp
     ) throws(APIError) {
-        // A space or a line break in a subject would inject operations into clients' connections.
-        guard sequence > 0, sequence < numberMax, time.rawValue < numberMax,
-            !message.subject.isEmpty,
-            !message.subject.contains(where: { $0 == 32 || $0 == 9 || $0 == 10 || $0 == 13 })
+        guard sequence > 0, sequence < numberMax, time.rawValue < numberMax
         else { throw .malformedResponse }
         guard message.subject.count <= UInt16.max,
             message.headers?.count ?? 0 <= NATSHeaders.lengthMax
         else { throw .oversizedResponse }
+        guard NATSPublish.isDeliverable(message.subject) else { throw .malformedResponse }
     }
 
     /// Returns a message that has passed ``check(_:sequence:time:)`` in the form of the log.
@@ -130,6 +131,12 @@ public struct RemoteMessage: Equatable, Sendable {
 
     private static func timeToLive(in headers: UnsafeRawBufferPointer) -> UInt64? {
         NATSHeaders.value(of: "Nats-TTL", in: headers).flatMap(NATSTimeToLive.init)?.stored
+    }
+
+    /// Removes a status, as a topic does, so that a message equals its copy.
+    private mutating func dropStatus() {
+        guard headers.withUnsafeBytes(NATSHeaders.hasStatus) else { return }
+        headers = headers.withUnsafeBytes(NATSHeaders.withoutStatus)
     }
 
     private func check() throws(APIError) {

@@ -95,6 +95,9 @@ extension TopicConfiguration.Copying {
         guard origin.startSequence <= TopicConfiguration.Stream.firstSequenceMax else {
             throw .invalidStream("opt_start_seq is too large")
         }
+        guard !origin.isRemote || origin.apiPrefix.utf8.withUnsafeBytes(Subject.isLiteral) else {
+            throw .invalidStream("external.api must be a subject without wildcards")
+        }
         try validateConsumer(of: origin, codes)
         // nats-server accepts a prefix that ends with a dot.
         let deliver = Array(origin.deliverStart.utf8) + "S".utf8

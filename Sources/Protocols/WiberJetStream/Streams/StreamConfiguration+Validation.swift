@@ -4,7 +4,7 @@ import WiberSubject
 /// The rules for a stream's settings, with nats-server's texts where it has the same rule.
 extension StreamConfiguration {
     private static let durationMin: Int64 = 100_000_000
-    private static let subjectsMax = 1_024
+    static let subjectsMax = 1_024
     private static let subjectLengthMax = 4_096
     /// The maximum size of all texts together, so that an update fits one entry of the meta log.
     private static let textBytesMax = 96 << 10

@@ -24,12 +24,12 @@ struct SubjectSurvey {
         let dot = UInt8(ascii: ".")
         var previous = dot
         for byte in subject {
-            // White space would break the line in which a message is delivered.
-            guard byte != 32, byte != 9, byte != 10, byte != 13, byte != dot || previous != dot
-            else { return false }
+            guard byte != dot || previous != dot else { return false }
             previous = byte
         }
-        guard previous != dot, subject.count <= NATSPublish.subjectMax else { return false }
+        guard previous != dot, subject.count <= NATSPublish.subjectMax,
+            NATSPublish.isDeliverable(subject)
+        else { return false }
         let match = patterns.firstIndex { $0.withUnsafeBytes { Subject.fits($0, subject) } }
         work += (1 + (match ?? patterns.count)) * (16 + subject.count)
         if let match {

@@ -207,9 +207,7 @@ struct BackupRoutes: Sendable {
         let original = topic
         if let subjects { topic.subjects = subjects }
         topic.inheritSubjects(of: original)
-        guard topic.subjects.allSatisfy(SubjectPattern.isValid),
-            topic.subjects.count <= 64
-        else {
+        if let subjects, !subjects.allSatisfy(SubjectPattern.isValid) || subjects.count > 64 {
             throw BadParameter(
                 text: "Invalid subjects: use at most 64, each made of tokens separated by"
                     + " dots, such as orders.*.paid."

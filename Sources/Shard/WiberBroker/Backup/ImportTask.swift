@@ -9,11 +9,11 @@ struct ImportTask {
     /// The sequence of the backup's last message before this block, or zero if there is none.
     let after: Sequence
     /// The messages that are not in the log yet.
-    var messages: ArraySlice<ImportedMessage> = []
+    var messages = Validated.empty
     /// The topic's next sequence, if the block follows the last message.
-    var nextSequence: Sequence?
+    var nextSequence: Validated<Sequence>?
     /// The records of consumers that are not in the log yet.
-    var records: [UInt8] = []
+    var consumers: Validated<ConsumerBlock>?
     /// The totals if this is the final block.
     var end: EndBlock?
     /// The ranges that may still have messages to delete.
@@ -21,7 +21,7 @@ struct ImportTask {
     /// The chunks that were read from disk for those ranges.
     var sources: ArraySlice<Chunk> = []
     /// The objects to take over that are not in the log yet, and whether they are held.
-    var objects: (block: ObjectBlock, isHeld: Bool)?
+    var objects: (block: Validated<ObjectBlock>, isHeld: Bool)?
     /// The token of the read in progress, if there is one.
     var read: UInt64?
 }

@@ -2,7 +2,6 @@ import WiberBackup
 import WiberBase
 import WiberCluster
 import WiberConsumer
-import WiberJetStream
 import WiberLog
 import WiberPeerProtocol
 import WiberRaft
@@ -18,7 +17,7 @@ final class OutlineImporter: TopicComponent {
     private struct PageImport {
         let origin: CommandOrigin
         let id: UInt64
-        var page: OutlineBlock
+        let page: Validated<OutlineBlock>
         /// The page's consumers, until they are in the log.
         var consumers: ConsumerState?
         var removed: ArraySlice<Range<Sequence>>
@@ -33,6 +32,7 @@ final class OutlineImporter: TopicComponent {
     private let commits: CommitQueue
     private let consumerLog: ConsumerLog
     private let retention: Retention
+    private let validator: ImportValidator
 
     /// The maximum number of chunks in memory whose messages one turn deletes.
     private static let chunksPerTurn = 256
@@ -43,8 +43,10 @@ final class OutlineImporter: TopicComponent {
         _ lower: BrokerDependencies,
         _ commits: CommitQueue,
         _ consumerLog: ConsumerLog,
-        _ retention: Retention
+        _ retention: Retention,
+        _ validator: ImportValidator
     ) {
+        self.validator = validator
         (shard, diskReads, groups) = (lower.shard, lower.storage.diskReads, lower.replicas.groups)
         (topics, commands) = (lower.topics, lower.cluster.commands)
         (self.commits, self.consumerLog, self.retention) = (commits, consumerLog, retention)
@@ -65,35 +67,20 @@ final class OutlineImporter: TopicComponent {
         else {
             return refuse("The standby does not have the messages that this outline describes.")
         }
+        let valid: Validated<OutlineBlock>
+        do { valid = try validator.validate(page, slot) } catch { return refuse(error.text) }
         var task = PageImport(
             origin: origin,
             id: shard.token(),
-            page: page,
+            page: valid,
             removed: page.removed[...]
         )
         if let records = page.consumers?.records {
-            if let text = refusal(of: records, before: page.sequences.upperBound, slot) {
-                return refuse(text)
-            }
             task.consumers = ConsumerState()
             try? records.withUnsafeBytes { try task.consumers?.apply($0) }
         }
         tasks[slot] = task
         groups.markDirty(slot)
-    }
-
-    private func refusal(of records: [UInt8], before next: Sequence, _ slot: GroupSlot) -> String? {
-        let checked = records.withUnsafeBytes { try? CheckpointPiece($0, nextSequence: next) }
-        guard let piece = checked else { return "The origin's consumers are corrupt." }
-        if let error = piece.configurations.lazy.compactMap(\.refusalAsStored).first {
-            return "A consumer of the origin is invalid: \(error.text)."
-        }
-        let present = consumerLog.consumers(slot) ?? ConsumerState()
-        let new = piece.configurations.count { present[$0.name] == nil }
-        // The sum would keep a standby at its limit from ever learning of acknowledgements.
-        let size = max(piece.memoryBytes, new > 0 ? present.memoryBytes + 512 * present.count : 0)
-        return size <= shard.configuration.memory.consumers
-            ? nil : "The origin's consumers need more than consumer_memory. Raise it."
     }
 
     func isImporting(_ slot: GroupSlot) -> Bool { !tasks.isEmpty && tasks[slot] != nil }
@@ -108,7 +95,7 @@ final class OutlineImporter: TopicComponent {
         if consumerLog.mayAppend(slot) {
             commits.finishChunk(slot)
             logConsumers(&task, slot)
-            let first = topics[slot].purge(.purge(before: task.page.sequences.lowerBound))
+            let first = topics[slot].purge(.purge(before: task.page.value.sequences.lowerBound))
             removeMessages(&task, slot)
             retention.logPurge(slot)
             retention.logRemovals(slot)
@@ -122,7 +109,7 @@ final class OutlineImporter: TopicComponent {
     }
 
     private func logConsumers(_ task: inout PageImport, _ slot: GroupSlot) {
-        guard let new = task.consumers.take(), let page = task.page.consumers,
+        guard let new = task.consumers.take(), let page = task.page.value.consumers,
             let present = consumerLog.consumers(slot)
         else { return }
         shard.work.charge(steps: present.count)

@@ -1,9 +1,7 @@
-import WiberAuth
 import WiberBackup
 import WiberBase
 import WiberCluster
 import WiberConsumer
-import WiberJetStream
 import WiberLog
 import WiberPeerProtocol
 import WiberRaft
@@ -26,8 +24,7 @@ final class Restorer: TopicComponent {
     private let groups: GroupTable
     private let consensus: RaftDriver
     private let commands: CommandRouter
-    private let quotas: AccountQuotas
-    private let meta: MetaStore
+    private let validator: ImportValidator
     private let commits: CommitQueue
     private let consumerLog: ConsumerLog
     private let purger: Purger
@@ -35,6 +32,9 @@ final class Restorer: TopicComponent {
 
     /// The maximum number of chunks that one topic appends in a turn.
     private static let chunksPerTurn = 64
+    private static let consumerAdvice =
+        " Delete the topic with `wiber topic rm`, then restore it again, if necessary with"
+        + " --no-consumers."
 
     /// The state of each group, indexed by slot.
     private var states = TypedArray<GroupSlot, State>()
@@ -50,7 +50,8 @@ final class Restorer: TopicComponent {
         _ commits: CommitQueue,
         _ consumerLog: ConsumerLog,
         _ purger: Purger,
-        _ archiver: Archiver
+        _ archiver: Archiver,
+        _ validator: ImportValidator
     ) {
         shard = lower.shard
         log = lower.storage.log
@@ -60,7 +61,7 @@ final class Restorer: TopicComponent {
         groups = lower.replicas.groups
         consensus = lower.replicas.consensus
         commands = lower.cluster.commands
-        (quotas, meta) = (lower.cluster.quotas, lower.cluster.meta)
+        self.validator = validator
         self.commits = commits
         self.consumerLog = consumerLog
         self.purger = purger
@@ -79,21 +80,22 @@ final class Restorer: TopicComponent {
             return commands.answer(origin, .notNow)
         }
         let task: ImportTask
-        do throws(BackupError) {
-            task = try makeTask(try Block.decode(bytes[...]), slot, origin)
+        do {
+            let block = try Block.decode(bytes[...])
+            // The consumers are compared with the applied log, which must include the earlier blocks.
+            guard [.messages, .removals].contains(block.kind) || consumerLog.mayAppend(slot) else {
+                return commands.answer(origin, .notNow)
+            }
+            task = try makeTask(block, slot, origin)
+        } catch let refusal as ImportRefusal {
+            return purger.refuseAsLeader(origin, refusal.text, slot)
         } catch {
             return commands.answer(origin, .refused, text: "\(error)")
-        }
-        // The consumers are compared with the applied log, which must include the earlier blocks.
-        guard task.nextSequence == nil && task.objects == nil || consumerLog.mayAppend(slot) else {
-            return commands.answer(origin, .notNow)
         }
         guard task.objects == nil || shard.configuration.archive != nil else {
             return commands.answer(origin, .refused, text: "\(ArchiveError.notConfigured)")
         }
-        if let text = refusal(of: task, slot) ?? refusal(ofConsumersIn: task, slot)
-            ?? refusal(ofSizeOf: task, slot)
-        {
+        if let text = refusal(of: task, slot) ?? refusal(ofConsumersIn: task, slot) {
             return purger.refuseAsLeader(origin, text, slot)
         }
         states[slot].importTask = task
@@ -110,16 +112,18 @@ final class Restorer: TopicComponent {
                 guard mayImport(slot) else { break }
                 if let chunk = try nextChunk(slot, &task) {
                     consensus.propose(slot, chunk)
+                    // Each removal can stand for a million sequences.
+                    shard.work.charge(steps: 64 * Int(chunk.header.removalCount))
+                    if chunk.header.count == 0, shard.work.isExhausted { break }
                 } else if task.objects != nil {
                     if task.read == nil { task.read = hold(task, slot) }
                     break
                 } else if !task.removals.isEmpty {
                     guard advanceRemovals(slot, &task) else { break }
-                } else if task.records.isEmpty {
+                } else if task.consumers == nil {
                     return finishImport(slot, task)
-                } else if consumerLog.mayAppend(slot) {
-                    consumerLog.append(StatePiece(records: task.records), slot)
-                    task.records = []
+                } else if consumerLog.mayAppend(slot), let block = task.consumers.take() {
+                    consumerLog.append(StatePiece(records: block.value.records), slot)
                 }
             }
         } catch {
@@ -143,28 +147,29 @@ final class Restorer: TopicComponent {
 
     // MARK: - Helpers
 
+    /// Decodes and validates a block, and throws a `BackupError` or an ``ImportRefusal``.
     private func makeTask(
         _ block: Block,
         _ slot: GroupSlot,
         _ origin: CommandOrigin
-    ) throws(BackupError) -> ImportTask {
+    ) throws -> ImportTask {
         if block.kind == .end {
             let end = try EndBlock(block)
             return ImportTask(
                 origin: origin,
                 after: end.last,
-                nextSequence: end.nextSequence,
+                nextSequence: try validator.validate(next: end.nextSequence, slot),
                 end: end
             )
         }
         if block.kind == .consumers {
             let consumers = try ConsumerBlock(block)
-            return ImportTask(
-                origin: origin,
-                after: consumers.last,
-                nextSequence: consumers.nextSequence,
-                records: consumers.records
-            )
+            var task = ImportTask(origin: origin, after: consumers.last)
+            task.nextSequence = try validator.validate(next: consumers.nextSequence, slot)
+            do { task.consumers = try validator.validate(consumers, slot) } catch {
+                throw ImportRefusal(error.text + Self.consumerAdvice)
+            }
+            return task
         }
         if block.kind == .removals {
             let ranges = try RemovalBlock(block).ranges
@@ -174,10 +179,11 @@ final class Restorer: TopicComponent {
         if block.kind == .objects {
             let objects = try ObjectBlock(block)
             let isNew = objects.entry.sequences.upperBound > next
-            return ImportTask(origin: origin, after: .zero, objects: isNew ? (objects, false) : nil)
+            let new = isNew ? (try validator.validate(objects, slot), false) : nil
+            return ImportTask(origin: origin, after: .zero, objects: new)
         }
         let messages = try MessageBlock(block)
-        let remaining = messages.messages.drop { $0.sequence < next }
+        let remaining = try validator.validate(messages.messages.drop { $0.sequence < next }, slot)
         return ImportTask(origin: origin, after: messages.after, messages: remaining)
     }
 
@@ -200,69 +206,19 @@ final class Restorer: TopicComponent {
             + " `wiber topic rm`, then restore it again."
     }
 
-    /// Returns an error message if a block's consumers are invalid or too large, or if the final
-    /// block finds some missing.
+    /// Returns an error message if the final block finds consumers missing.
     private func refusal(ofConsumersIn task: ImportTask, _ slot: GroupSlot) -> String? {
-        guard let next = task.nextSequence, let present = consumerLog.consumers(slot) else {
-            return nil
-        }
-        let advice =
-            " Delete the topic with `wiber topic rm`, then restore it again, if necessary with"
-            + " --no-consumers."
-        if let end = task.end, Int(end.consumers) != present.count {
-            let name = groups[slot].configuration.name
-            return "Topic \(name) has \(present.count) consumers, but the backup has"
-                + " \(end.consumers).\(advice)"
-        }
-        let checked = task.records.withUnsafeBytes { try? CheckpointPiece($0, nextSequence: next) }
-        guard let piece = checked else { return "The backup's consumers are corrupt.\(advice)" }
-        if let error = piece.configurations.lazy.compactMap(\.refusalAsStored).first {
-            return "A consumer in the backup is invalid: \(error.text).\(advice)"
-        }
-        guard !piece.needsSecondLevel || meta.level >= .second else {
-            return
-                "The backup's consumers need feature level 2. Finish the upgrade to 0.2.\(advice)"
-        }
-        let ackPendingMax = quotas.limits(slot)?.ackPending ?? 0
-        guard quotas.admits(consumers: max(piece.configurations.count, present.count), slot),
-            ackPendingMax <= 0
-                || piece.configurations.allSatisfy({ $0.ackPendingMax <= ackPendingMax })
-        else {
-            return
-                "The backup's consumers exceed the account's max_consumers or max_ack_pending.\(advice)"
-        }
-        // The sum would count a repeated block twice. The next block checks the new total.
-        guard max(piece.memoryBytes, present.memoryBytes) <= shard.configuration.memory.consumers
-        else { return "The backup's consumers need more than consumer_memory.\(advice)" }
-        return nil
-    }
-
-    /// Returns an error message if the account has no space for a block's messages.
-    private func refusal(ofSizeOf task: ImportTask, _ slot: GroupSlot) -> String? {
-        guard !hasSpace(for: task.objects?.block.totals ?? BackupTotals(task.messages), slot) else {
-            return nil
-        }
-        return
-            "The backup exceeds the account's limit on storage. Free space, or raise max_disk or max_memory. Then restore it again."
-    }
-
-    /// Returns whether the account's limit on storage admits more imported messages.
-    func hasSpace(for added: BackupTotals, _ slot: GroupSlot) -> Bool {
-        guard added.messages > 0, let allowance = quotas.allowance(slot) else { return true }
-        let (messages, bytes) = groups.withTopic(slot) { $0.importTotals }
-        let size = groups[slot].configuration.stream.size(
-            messages: messages &+ added.messages,
-            bodies: bytes &+ added.bytes
-        )
-        guard !allowance.admits(size: size) else { return true }
-        shard.tenancy.noteRefusal(by: .storage, in: groups[slot].account)
-        return false
+        guard let end = task.end, let present = consumerLog.consumers(slot),
+            Int(end.consumers) != present.count
+        else { return nil }
+        return "Topic \(groups[slot].configuration.name) has \(present.count) consumers, but the"
+            + " backup has \(end.consumers).\(Self.consumerAdvice)"
     }
 
     /// Holds the objects of the current block in the archive, and returns the token of that job.
     private func hold(_ task: ImportTask, _ slot: GroupSlot) -> UInt64 {
         let (token, borrowed) = (shard.token(), groups[slot].configuration.borrowed)
-        let ranges = task.objects?.block.entry.ranges ?? []
+        let ranges = task.objects?.block.value.entry.ranges ?? []
         archive.run(.hold(folder: groups.archiveFolder(slot), ranges, borrowed)) {
             [unowned self] result in
             guard states[slot].importTask?.read == token else { return }
@@ -293,7 +249,7 @@ final class Restorer: TopicComponent {
         guard let raft = groups[slot].raft else { return nil }
         let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)
         let id = groups[slot].id
-        if let (block, isHeld) = task.objects, isHeld {
+        if task.objects?.isHeld == true, let block = task.objects?.block.value {
             task.objects = nil
             let totals = (block.totals.messages, block.totals.bytes)
             return try ImportChunks.objects(
@@ -304,12 +260,16 @@ final class Restorer: TopicComponent {
                 entry: entry
             )
         }
-        guard task.messages.isEmpty else {
-            let next = try groups[slot].topic.importChunk(task.messages, group: id, entry: entry)
-            task.messages = task.messages.dropFirst(next.count)
+        guard task.messages.value.isEmpty else {
+            let next = try groups[slot].topic.importChunk(
+                task.messages.value,
+                group: id,
+                entry: entry
+            )
+            task.messages.removeFirst(next.count)
             return next.chunk
         }
-        guard let next = task.nextSequence else { return nil }
+        guard let next = task.nextSequence?.value else { return nil }
         return try groups[slot].topic.importGap(to: next, group: id, entry: entry)
     }
 

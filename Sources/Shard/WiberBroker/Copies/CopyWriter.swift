@@ -35,7 +35,7 @@ package final class CopyWriter {
     private let consumerLog: ConsumerLog
     private let idle: IdleExpiry
     private let admission: PublishAdmission
-    private let restorer: Restorer
+    private let validator: ImportValidator
 
     init(
         _ lower: BrokerDependencies,
@@ -43,7 +43,7 @@ package final class CopyWriter {
         _ consumerLog: ConsumerLog,
         _ idle: IdleExpiry,
         _ admission: PublishAdmission,
-        _ restorer: Restorer
+        _ validator: ImportValidator
     ) {
         shard = lower.shard
         disk = lower.storage.disk
@@ -54,7 +54,7 @@ package final class CopyWriter {
         self.consumerLog = consumerLog
         self.idle = idle
         self.admission = admission
-        self.restorer = restorer
+        self.validator = validator
     }
 
     /// Returns why the topic takes no copies now, or `nil` if it takes messages and a position.
@@ -73,20 +73,21 @@ package final class CopyWriter {
     /// Adds a message of a source to the open chunk, and never finishes that chunk.
     ///
     /// `size` is the size of the original, which is what `max_msg_size` limits.
-    package func append(_ body: MessageBody, size: Int, _ slot: GroupSlot) -> Outcome {
-        admit(body, size: size, at: clocks.messageTime(slot), slot)
+    package func append(_ copy: Validated<Message>, size: Int, _ slot: GroupSlot) -> Outcome {
+        admit(copy.value.body, size: size, at: clocks.messageTime(slot), slot)
     }
 
     /// Adds a delayed message that is due, which has passed the limits when it was published.
-    package func release(_ due: MessageBody, _ slot: GroupSlot) -> Outcome {
-        var body = due
+    package func release(_ due: Validated<Message>, _ slot: GroupSlot) -> Outcome {
+        var body = due.value.body
         let header = NATSHeaders.bytes(of: "Nats-TTL", in: body.headers)
         body.timeToLive = header.flatMap(NATSTimeToLive.init)?.stored ?? body.timeToLive
         return admit(body, size: 0, at: clocks.messageTime(slot), isExempt: true, slot)
     }
 
     /// Adds a message to a mirror with its sequence and time, after logging any gap before it.
-    package func mirror(_ message: Message, size: Int, _ slot: GroupSlot) -> Outcome {
+    package func mirror(_ copy: Validated<Message>, size: Int, _ slot: GroupSlot) -> Outcome {
+        let message = copy.value
         guard groups.withTopic(slot, { $0.admittedNextSequence }) <= message.sequence else {
             return .done
         }
@@ -97,7 +98,7 @@ package final class CopyWriter {
 
     /// Appends the next chunk of a primary's messages to its standby, exactly as they are.
     package func restore(
-        _ messages: inout ArraySlice<ImportedMessage>,
+        _ messages: inout Validated<ArraySlice<ImportedMessage>>,
         _ slot: GroupSlot
     ) -> Outcome {
         if let outcome = obstacle(slot) { return outcome }
@@ -105,16 +106,17 @@ package final class CopyWriter {
         let (id, last) = (groups[slot].id, groups[slot].lastEntry)
         let entry = EntryID(index: last.index.next, term: last.term)
         let next = groups.withTopic(slot) { [messages] in
-            try? $0.importChunk(messages, group: id, entry: entry)
+            try? $0.importChunk(messages.value, group: id, entry: entry)
         }
         guard let (chunk, count) = next else { return .refused(.recreated) }
         // A stored timestamp advances the clock of the whole cluster.
         guard chunk.lastTime <= shard.clock.clientLimit.hlc else { return .refused(.future) }
-        guard restorer.hasSpace(for: BackupTotals(messages.prefix(count)), slot) else {
+        guard validator.hasSpace(for: messages.value.prefix(count), slot) else {
             return .refused(.full)
         }
+        shard.work.charge(steps: 64 * Int(chunk.header.removalCount))
         consensus.propose(slot, chunk)
-        messages = messages.dropFirst(count)
+        messages.removeFirst(count)
         return .done
     }
 
@@ -125,10 +127,15 @@ package final class CopyWriter {
             if let outcome = obstacle(slot) { return outcome }
             let (id, last) = (groups[slot].id, groups[slot].lastEntry)
             let entry = EntryID(index: last.index.next, term: last.term)
+            let next: Validated<Sequence>
+            do { next = try validator.validate(next: sequence, slot) } catch {
+                return .refused(error.problem)
+            }
             let gap = groups.withTopic(slot) {
-                try? $0.importGap(to: sequence, group: id, entry: entry)
+                try? $0.importGap(to: next.value, group: id, entry: entry)
             }
             guard let gap else { return .refused(.resources) }
+            shard.work.charge(steps: 64 * Int(gap.header.removalCount))
             consensus.propose(slot, gap)
         }
         return .done

@@ -83,7 +83,8 @@ package final class AccountQuotas {
         return false
     }
 
-    private func slots(of account: AccountName) -> [GroupSlot] {
+    /// The topics of an account.
+    package func slots(of account: AccountName) -> [GroupSlot] {
         if index.version != groups.topicsVersion {
             index = (groups.topicsVersion, [:])
             measurements = [:]

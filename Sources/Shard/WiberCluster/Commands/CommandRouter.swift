@@ -34,6 +34,8 @@ package final class CommandRouter {
     private let barrier: ApplyBarrier
     private let levels: FeatureLevels
     unowned var delegate: (any ClusterDelegate)?
+    /// Returns why the settings of a restore or a standby are refused, by the rules of a higher layer.
+    package var refusalOfImport: (MetaCommand) -> String? = { _ in nil }
 
     /// The maximum number of admin commands in progress on one node.
     package static let tasksMax = 64
@@ -96,7 +98,9 @@ package final class CommandRouter {
     ///
     /// A command that creates, updates or deletes a topic ends once all live nodes have applied it.
     package func begin(_ token: UInt64, _ command: MetaCommand) {
-        if let text = placement.refusal(ofTiering: command) { return shard.refuse(token, text) }
+        if let text = refusalOfImport(command) ?? placement.refusal(ofTiering: command) {
+            return shard.refuse(token, text)
+        }
         adminTasks[token] = AdminTask(
             work: .command(.meta, levels.adapted(command).encoded),
             deadline: shard.now + Self.commandTimeout,

@@ -199,9 +199,12 @@ final class CopyTarget {
         }
         let size = message.body.payload.count + (message.body.headers?.count ?? 0)
         return rules.withCopy(of: message, origin: position.origin) { copy in
-            guard !isDelayQueue else { return writer.release(copy.body, slot) }
-            return isMirror
-                ? writer.mirror(copy, size: size, slot) : writer.append(copy.body, size: size, slot)
+            context.lower.broker.validator.validate(copy: copy) { valid in
+                guard !isDelayQueue else { return writer.release(valid, slot) }
+                return isMirror
+                    ? writer.mirror(valid, size: size, slot)
+                    : writer.append(valid, size: size, slot)
+            }
         }
     }
 }

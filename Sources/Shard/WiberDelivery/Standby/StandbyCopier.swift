@@ -13,7 +13,7 @@ import WiberTopic
 /// Unlike a delivery, a part has each message as it is stored, and the IDs of deleted ones.
 final class StandbyCopier: Job, OriginCopier {
     private struct Part {
-        var messages: ArraySlice<ImportedMessage> = []
+        var messages: Validated<ArraySlice<ImportedMessage>>
         /// The sequence at which the next part starts.
         var end = Sequence.zero
         /// An upper bound on the number of the origin's messages after this part.
@@ -118,27 +118,38 @@ final class StandbyCopier: Job, OriginCopier {
             read.topic.nextSequence.rawValue - min(read.end, read.topic.nextSequence).rawValue
         isCaughtUp = unread == 0
         let remaining = min(unread, max(1, read.topic.totals.messages))
-        return Part(messages: read.messages[...], end: read.end, remaining: remaining)
+        do {
+            let messages = try context.lower.broker.validator.validate(
+                read.messages[...],
+                target.slot
+            )
+            return Part(messages: messages, end: read.end, remaining: remaining)
+        } catch {
+            if target.status.problem != error.problem {
+                target.warn("the primary's messages are refused", reason: error.text)
+            }
+            throw PrimaryFailure(error.problem)
+        }
     }
 
     private func store(_ given: Part) {
         var (part, outcome) = (given, CopyWriter.Outcome.done)
         let (writer, slot) = (context.lower.broker.copies, target.slot)
-        while !part.messages.isEmpty, case .done = outcome, context.scheduler.hasBudget {
-            let before = part.messages
+        while !part.messages.value.isEmpty, case .done = outcome, context.scheduler.hasBudget {
+            let before = part.messages.value
             outcome = writer.restore(&part.messages, slot)
-            let stored = before.dropLast(part.messages.count)
+            let stored = before.dropLast(part.messages.value.count)
             context.scheduler.charge(bytes: stored.reduce(1_024) { $0 + 64 + $1.body.count })
             context.counters.copies += UInt64(stored.count)
         }
-        if part.messages.isEmpty { outcome = writer.skip(to: part.end, slot) }
-        target.status.lag = part.remaining + UInt64(part.messages.count)
+        if part.messages.value.isEmpty { outcome = writer.skip(to: part.end, slot) }
+        target.status.lag = part.remaining + UInt64(part.messages.value.count)
         target.status.sequence = next.previous
         phase = .storing(part)
         switch outcome {
         case .refused(let problem): pause(problem)
         case .later, .chunkFull: break
-        case .done where !part.messages.isEmpty: context.scheduler.requeue(self)
+        case .done where !part.messages.value.isEmpty: context.scheduler.requeue(self)
         case .done:
             client.endTurn()
             target.report(nil)

@@ -68,9 +68,28 @@ struct BackupFaults {
         world.history.restores[name] = backup.messages
         world.history.unfinishedRestores.insert(name)
         var commands: [AdminCommand] = [.createTopic(topic)]
-        commands += backup.blocks.dropFirst().map { .importBlock(topic: name, $0) }
+        let isForged = backup.messages.count.isMultiple(of: 2)
+        commands += backup.blocks.dropFirst().map {
+            .importBlock(topic: name, isForged ? Self.pushingLamportValues(of: $0) : $0)
+        }
         commands.append(.finishRestore(topic: name))
         restore(commands, as: name)
+    }
+
+    /// Gives the messages of a block the Lamport values with which a tenant would exhaust the clock.
+    private static func pushingLamportValues(of bytes: [UInt8]) -> [UInt8] {
+        guard let block = try? MessageBlock(Block.decode(bytes[...])) else { return bytes }
+        var payload: [UInt8] = []
+        payload.appendInteger(block.after.rawValue)
+        payload.appendInteger(UInt32(block.messages.count))
+        for message in block.messages {
+            payload.appendInteger(message.sequence.rawValue)
+            payload.appendInteger(message.time.rawValue)
+            payload.appendInteger(CausalityChecker.lamportMax + message.lamport)
+            payload.appendBlob(Array(message.body))
+        }
+        var writer = BlockWriter()
+        return writer.block(.messages, payload)
     }
 
     /// Checks that the backup has every message that existed when it was requested, and none that

@@ -14,8 +14,8 @@ public struct MessageBlock: Equatable, Sendable {
     /// The payload size in bytes at which a block counts as full.
     public static let target = 512 << 10
     static let rowSize = 28
-    /// The exclusive upper limit for sequences and Lamport values.
-    static let sequenceEnd = UInt64.max / 4
+    /// The exclusive upper limit for sequences.
+    static let sequenceEnd = ImportedMessage.numberEnd
 
     /// The sequence of the previous block's last message, or zero in a topic's first block.
     public let after: Sequence
@@ -77,7 +77,6 @@ public struct MessageBlock: Equatable, Sendable {
         let sequence: Sequence = try reader.identifier()
         let time: Timestamp = try reader.identifier()
         let lamport = try reader.integer(UInt64.self)
-        guard lamport < sequenceEnd else { throw .invalid(field: "lamport", value: lamport) }
         let length = try reader.integer(UInt32.self)
         guard length <= TopicState.bodyLengthMax else {
             throw .invalid(field: "length", value: UInt64(length))

@@ -14,6 +14,9 @@ public struct CheckpointPiece: Sendable {
     /// IDs are below this limit, so that a leader can count on from the highest one.
     private static let idMax = UInt64.max / 2
 
+    /// Sequences and counters are below this limit, so that a leader can count on and log them.
+    private static let numberEnd: UInt64 = 3 << 61
+
     private let nextSequence: Sequence
     /// The consumer of the previous record.
     private var id: UInt64?
@@ -29,23 +32,36 @@ public struct CheckpointPiece: Sendable {
         while reader.remaining > 0 {
             switch try ConsumerRecord.decode(&reader) {
             case .define(let definition): try add(definition)
-            case .position(let key, _, let awaitsChunk):
+            case .position(let key, let position, let awaitsChunk):
+                try Self.check(position.next.rawValue, position.lastTime.rawValue)
                 if awaitsChunk { throw .invalid(field: "position", value: key) }
             case .delete(let id), .outcomes(let id, _): throw .invalid(field: "record", value: id)
-            case .deadLetterCounts(let id, _), .activity(let id, _):
+            case .deadLetterCounts(let id, let counts):
+                guard id == self.id ?? id else { throw .invalid(field: "counts", value: id) }
+                try Self.check(counts.copied, counts.lost)
+            case .activity(let id, _):
                 guard id == self.id ?? id else { throw .invalid(field: "counts", value: id) }
             case .progress(let id, let marks, let runs):
                 // A piece may continue the last consumer of the previous piece.
                 guard id == self.id ?? id, marks.cursor > .zero else {
                     throw .invalid(field: "progress", value: id)
                 }
+                try Self.check(marks.cursor.rawValue, marks.delivered.stream.rawValue)
+                try Self.check(marks.delivered.consumer, marks.ackFloor.consumer)
                 self.id = id
                 for run in runs { try add(run, before: min(marks.cursor, nextSequence)) }
             }
         }
     }
 
+    private static func check(_ numbers: UInt64...) throws(CodecError) {
+        if let number = numbers.first(where: { $0 >= numberEnd }) {
+            throw .invalid(field: "number", value: number)
+        }
+    }
+
     private mutating func add(_ definition: ConsumerDefinition) throws(CodecError) {
+        try Self.check(definition.start.rawValue, definition.firstStart.rawValue)
         let settings = definition.configuration
         guard id.map({ $0 < definition.id }) ?? true, Self.idMax > definition.id,
             definition.start > .zero, !settings.name.isEmpty
@@ -65,6 +81,7 @@ public struct CheckpointPiece: Sendable {
     }
 
     private mutating func add(_ run: ProgressRun, before limit: Sequence) throws(CodecError) {
+        try Self.check(run.firstDelivery)
         let isExhausted = run.kind == .exhausted
         guard run.kind != .done, run.kind != .removed, run.end <= limit,
             run.first >= (isExhausted ? ends.exhausted : ends.open)

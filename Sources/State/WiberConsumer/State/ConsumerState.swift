@@ -64,13 +64,7 @@ public struct ConsumerState: Sendable {
     }
 
     /// The approximate memory that the open, waiting and exhausted messages need, in bytes.
-    public var memoryBytes: Int {
-        consumers.values.reduce(0) { sum, consumer in
-            sum + consumer.progress.open.count * MemoryLayout<OpenMessage>.stride
-                + Int(consumer.progress.exhausted.count) / 4 + consumer.progress.deathBytes
-                + consumer.progress.waitingBytes
-        }
-    }
+    public var memoryBytes: Int { consumers.values.reduce(0) { $0 + $1.memoryBytes } }
 
     /// Adds a consumer, which replaces any other with its ID or its name.
     public mutating func insert(_ consumer: StoredConsumer) {
@@ -145,5 +139,13 @@ public struct ConsumerState: Sendable {
             consumers.values[index].progress.outcomeCounts?.isCurrent = false
         }
         consumers.values[index].definition = definition
+    }
+}
+
+extension StoredConsumer {
+    /// The approximate memory that the open, waiting and exhausted messages need, in bytes.
+    public var memoryBytes: Int {
+        progress.open.count * MemoryLayout<OpenMessage>.stride + Int(progress.exhausted.count) / 4
+            + progress.deathBytes + progress.waitingBytes
     }
 }

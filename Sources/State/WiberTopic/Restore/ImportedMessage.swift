@@ -2,6 +2,11 @@ public import WiberBase
 
 /// A message from a backup, with its original sequence and timestamp.
 public struct ImportedMessage: Equatable, Sendable {
+    /// The end of the sequences and timestamps that the format of an import can hold.
+    ///
+    /// It is far above those that a user may choose, so a topic cannot grow out of its backups.
+    public static let numberEnd: UInt64 = 3 << 61
+
     /// The original sequence.
     public var sequence: Sequence
     /// The original timestamp.

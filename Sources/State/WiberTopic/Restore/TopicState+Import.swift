@@ -8,7 +8,7 @@ extension TopicState {
     /// The approximate memory, in bytes, that a restore may use to track gaps.
     public static let importedRemovalBytesMax: UInt64 = 1 << 30
     /// The limit for imported timestamps, which leaves space for those of later messages.
-    static let timeMax = Timestamp(UInt64.max / 4)
+    static let timeMax = Timestamp(ImportedMessage.numberEnd)
     /// The maximum number of removals in a chunk with messages; more get a separate chunk.
     static let removalsBesideMessages = 64
 
@@ -36,7 +36,7 @@ extension TopicState {
             throw .notRestoring
         }
         guard first.sequence >= tail.nextSequence, first.time > tail.lastTime,
-            first.sequence.rawValue < UInt64.max / 4
+            first.sequence.rawValue < ImportedMessage.numberEnd
         else { throw .outOfOrder(first.sequence) }
         var header = header(group: group, entry: entry)
         var gone = try tail.gapRemovals(to: first.sequence, besides: removals, &header)
@@ -71,7 +71,7 @@ extension TopicState {
         entry: EntryID
     ) throws(ImportError) -> Chunk? {
         guard configuration.importsMessages, openChunk.isEmpty else { throw .notRestoring }
-        guard next >= tail.nextSequence, next.rawValue < UInt64.max / 4 else {
+        guard next >= tail.nextSequence, next.rawValue < ImportedMessage.numberEnd else {
             throw .outOfOrder(next)
         }
         guard next > tail.nextSequence else { return nil }

@@ -24,6 +24,15 @@ public struct Tail: Equatable, Sendable {
     /// Creates the state of an empty log.
     public init() {}
 
+    /// Returns the Lamport value of the next message, given the next one of the node's clock.
+    ///
+    /// A topic that an import has pushed beyond the range of the clocks returns to the node's value.
+    /// Otherwise no message of another topic could ever be ordered after one of its own.
+    public func nextLamport(atLeast clock: UInt64) -> UInt64 {
+        let isStranded = nextLamport > LogicalTime.lamportEnd && clock < LogicalTime.lamportEnd
+        return isStranded ? clock : max(nextLamport, clock)
+    }
+
     /// Creates the state after a chunk whose latest timestamp is `lastTime`.
     ///
     /// A topic whose sequences start above 1 skips to `start` after its first entry, which has no

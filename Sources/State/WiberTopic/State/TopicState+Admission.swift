@@ -177,7 +177,7 @@ extension TopicState {
         lamport: UInt64 = 0
     ) -> Chunk {
         var header = header(group: group, entry: entry)
-        header.baseLamport = max(header.baseLamport, lamport)
+        header.baseLamport = tail.nextLamport(atLeast: lamport)
         openChunk.account(in: &header)
         expireBehindPermanent(expiry)
         let removals = takeRemovals(&header, most: openChunk.removalsMax)

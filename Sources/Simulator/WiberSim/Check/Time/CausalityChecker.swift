@@ -7,6 +7,9 @@ import WiberNode
 /// Message A happened before B if B's publisher names A's clocks in its headers, or if it sends B
 /// to a process that has applied or acknowledged A. The topics and their leaders may differ.
 struct CausalityChecker {
+    /// A Lamport value that only a forged backup has.
+    static let lamportMax = LogicalTime.lamportEnd - 1 << 32
+
     /// The clocks of the committed messages, by topic and sequence.
     private var stamps: [String: [UInt64: LogicalTime]] = [:]
     /// The highest clocks of the messages that each machine's process has seen.
@@ -48,6 +51,10 @@ struct CausalityChecker {
         let stamp = LogicalTime(hlc: message.time, lamport: message.lamport)
         let sequence = message.sequence.rawValue
         stamps[publish.topic, default: [:]][sequence] = stamp
+        guard stamp.lamport < Self.lamportMax else {
+            return
+                "message \(sequence) of \(publish.topic) has the Lamport value of a forged backup"
+        }
         var past = publish.past ?? .zero
         if !isTimeSteady { past.hlc = .zero }
         past.merge(publish.after ?? .zero)

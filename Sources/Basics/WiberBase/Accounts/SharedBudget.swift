@@ -19,8 +19,12 @@ package struct SharedBudget {
     package func hasSpace(for amount: Int, in account: AccountName) -> Bool {
         guard used + amount <= limit else { return false }
         guard tenancy.hasTenants else { return true }
-        let own = account.isGlobal ? globalUse : otherUses[account] ?? 0
-        return tenancy.isFair(own: own + amount, free: limit - used - amount)
+        return tenancy.isFair(own: use(of: account) + amount, free: limit - used - amount)
+    }
+
+    /// The amount that an account uses.
+    package func use(of account: AccountName) -> Int {
+        account.isGlobal ? globalUse : otherUses[account] ?? 0
     }
 
     /// Like ``hasSpace(for:in:)``, for a request that is refused otherwise, which the metrics count.

@@ -76,6 +76,9 @@ final class CopyTarget {
 
     var account: AccountName { groups[slot].account }
 
+    /// The account's limit on the size of a topic like the copy, in bytes; `nil` if it has none.
+    var storageLimit: UInt64? { context.lower.cluster.quotas.sizeLimit(slot) }
+
     /// Whether the copy is a mirror that has used sequences, which no other stream can use again.
     var hasMirrored: Bool {
         isMirror && groups.withTopic(slot) { $0.admittedNextSequence } > Sequence(1)

@@ -10,6 +10,7 @@ import WiberShardContext
 final class OriginLinks {
     private let shard: ShardContext
     private let output: ClientOutput
+    let standbyMemory: StandbyMemory
 
     /// The most memory for messages that wait for a log, besides a little for each origin.
     private static let heldBytesMax = 128 << 20
@@ -28,6 +29,7 @@ final class OriginLinks {
 
     init(_ context: DeliveryContext) {
         (shard, output) = (context.shard, context.output)
+        standbyMemory = StandbyMemory(shard)
         budget = SharedBudget(limit: Self.heldBytesMax, shard.tenancy)
     }
 
@@ -151,6 +153,7 @@ final class OriginLinks {
                 "Reads of streams in other clusters that have failed.",
                 counts.failures
             ),
+            standbyMemory.metric,
         ]
     }
 }

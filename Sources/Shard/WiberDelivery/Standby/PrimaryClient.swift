@@ -1,3 +1,4 @@
+import WiberBackup
 import WiberBase
 import WiberJetStream
 import WiberPeerProtocol
@@ -18,18 +19,35 @@ struct PrimaryFailure: Error {
         (self.problem, self.text) = (problem, text ?? Self.advice[problem] ?? problem.text)
     }
 
+    static let outOfMemory = PrimaryFailure(
+        .resources,
+        "The primary's topics, consumers or deletions need more memory than this account may use."
+            + " Raise its max_disk, or delete some of them on the primary."
+    )
+
     init(_ error: APIError) {
+        // The standby keeps one such text for each topic.
+        let text = String(decoding: error.text.utf8.prefix(512), as: UTF8.self)
         switch error.status {
         case _ where error.code == APIError.streamNotFound.code: self.init(.missing)
-        case 403: self.init(.denied, error.text)
-        default: self.init(error.code == 10_039 ? .denied : .unavailable, error.text)
+        case 403: self.init(.denied, text)
+        default: self.init(error.code == 10_039 ? .denied : .unavailable, text)
         }
     }
 }
 
 /// Sends a standby's requests to its primary, and calls their completions when its job runs.
 final class PrimaryClient {
-    typealias Response = Result<[UInt8], PrimaryFailure>
+    /// The payload of a response, which counts for the account as long as its lease exists.
+    struct Payload {
+        let bytes: [UInt8]
+        let lease: StandbyMemory.Lease
+    }
+
+    typealias Response = Result<Payload, PrimaryFailure>
+
+    /// The longest response in JSON, in bytes; a page has 1,024 names of up to 255 bytes.
+    private static let jsonBytesMax = 544 << 10
 
     /// The time after which a request has failed; the primary holds one for up to 5 seconds.
     private static let patience = Instant.Span.seconds(10)
@@ -38,11 +56,12 @@ final class PrimaryClient {
     private let links: OriginLinks
     private let origin: TopicConfiguration.Origin
     private let account: AccountName
+    private let target: CopyTarget
     private let wake: () -> Void
 
     private var channel: OriginChannel?
     private var awaited: [UInt64: (deadline: Instant, completion: (Response) -> Void)] = [:]
-    private var arrived: [(number: UInt64, payload: [UInt8])] = []
+    private var arrived: [(number: UInt64, response: Response)] = []
     private var lastResponse = Instant.zero
 
     init(
@@ -53,6 +72,7 @@ final class PrimaryClient {
     ) {
         (self.shard, self.links, self.wake) = (shard, links, wake)
         (origin, account) = (target.origin, target.account)
+        self.target = target
     }
 
     /// Returns whether a large response may be asked for now, and wakes the job later otherwise.
@@ -64,6 +84,8 @@ final class PrimaryClient {
         let channel = openChannel()
         if awaited.isEmpty { lastResponse = shard.now }
         awaited[channel.nextRequest] = (shard.now + Self.patience, completion)
+        // Without a remote, the request would go to the account's own clients.
+        guard channel.route.remote != nil else { return channel.fail(.unknownRemote) }
         _ = channel.request(endpoint, payload)
     }
 
@@ -71,11 +93,10 @@ final class PrimaryClient {
     func run() {
         let responses = arrived
         arrived = []
-        for (number, payload) in responses {
+        for (number, response) in responses {
             guard let request = awaited.removeValue(forKey: number) else { continue }
             lastResponse = shard.now
-            let error = payload.first == UInt8(ascii: "{") ? APIError(response: payload) : nil
-            request.completion(error.map { .failure(PrimaryFailure($0)) } ?? .success(payload))
+            request.completion(response)
         }
         let isSilent = !awaited.isEmpty && lastResponse + Self.patience <= shard.now
         let problem = channel?.failure ?? (isSilent ? .unreachable : nil)
@@ -92,12 +113,32 @@ final class PrimaryClient {
         (awaited, arrived) = ([:], [])
     }
 
+    private func response(from payload: UnsafeRawBufferPointer) -> Response {
+        if !Block.starts(payload) {
+            guard payload.count <= Self.jsonBytesMax else {
+                return .failure(PrimaryFailure(.denied, "The primary's response is too long."))
+            }
+            shard.work.charge(formatted: payload.count)
+            if let error = APIError(response: Array(payload)) {
+                return .failure(PrimaryFailure(error))
+            }
+        }
+        guard
+            let lease = links.standbyMemory.lease(
+                payload.count,
+                for: account,
+                storageLimit: target.storageLimit
+            )
+        else { return .failure(.outOfMemory) }
+        return .success(Payload(bytes: Array(payload), lease: lease))
+    }
+
     private func openChannel() -> OriginChannel {
         if let channel { return channel }
         let new = links.open(OriginRoute(to: origin, in: account, shard), wake: wake)
         new.onResponse = { [unowned self] number, message in
             guard awaited[number] != nil, arrived.count < awaited.count else { return }
-            arrived.append((number, Array(message.payload)))
+            arrived.append((number, response(from: message.payload)))
         }
         channel = new
         return new

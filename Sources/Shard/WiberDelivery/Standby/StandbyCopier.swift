@@ -18,6 +18,7 @@ final class StandbyCopier: Job, OriginCopier {
         var end = Sequence.zero
         /// An upper bound on the number of the origin's messages after this part.
         var remaining: UInt64 = 0
+        let lease: StandbyMemory.Lease
     }
 
     private enum Phase {
@@ -105,9 +106,9 @@ final class StandbyCopier: Job, OriginCopier {
         }
     }
 
-    private func part(in response: [UInt8]) throws(PrimaryFailure) -> Part {
-        shard.work.charge(bytes: 4 * response.count)
-        guard let read = try? BackupPart(response) else { throw PrimaryFailure(.outdated) }
+    private func part(in response: PrimaryClient.Payload) throws(PrimaryFailure) -> Part {
+        shard.work.charge(bytes: 4 * response.bytes.count)
+        guard let read = try? BackupPart(response.bytes) else { throw PrimaryFailure(.outdated) }
         guard read.topic.backup == groups[target.slot].configuration.restoredFrom else {
             throw PrimaryFailure(.recreated)
         }
@@ -123,7 +124,13 @@ final class StandbyCopier: Job, OriginCopier {
                 read.messages[...],
                 target.slot
             )
-            return Part(messages: messages, end: read.end, remaining: remaining)
+            response.lease.add(read.messages.count * MemoryLayout<ImportedMessage>.stride)
+            return Part(
+                messages: messages,
+                end: read.end,
+                remaining: remaining,
+                lease: response.lease
+            )
         } catch {
             if target.status.problem != error.problem {
                 target.warn("the primary's messages are refused", reason: error.text)

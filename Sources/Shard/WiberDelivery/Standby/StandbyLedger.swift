@@ -19,7 +19,7 @@ struct StandbyLedger {
         /// The sequence that the standby must reach first.
         var end = Sequence.zero
         /// The encoded pages; none if nothing has changed since the outline before.
-        var pages: [[UInt8]] = []
+        var pages: [PrimaryClient.Payload] = []
         var isDeletion = false
         /// The first round that started after the standby had reached ``end``.
         fileprivate var reached = Round()
@@ -93,6 +93,11 @@ struct StandbyLedger {
             topics[name] = Topic(reachedRound: listed.number, completeUntil: listed.start)
         }
         listed = round
+    }
+
+    /// Forgets the topics that the primary no longer lists, and that this cluster has never had.
+    mutating func dropUncopied(except listed: Set<ByteString>) {
+        topics = topics.filter { $0.value.group != nil || listed.contains($0.key) }
     }
 
     /// Forgets a topic's outlines, because its standby is gone; if it `wasNeeded`, so is its data.

@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBackup
 import WiberBase
 import WiberBroker
@@ -12,10 +13,15 @@ import WiberTopic
 
 /// Keeps each standby topic of an account in step with the outlines of its origin (decision 94).
 final class StandbyTopics {
-    /// The maximum number of topics in a primary's list.
-    static let countMax = 1 << 20
-    /// The maximum size of the pages of one outline, in bytes.
-    private static let outlineBytesMax = 256 << 20
+    /// A page of an outline, and the response that has its encoding.
+    private typealias Page = (page: OutlineBlock, payload: PrimaryClient.Payload)
+
+    /// The maximum number of topics in a primary's list, each of which costs time in every round.
+    private static let countMax = 1 << 16
+    /// The number of topics beyond a limit of this cluster that the status can still name.
+    private static let excessMax = 1_024
+    /// The maximum number of pages of one outline.
+    private static let pagesMax = 4_096
     /// The time after which no command of an earlier supervisor is under way any more.
     private static let settlingTime = Instant.Span.seconds(10)
     /// The time by which a topic may trail the newest round before it counts as behind.
@@ -85,6 +91,16 @@ final class StandbyTopics {
             .filter { $0.account == account && $0.configuration.isSupervised }
     }
 
+    /// The longest list that the standby accepts, which follows from the limits on its topics.
+    var listMax: Int {
+        let own = shard.accounts[account]?.jetStream
+        let tiers = own.map { $0.tiers.isEmpty ? [$0.all] : Array($0.tiers.values) } ?? []
+        let limit =
+            tiers.isEmpty
+            ? Self.countMax : tiers.reduce(0) { $0 + min($1.topics ?? .max, Self.countMax) }
+        return min(min(limit, shard.limits.clients.topics ?? .max) + Self.excessMax, Self.countMax)
+    }
+
     /// Refuses a primary that is not the one whose data the standby has.
     ///
     /// Following an empty replacement of a lost primary would delete the only copy.
@@ -101,7 +117,9 @@ final class StandbyTopics {
     /// Takes the primary's list, and returns the topics whose next outline is needed.
     func didList(_ all: [ByteString], in round: StandbyLedger.Round) -> [ByteString] {
         let listed = Set(all).subtracting([TopicConfiguration.supervisorName])
-            .filter { TopicConfiguration.isValidName($0.utf8) }
+        shard.work.charge(steps: 32 * all.count)
+        // A primary that lists other topics in each round must not fill the ledger.
+        if ledger.count > listMax { ledger.dropUncopied(except: listed) }
         ledger.add(listed.union(own.map(\.configuration.name)), listedIn: round)
         hadProblems = false
         starts = starts.suffix(3) + [round.start]
@@ -158,22 +176,23 @@ final class StandbyTopics {
     private func fetch(
         _ query: ExportRequest,
         _ name: ByteString,
-        after earlier: [(page: OutlineBlock, bytes: [UInt8])],
+        after earlier: [Page],
         completion:
-            @escaping (Result<[(page: OutlineBlock, bytes: [UInt8])], PrimaryFailure>) -> Void
+            @escaping (Result<[Page], PrimaryFailure>) -> Void
     ) {
         client.ask("STREAM.EXPORT.\(name)", ExportRequest.table.encode(query)) {
             [unowned self] response in
             do throws(PrimaryFailure) {
-                let bytes = try response.get()
+                let payload = try response.get()
+                let bytes = payload.bytes
                 shard.work.charge(bytes: 4 * bytes.count)
                 guard let page = try? OutlineBlock(Block.decode(bytes[...])),
                     page.identity.low == identity,
                     page.identity == earlier.first?.page.identity ?? page.identity
                 else { throw PrimaryFailure(.missing) }
-                let pages = earlier + [(page, bytes)]
-                guard pages.reduce(0, { $0 + (4 << 10) + $1.bytes.count }) <= Self.outlineBytesMax
-                else {
+                payload.lease.add(bytes.count + 16 * page.removed.count)
+                let pages = earlier + [(page, payload)]
+                guard pages.count <= Self.pagesMax else {
                     throw PrimaryFailure(.resources, "Its consumers and deletions are too many.")
                 }
                 var next = ExportRequest()
@@ -188,7 +207,7 @@ final class StandbyTopics {
     }
 
     private func take(
-        _ pages: [(page: OutlineBlock, bytes: [UInt8])],
+        _ pages: [Page],
         of name: ByteString,
         in round: StandbyLedger.Round,
         completion: @escaping () -> Void
@@ -201,7 +220,7 @@ final class StandbyTopics {
             ledger[name]?.problem = nil
             return completion()
         }
-        outline.pages = pages.map(\.bytes)
+        outline.pages = pages.map(\.payload)
         let isPartial = pages.contains { $0.page.consumers?.isPartial == true }
         ledger[name]?.omission = isPartial ? Self.partialText : nil
         noteActivity(pages.map(\.page), of: name, in: round)
@@ -334,7 +353,7 @@ final class StandbyTopics {
         let page = outline.isDeletion ? nil : rest.pages.removeFirst()
         run(name) { token in
             guard let page else { return commands.begin(token, .abandonRestore(group)) }
-            commands.begin(token, TopicCommand.importBlock(page).encoded, group)
+            commands.begin(token, TopicCommand.importBlock(page.bytes).encoded, group)
         } completion: { [unowned self] isDone in
             guard isDone else { return completion() }
             guard !outline.isDeletion else {

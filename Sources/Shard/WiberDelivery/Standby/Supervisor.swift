@@ -23,6 +23,8 @@ final class Supervisor: Job, OriginCopier {
     private static let lagMax: UInt64 = 60_000_000_000
     /// The maximum number of topics that the status names.
     private static let laggardsMax = 100
+    /// The approximate memory for one topic of the primary, in bytes.
+    private static let bytesPerTopic = 512
 
     private let context: DeliveryContext
     private let shard: ShardContext
@@ -43,6 +45,8 @@ final class Supervisor: Job, OriginCopier {
     /// The work that follows once all steps have ended.
     private var afterSteps: (() -> Void)?
     private var failure: PrimaryFailure?
+    /// The memory for the names of this round's list, and for their entries in the ledger.
+    private var listLeases: [StandbyMemory.Lease] = []
     private var loggedAt = Instant.zero
 
     init(
@@ -88,6 +92,7 @@ final class Supervisor: Job, OriginCopier {
         client.close()
         topics.close()
         (steps, afterSteps) = ([], nil)
+        listLeases = []
         context.scheduler.cancel(self)
     }
 
@@ -117,20 +122,24 @@ final class Supervisor: Job, OriginCopier {
     }
 
     private func list(after names: [ByteString]) {
+        if names.isEmpty { listLeases = [] }
         var query = StreamListRequest()
         (query.listsHidden, query.after) = (true, names.last ?? "")
         client.ask("STREAM.NAMES", StreamListRequest.table.encode(query)) {
             [unowned self] response in
             do throws(PrimaryFailure) {
-                let bytes = try response.get()
+                let payload = try response.get()
+                let bytes = payload.bytes
                 shard.work.charge(formatted: bytes.count)
                 guard let page = try? StreamNames.table.decode(bytes), page.identity != 0 else {
                     throw PrimaryFailure(.outdated)
                 }
                 target.status.lastContact = shard.clock.estimate
                 try topics.check(identity: page.identity)
+                try check(page.names, after: names)
+                payload.lease.add(page.names.count * Self.bytesPerTopic)
+                listLeases.append(payload.lease)
                 let all = names + page.names
-                guard all.count <= StandbyTopics.countMax else { throw PrimaryFailure(.resources) }
                 guard page.names.isEmpty || page.names.count >= page.total else {
                     return list(after: all)
                 }
@@ -138,6 +147,20 @@ final class Supervisor: Job, OriginCopier {
             } catch {
                 endRound(error)
             }
+        }
+    }
+
+    private func check(_ page: [ByteString], after earlier: [ByteString]) throws(PrimaryFailure) {
+        shard.work.charge(steps: earlier.count)
+        guard earlier.count + page.count <= topics.listMax else {
+            throw PrimaryFailure(
+                .resources,
+                "The primary has more than \(topics.listMax) topics, which this account cannot follow."
+                    + " Raise max_topics, or spread the topics over more accounts."
+            )
+        }
+        guard page.allSatisfy({ TopicConfiguration.isValidName($0.utf8) }) else {
+            throw PrimaryFailure(.denied, "The primary lists a topic with an invalid name.")
         }
     }
 

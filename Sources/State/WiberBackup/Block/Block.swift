@@ -63,6 +63,12 @@ public struct Block: Equatable, Sendable {
     /// The bytes after the header.
     public let payload: ArraySlice<UInt8>
 
+    /// Whether bytes start like a block.
+    public static func starts(_ bytes: UnsafeRawBufferPointer) -> Bool {
+        var reader = ByteReader(bytes)
+        return (try? reader.integer(UInt32.self)) == magic
+    }
+
     /// The total length of the block that starts with `bytes`, or `nil` if its header is
     /// incomplete.
     ///

@@ -124,7 +124,9 @@ package final class AdminService {
             commands.begin(token, isResized ? .resize(topic, to: nodes) : .move(topic, to: nodes))
         case .setReplicas(let name, let count): setReplicas(token, name, in: account, count)
         case .beginBackup(let name):
-            if let topic = topicID(name, in: account, token) { backups.begin(token, of: topic) }
+            if let topic = topicID(name, in: account, token) {
+                backups.begin(token, of: topic, isManaged: true)
+            }
         case .readBackup(let session) where backups.isForeign(session, to: account):
             shard.refuse(token, "This backup has ended. Start a new one.")
         case .readBackup(let session): backups.read(token, session)

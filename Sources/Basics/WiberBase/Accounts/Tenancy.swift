@@ -49,6 +49,20 @@ package final class Tenancy {
         !hasTenants || own / Self.usePerFree <= free
     }
 
+    /// Whether an account gets one more of `limit` places, of which it has `own` and all have `used`.
+    package func admitsPlace(
+        own: @autoclosure () -> Int,
+        used: Int,
+        limit: Int,
+        in account: AccountName
+    ) -> Bool {
+        // No share is reached before half of the places are taken, which saves the count.
+        guard hasTenants, used >= limit / 2 else { return used < limit }
+        if used < limit, isFair(own: own() + 1, free: limit - used - 1) { return true }
+        noteRefusal(by: .share, in: account)
+        return false
+    }
+
     /// Counts a refusal for the metrics.
     package func noteRefusal(by limit: Limit, in account: AccountName) {
         refusals[account, default: [:]][limit, default: 0] += 1

@@ -1,6 +1,5 @@
 import Hummingbird
 import NIOCore
-import Synchronization
 import WiberAdminClient
 import WiberAuth
 import WiberBackup
@@ -18,7 +17,7 @@ struct BackupRoutes: Sendable {
     static let importsMax = 16
 
     let host: ShardHost
-    private let gate = ImportGate(limit: importsMax)
+    private let imports = CallLimit(importsMax)
 
     init(host: ShardHost) { self.host = host }
 
@@ -107,7 +106,7 @@ struct BackupRoutes: Sendable {
         _ path: RouterPath,
         _ handle: @escaping @Sendable (String, [UInt8], Request) async throws -> Response
     ) {
-        let gate = gate
+        let imports = imports
         router.post(path) { request, context in
             guard request.headers[.contentType]?.hasPrefix("application/octet-stream") == true
             else {
@@ -116,25 +115,19 @@ struct BackupRoutes: Sendable {
                     "Send Content-Type: application/octet-stream and one backup block as the body."
                 )
             }
-            guard gate.enter() else {
-                return Response.error(
-                    .tooManyRequests,
-                    "This node is already restoring \(Self.importsMax) blocks. Try again in"
-                        + " a moment."
-                )
-            }
-            defer { gate.leave() }
-            let most = min(Block.lengthMax + Block.headerSize, BodyBudget.limit(of: request))
-            guard let body = try? await request.body.collect(upTo: most) else {
-                return Response.error(.badRequest, "The block exceeds \(most) bytes.")
-            }
-            let name = context.name
-            do {
-                return try await handle(name, Array(body.readableBytesView), request)
-            } catch let error as BackupError {
-                return Response.error(.badRequest, "\(error)")
-            } catch let error as BadParameter {
-                return Response.error(.badRequest, error.text)
+            return try await imports.respond {
+                let most = min(Block.lengthMax + Block.headerSize, BodyBudget.limit(of: request))
+                guard let body = try? await request.body.collect(upTo: most) else {
+                    return Response.error(.badRequest, "The block exceeds \(most) bytes.")
+                }
+                let name = context.name
+                do {
+                    return try await handle(name, Array(body.readableBytesView), request)
+                } catch let error as BackupError {
+                    return Response.error(.badRequest, "\(error)")
+                } catch let error as BadParameter {
+                    return Response.error(.badRequest, error.text)
+                }
             }
         }
     }
@@ -215,22 +208,4 @@ struct BackupRoutes: Sendable {
         }
         return topic
     }
-}
-
-/// Limits the number of restore blocks in progress.
-private final class ImportGate: Sendable {
-    private let limit: Int
-    private let count = Mutex(0)
-
-    init(limit: Int) { self.limit = limit }
-
-    func enter() -> Bool {
-        count.withLock { count in
-            guard count < limit else { return false }
-            count += 1
-            return true
-        }
-    }
-
-    func leave() { count.withLock { $0 -= 1 } }
 }

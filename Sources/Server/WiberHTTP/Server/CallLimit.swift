@@ -1,21 +1,35 @@
 package import Hummingbird
 import Synchronization
+import WiberBase
 
 /// Bounds the HTTP requests that wait for another server at the same time.
+///
+/// A tenant leaves a quarter of the places free, so that it cannot lock the other accounts out.
 package final class CallLimit: Sendable {
     private let limit: Int
-    private let running = Atomic(0)
+    private let running = Mutex<[AccountName: Int]>([:])
 
     /// At most `limit` calls run at once.
     package init(_ limit: Int) { self.limit = limit }
 
     /// Returns the response that `body` makes, or 429 if too many calls are running.
     package func respond(_ body: () async throws -> Response) async rethrows -> Response {
-        let count = running.add(1, ordering: .relaxed).newValue
-        defer { running.subtract(1, ordering: .relaxed) }
-        guard count <= limit else {
+        let account = Caller.current.account
+        guard enter(account) else {
             return .error(.tooManyRequests, "Too many requests are in progress. Try again.")
         }
+        defer { running.withLock { $0[account] = $0[account].flatMap { $0 > 1 ? $0 - 1 : nil } } }
         return try await body()
+    }
+
+    private func enter(_ account: AccountName) -> Bool {
+        running.withLock { counts in
+            let share = account.isGlobal ? limit : limit - limit / 4
+            guard counts.values.reduce(0, +) < limit, counts[account, default: 0] < share else {
+                return false
+            }
+            counts[account, default: 0] += 1
+            return true
+        }
     }
 }

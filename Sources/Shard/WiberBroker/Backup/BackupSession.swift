@@ -29,6 +29,9 @@ struct IDWindow {
 /// A backup of a topic, which a client reads block by block.
 struct BackupSession {
     let group: GroupID
+    let account: AccountName
+    /// Whether the management API has started the backup, which needs a role.
+    var isManaged = false
     /// The messages that are wanted; `nil` for a whole backup.
     var part: Backups.Part?
     /// The token of the command that waits for the next block, if there is one.

@@ -68,7 +68,7 @@ package final class Backups {
     // MARK: - Commands
 
     /// Starts a backup, and answers the command `token` with the block that describes the topic.
-    package func begin(_ token: UInt64, of id: GroupID) {
+    package func begin(_ token: UInt64, of id: GroupID, isManaged: Bool = false) {
         guard let slot = groups.slotOfGroup[id] else { return }
         let name = groups[slot].configuration.name
         guard !groups[slot].configuration.isRestoring else {
@@ -87,7 +87,19 @@ package final class Backups {
                     + " deleted. Use another node."
             )
         }
-        guard wholeCount < Self.sessionsMax else {
+        // An account's clients must not keep an operator from backing it up.
+        let account = groups[slot].account
+        let own = sessions.values.count {
+            $0.part == nil && $0.account == account && ($0.isManaged || !isManaged)
+        }
+        guard
+            shard.tenancy.admitsPlace(
+                own: own,
+                used: wholeCount,
+                limit: Self.sessionsMax,
+                in: account
+            )
+        else {
             return shard.refuse(
                 token,
                 "This node is already serving \(wholeCount) backups. Try again when one"
@@ -101,7 +113,13 @@ package final class Backups {
             )
         }
         let session = shard.token()
-        sessions[session] = BackupSession(group: id, pendingToken: token, lastUse: shard.now)
+        sessions[session] = BackupSession(
+            group: id,
+            account: account,
+            isManaged: isManaged,
+            pendingToken: token,
+            lastUse: shard.now
+        )
         startedCount += 1
         readIndex.request(slot) { [unowned self] result in
             switch result {
@@ -115,14 +133,28 @@ package final class Backups {
     ///
     /// It has no consumers, and its last block gives the sequence at which the next part starts.
     package func beginPart(_ token: UInt64, _ part: Part, _ slot: GroupSlot) {
-        guard sessions.count - wholeCount < Self.partsMax else {
+        let account = groups[slot].account
+        guard
+            shard.tenancy.admitsPlace(
+                own: sessions.values.count { $0.part != nil && $0.account == account },
+                used: sessions.count - wholeCount,
+                limit: Self.partsMax,
+                in: account
+            )
+        else {
             return shard.finishCommand(
                 token,
                 .busy("Too many standbys are reading from this node.")
             )
         }
         let (session, id) = (shard.token(), groups[slot].id)
-        sessions[session] = .init(group: id, part: part, pendingToken: token, lastUse: shard.now)
+        sessions[session] = .init(
+            group: id,
+            account: account,
+            part: part,
+            pendingToken: token,
+            lastUse: shard.now
+        )
         sendFirstBlock(session, slot)
     }
 
@@ -154,6 +186,9 @@ package final class Backups {
         sessions[session].map { groups.slotOfGroup[$0.group].map { groups[$0].account } != account }
             ?? false
     }
+
+    /// Returns whether a backup has not ended yet.
+    package func isOpen(_ session: UInt64) -> Bool { sessions[session] != nil }
 
     /// Returns whether a backup of the topic is in progress.
     package func isBackedUp(_ group: GroupID) -> Bool {
@@ -198,7 +233,7 @@ package final class Backups {
                 )
             } else if sessions[session]?.awaitsMemory == true {
                 sessions[session]?.lastUse = shard.now
-                guard hasSpaceForLargeBlock else { continue }
+                guard hasSpaceForLargeBlock(session) else { continue }
                 sessions[session]?.awaitsMemory = false
                 advance(session)
             } else if let backup = sessions[session],
@@ -300,8 +335,12 @@ package final class Backups {
         sessions[session]?.cursor = cursor
     }
 
-    private var hasSpaceForLargeBlock: Bool {
-        sessions.values.count(where: \.hasLargeBlock) < Self.largeBlocksMax
+    /// With tenants, each account gets only one of the large blocks.
+    private func hasSpaceForLargeBlock(_ session: UInt64) -> Bool {
+        let holders = sessions.values.filter(\.hasLargeBlock)
+        return holders.count < Self.largeBlocksMax
+            && !(shard.tenancy.hasTenants
+                && holders.contains { $0.account == sessions[session]?.account })
     }
 
     /// Returns whether a backup may add a chunk, and otherwise leaves it to a later sweep.
@@ -311,7 +350,7 @@ package final class Backups {
         _ cursor: BackupSession.Cursor
     ) -> Bool {
         guard chunk.isLarge, sessions[session]?.hasLargeBlock == false else { return true }
-        guard hasSpaceForLargeBlock else {
+        guard hasSpaceForLargeBlock(session) else {
             sessions[session]?.awaitsMemory = true
             sessions[session]?.cursor = cursor
             return false

@@ -13,6 +13,7 @@ struct MessageLookup {
 
     let requester: Requester
     let group: GroupID
+    let account: AccountName
     let query: MessageQuery
     let deadline: Instant
     /// The read index, or `nil` until the leader has confirmed it and this node has applied it.
@@ -23,4 +24,6 @@ struct MessageLookup {
     var reading: Sequence?
     /// For a query by time, the first sequence that has not been scanned.
     var next: Sequence?
+
+    var isCommand: Bool { if case .command = requester { true } else { false } }
 }

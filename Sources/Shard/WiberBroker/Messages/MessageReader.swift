@@ -72,7 +72,7 @@ package final class MessageReader {
             return shard.finishCommand(token, .missing(text))
         }
         if let text = query.refusal { return shard.refuse(token, text) }
-        guard lookups.count - findCount < Self.lookupsMax else {
+        guard hasPlace(isCommand: true, in: account) else {
             let text =
                 "This node already has \(lookups.count) message lookups in progress."
                 + " Try again in a moment, or use another node."
@@ -88,6 +88,7 @@ package final class MessageReader {
         lookups[id] = MessageLookup(
             requester: .command(token),
             group: groups[slot].id,
+            account: groups[slot].account,
             query: query,
             deadline: shard.now + Self.timeout
         )
@@ -108,11 +109,14 @@ package final class MessageReader {
         _ slot: GroupSlot,
         completion: @escaping (MessageLookupResult) -> Void
     ) {
-        guard findCount < Self.findsMax else { return completion(.failed) }
+        guard hasPlace(isCommand: false, in: groups[slot].account) else {
+            return completion(.failed)
+        }
         let id = shard.token()
         lookups[id] = MessageLookup(
             requester: .component(completion),
             group: groups[slot].id,
+            account: groups[slot].account,
             query: query,
             deadline: shard.now + Self.timeout
         )
@@ -396,6 +400,15 @@ package final class MessageReader {
         case .belowStart(let first): return .gap(next: first)
         case .beyondEnd: return .end
         }
+    }
+
+    private func hasPlace(isCommand: Bool, in account: AccountName) -> Bool {
+        shard.tenancy.admitsPlace(
+            own: lookups.values.count { $0.account == account && $0.isCommand == isCommand },
+            used: isCommand ? lookups.count - findCount : findCount,
+            limit: isCommand ? Self.lookupsMax : Self.findsMax,
+            in: account
+        )
     }
 
     // MARK: - Metrics

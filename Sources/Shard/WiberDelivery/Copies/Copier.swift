@@ -108,7 +108,7 @@ final class Copier: Job, OriginCopier {
             begin(at: reply.next, of: request.origin, created: created)
         } else if reply.next < request.from {
             pause(.unavailable)
-        } else if client.hold(reply) {
+        } else if client.hold(reply, for: owner) {
             enter(.storing(reply, offset: 0))
         } else {
             enter(.pausing(until: shard.now + .milliseconds(100)))
@@ -118,7 +118,7 @@ final class Copier: Job, OriginCopier {
 
     private func enter(_ next: Phase) {
         if case .requesting(let request, _) = phase { client.cancel(request.request) }
-        if case .storing(let reply, _) = phase { client.release(reply) }
+        if case .storing(let reply, _) = phase { client.release(reply, for: owner) }
         phase = next
     }
 

@@ -22,7 +22,7 @@ final class OriginClient {
     }
 
     private var requests: [UInt64: Outstanding] = [:]
-    private var heldBytes = 0
+    private lazy var held = SharedBudget(limit: Self.heldBytesMax, shard.tenancy)
 
     init(_ context: DeliveryContext, _ server: OriginServer) {
         shard = context.shard
@@ -63,14 +63,16 @@ final class OriginClient {
     }
 
     /// Accounts for a reply that a copier keeps, or returns `false` if there is no memory for it.
-    func hold(_ reply: OriginReply) -> Bool {
+    func hold(_ reply: OriginReply, for account: AccountName) -> Bool {
         let length = min(reply.messages.count, MessageSize.large)  // One large reply may exceed it.
-        guard heldBytes + length <= Self.heldBytesMax else { return false }
-        heldBytes += reply.messages.count
+        guard held.admits(length, in: account) else { return false }
+        held.charge(reply.messages.count, to: account)
         return true
     }
 
-    func release(_ reply: OriginReply) { heldBytes -= reply.messages.count }
+    func release(_ reply: OriginReply, for account: AccountName) {
+        held.charge(-reply.messages.count, to: account)
+    }
 
     /// Fails the requests that are overdue, or whose node is down.
     func sweep() {
@@ -87,6 +89,6 @@ final class OriginClient {
     }
 
     var queueLimits: [QueueLimit] {
-        [QueueLimit("bytes of copies waiting for a log", heldBytes, limit: Self.heldBytesMax)]
+        [QueueLimit("bytes of copies waiting for a log", held.used, limit: Self.heldBytesMax)]
     }
 }

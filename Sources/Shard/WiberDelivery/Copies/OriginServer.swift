@@ -28,19 +28,23 @@ final class OriginServer {
 
     /// The requests in progress, by the slot of their origin.
     private var readers: [GroupSlot: [Feed: OriginReader]] = [:]
-    private var readerCount = 0
+    private var places: SharedBudget
 
     init(_ consumers: ConsumerService) {
         context = consumers.context
         groups = context.lower.replicas.groups
         self.consumers = consumers
         copyConsumers = CopyConsumers(consumers)
+        places = SharedBudget(limit: Self.readersMax, context.shard.tenancy)
     }
 
     /// Starts to answer a request, which replaces any earlier one for the same origin of that copy.
     func receive(_ request: OriginRequest, from node: NodeID) {
+        // A copy in another account uses the places of that account.
+        let owner = request.copy == OriginRequest.noCopy ? request.origin : request.copy
+        let account = groups.slotOfGroup[owner].map { groups[$0].account } ?? .global
         guard let slot = groups.slotOfGroup[request.origin], let topic = consumers[slot],
-            readerCount < Self.readersMax
+            places.admits(1, in: account)
         else { return send(OriginReply(request: request.request, problem: .unavailable), to: node) }
         var request = request
         if let problem = copyConsumers.follow(&request, topic) {
@@ -51,7 +55,7 @@ final class OriginServer {
         let reader = OriginReader(request, from: node, slot, context) { [unowned self] reply in
             readers[slot]?[feed] = nil
             if readers[slot]?.isEmpty == true { readers[slot] = nil }
-            readerCount -= 1
+            places.charge(-1, to: account)
             send(reply, to: node)
         }
         if !request.consumer.isEmpty, let consumer = topic[request.consumer] {
@@ -61,7 +65,7 @@ final class OriginServer {
             }
         }
         readers[slot, default: [:]][feed] = reader
-        readerCount += 1
+        places.charge(1, to: account)
         context.scheduler.wake(reader)
     }
 
@@ -90,6 +94,6 @@ final class OriginServer {
     }
 
     var queueLimits: [QueueLimit] {
-        [QueueLimit("requests of mirrors and sources", readerCount, limit: Self.readersMax)]
+        [QueueLimit("requests of mirrors and sources", places.used, limit: Self.readersMax)]
     }
 }

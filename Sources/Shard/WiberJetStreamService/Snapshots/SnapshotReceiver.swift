@@ -84,10 +84,15 @@ final class SnapshotReceiver: TopicComponent {
         if sessions.count == Self.sessionsMax {
             sessions.removeAll { if case .failed = $0.stage { true } else { false } }
         }
-        let (own, free) = (
-            sessions.count { $0.account == request.account }, Self.sessionsMax - sessions.count
-        )
-        guard free > 0, shard.tenancy.isFair(own: own + 1, free: free - 1) else {
+        let own = sessions.count { $0.account == request.account }
+        guard
+            shard.tenancy.admitsPlace(
+                own: own,
+                used: sessions.count,
+                limit: Self.sessionsMax,
+                in: request.account
+            )
+        else {
             throw .tooManyRequests
         }
         let session = RestoreSession(

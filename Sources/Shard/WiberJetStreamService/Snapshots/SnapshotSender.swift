@@ -133,7 +133,14 @@ final class SnapshotSender {
                 queue?.reader.close()
                 return responder.fail(request, .snapshotFailed(Self.text(of: outcome)))
             }
-            guard transfers.count < Self.transfersMax,
+            let own = transfers.count { $0.stream.account == request.account }
+            guard
+                shard.tenancy.admitsPlace(
+                    own: own,
+                    used: transfers.count,
+                    limit: Self.transfersMax,
+                    in: request.account
+                ),
                 let topic = try? TopicBlock(Block.decode(block[...]))
             else {
                 backups.end(backup)

@@ -20,8 +20,6 @@ final class StreamExporter {
     private static let waitMax = Instant.Span.seconds(5)
     /// The maximum number of requests that wait for one topic.
     private static let waitingMax = 16
-    /// The number of whole backups that are remembered; ``Backups`` ends the abandoned ones.
-    private static let wholesMax = 32
 
     private let shard: ShardContext
     private let groups: GroupTable
@@ -160,7 +158,8 @@ final class StreamExporter {
                 return fail(request, outcome)
             }
             if known == nil {
-                wholes = wholes.suffix(Self.wholesMax - 1) + [(query.backup, group, session)]
+                wholes =
+                    wholes.filter { backups.isOpen($0.session) } + [(query.backup, group, session)]
             }
             responder.respond(to: request, blocks: block)
         }

@@ -12,13 +12,15 @@ final class SubjectScans {
 
     private final class Walk {
         let group: GroupID
+        let account: AccountName
         let deadline: Instant
         let completion: Completion
         /// The position and the visitor; `nil` if the walk only waits for the index.
         var scan: (position: SubjectScan, range: Range<Sequence>, visit: (SubjectMessages) -> Void)?
 
-        init(_ group: GroupID, _ deadline: Instant, _ completion: @escaping Completion) {
-            self.group = group
+        init(_ group: Group, _ deadline: Instant, _ completion: @escaping Completion) {
+            self.group = group.id
+            account = group.account
             self.deadline = deadline
             self.completion = completion
         }
@@ -60,19 +62,19 @@ final class SubjectScans {
         completion: @escaping Completion
     ) {
         guard pattern.isValid else { return completion(.success(slot)) }
-        let walk = Walk(groups[slot].id, shard.now + Self.timeout, completion)
+        let walk = Walk(groups[slot], shard.now + Self.timeout, completion)
         walk.scan = (SubjectScan(pattern: pattern.bytes, for: use), range, visit)
         begin(walk, most: shard.work.isExhausted ? Self.tinyStep : Self.firstStep)
     }
 
     /// Waits a moment for the subject index, if the topic has one or is small enough to get one.
     func awaitCheapIndex(_ slot: GroupSlot, completion: @escaping Completion) {
-        guard groups[slot].topic.liveMessages > 0, walks.count < Self.walksMax else {
+        guard groups[slot].topic.liveMessages > 0, hasPlace(in: groups[slot].account) else {
             return completion(.success(slot))
         }
         groups.askForIndexIfSmall(slot)
         groups.markActive(slot)
-        begin(Walk(groups[slot].id, shard.now + Self.optionalTimeout, completion), most: 0)
+        begin(Walk(groups[slot], shard.now + Self.optionalTimeout, completion), most: 0)
     }
 
     func sweep() {
@@ -102,9 +104,18 @@ final class SubjectScans {
         for (walk, result) in ended { walk.completion(result) }
     }
 
+    private func hasPlace(in account: AccountName) -> Bool {
+        shard.tenancy.admitsPlace(
+            own: walks.count { $0.account == account },
+            used: walks.count,
+            limit: Self.walksMax,
+            in: account
+        )
+    }
+
     private func begin(_ walk: Walk, most: Int) {
         if let result = advance(walk, most: most) { return walk.completion(result) }
-        guard walks.count < Self.walksMax else {
+        guard hasPlace(in: walk.account) else {
             return walk.completion(.failure(.tooManyRequests))
         }
         walks.append(walk)

@@ -22,6 +22,7 @@ final class DeliveryContext {
     let shard: ShardContext
     let output = ClientOutput()
     let scheduler: Scheduler
+    let retries = RetryPacer()
     let cache: ChunkCache
     let rangeIndexes: RangeIndexCache
     let pushTargets: PushTargets

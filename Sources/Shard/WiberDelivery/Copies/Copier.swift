@@ -32,6 +32,7 @@ final class Copier: Job, OriginCopier {
     }
 
     private var phase = Phase.pausing(until: .zero)
+    private lazy var retryID = context.retries.makeID()
     /// Whether the position comes from a snapshot, and so continues in any origin of this name.
     private var isUnbound: Bool
     /// The origin's group after the last confirmation of the metadata.
@@ -91,6 +92,7 @@ final class Copier: Job, OriginCopier {
     func close(isRemoved: Bool) {
         enter(.confirming)
         context.scheduler.cancel(self)
+        context.retries.remove(retryID)
     }
 
     func receive(_ reply: OriginReply) {
@@ -124,7 +126,16 @@ final class Copier: Job, OriginCopier {
 
     private func pause(_ problem: OriginStatus.Problem) {
         let isBrief = problem == .missing || problem == .unavailable
-        enter(.pausing(until: shard.now + .milliseconds(isBrief ? 100 : 1_000)))
+        var pause = Instant.Span.milliseconds(isBrief ? 100 : 1_000)
+        // An election ends soon, and must not wait behind the origins that do not exist.
+        if problem != .unavailable {
+            pause = context.retries.pause(retryID, atLeast: pause, for: origin.name, in: owner) {
+                [unowned self] in
+                if case .pausing = phase { phase = .pausing(until: .zero) }
+                sweep()
+            }
+        }
+        enter(.pausing(until: shard.now + pause))
         target.report(problem)
     }
 
@@ -234,6 +245,7 @@ final class Copier: Job, OriginCopier {
         case .done:
             enter(.pausing(until: .zero))
             target.report(nil)
+            context.retries.didRecover(retryID)
         case .chunkFull:
             phase = .storing(reply, offset: offset)
             context.scheduler.requeue(self)

@@ -21,6 +21,10 @@ package final class CopyService: TopicComponent {
 
     /// The copiers of each topic that has origins, by slot.
     private var copiers: [GroupSlot: [any OriginCopier]] = [:]
+    private var sweepCount = 0
+
+    /// The number of a topic's copiers that a sweep visits on average; more are visited less often.
+    private static let copiersPerSweep = 64
 
     /// Creates the service beside the consumers, whose scheduler and cache it shares.
     package init(_ consumers: ConsumerService) {
@@ -125,7 +129,10 @@ package final class CopyService: TopicComponent {
     package func sweep() {
         client.sweep()
         links.sweep()
+        sweepCount += 1
         for slot in copiers.keys.sorted() {
+            let interval = 1 + (copiers[slot]?.count ?? 0) / Self.copiersPerSweep
+            guard sweepCount.isMultiple(of: interval) else { continue }
             if copiers[slot]?.contains(where: \.isMisplaced) == true { didUpdate(slot) }
             for copier in copiers[slot] ?? [] { copier.sweep() }
         }

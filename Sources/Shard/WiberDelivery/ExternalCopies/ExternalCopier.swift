@@ -35,6 +35,7 @@ final class ExternalCopier: Job, OriginCopier {
 
     private var phase = Phase.pausing(until: .zero)
     private var isConfirmed = false
+    private lazy var id = context.retries.makeID()
     private var plan = AttemptPlan()
     /// The messages of the current or the last attempt, and the batch that is being stored.
     private var intake: CopyIntake?
@@ -86,7 +87,10 @@ final class ExternalCopier: Job, OriginCopier {
         }
         store()
         switch phase {
-        case .reading(let attempt): context.scheduler.wake(self, by: attempt.deadline)
+        case .reading(let attempt):
+            let isSilent = attempt.trouble == .unreachable
+            let earliest = isSilent ? shard.now + pause(atLeast: .seconds(0)) : .zero
+            context.scheduler.wake(self, by: max(attempt.deadline, earliest))
         case .pausing(let until): if until > shard.now { context.scheduler.wake(self, by: until) }
         case .confirming: break
         }
@@ -107,6 +111,7 @@ final class ExternalCopier: Job, OriginCopier {
         phase = .confirming
         discard()
         context.scheduler.cancel(self)
+        context.retries.remove(id)
         guard isRemoved, mayBeDurable, !isPassive else { return }
         parts.links.deleteConsumer(parts.durableName, of: target.origin.name, on: route)
     }
@@ -129,7 +134,7 @@ final class ExternalCopier: Job, OriginCopier {
         let isSelf = route.isOwn && groups[target.slot].configuration.name == target.origin.name
         guard !isMisplaced, !isSelf else {
             if isSelf { target.report(.unknownRemote) }
-            phase = .pausing(until: shard.now + .seconds(1))
+            phase = .pausing(until: shard.now + pause(atLeast: .seconds(1)))
             return
         }
         (plan.isPassive, plan.asksForConsumer) = (isPassive, polling.end <= shard.now)
@@ -160,7 +165,10 @@ final class ExternalCopier: Job, OriginCopier {
         if let origin = attempt.origin {
             (plan.isDescribed, mayBeDurable) = (true, origin.removesAcknowledged)
         }
-        if attempt.isLive { failures = 0 }
+        if attempt.isLive {
+            failures = 0
+            context.retries.didRecover(id)
+        }
         if attempt.isPolling, !plan.asksForConsumer, polling.end <= shard.now {
             ending = ending ?? .changed
         }
@@ -194,11 +202,19 @@ final class ExternalCopier: Job, OriginCopier {
             loggedError = text
             target.warn("the origin has refused a request", reason: text)
         }
-        // An attempt costs nothing while no leaf node connection leads to the origin.
+        // An attempt costs little while no leaf node connection leads to the origin.
         let isLocal = problem == route.absence && route.remote == nil
-        let pause: Instant.Span =
+        let shortest: Instant.Span =
             isLocal ? .milliseconds(250) : .seconds(min(failures, Self.pauseMax))
-        phase = .pausing(until: shard.now + pause)
+        phase = .pausing(until: shard.now + pause(atLeast: shortest))
+    }
+
+    private func pause(atLeast shortest: Instant.Span) -> Instant.Span {
+        context.retries.pause(id, atLeast: shortest, for: target.origin.apiPrefix, in: owner) {
+            [unowned self] in
+            if case .pausing = phase { phase = .pausing(until: .zero) }
+            context.scheduler.wake(self)
+        }
     }
 
     /// Plans the next attempt without a request, and returns whether it can work that way.

@@ -25,6 +25,32 @@ struct WallTests {
         }
     }
 
+    @Test(arguments: [
+        // These index a chunk, repair it, or handle its messages as they are committed.
+        (
+            "forEachMessage",
+            [
+                "BackupSession", "ClusterRebuild", "FilterIndex", "MarkerWriter", "OriginLinks",
+                "RangeIndexer", "RecentMessages", "RemoteOperation", "Republisher",
+                "ShardInspector", "SubjectIndexer", "TopicReports", "TopicSalvage",
+            ]
+        ),
+        // These take only validated data, or the node's own.
+        ("importChunk", ["ClusterRebuild", "CopyWriter", "Restorer"]),
+        ("importGap", ["ClusterRebuild", "CopyWriter", "Restorer"]),
+    ])
+    func `only the listed files read deleted messages, or write imported ones`(
+        name: String,
+        owners: [String]
+    ) throws {
+        for file in try Project.swiftFiles(under: "Sources/Shard") where file.text.contains(name) {
+            #expect(
+                owners.contains { $0 + ".swift" == file.name },
+                "\(file): use TopicContents.forEachRetained to read, and ImportValidator to import"
+            )
+        }
+    }
+
     @Test func `a type with an array by slot is a TopicComponent, so that it is reset`() throws {
         // These are part of WiberReplica, which fills them before it tells the components.
         let exceptions = [

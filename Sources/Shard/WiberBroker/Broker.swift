@@ -165,6 +165,7 @@ package final class Broker {
             return isStandby
                 ? outlines.begin(block, slot, origin) : restorer.begin(block, slot, origin)
         }
+        backups.finishedJobs.willPerform(command, slot)
         purger.begin(command, slot, origin)
     }
 

@@ -176,13 +176,8 @@ final class HistoryReader {
 
     private func add(_ chunk: Chunk, to job: inout HistoryJob, _ slot: GroupSlot) {
         let before = job.next
-        let contents = groups[slot].topic.contents
-        chunk.forEachMessage(from: before) { message in
+        groups.contents(slot).forEachRetained(in: chunk, from: before) { message in
             guard job.remaining > 0 else { return false }
-            guard !contents.isRemoved(message.sequence) else {
-                job.next = message.sequence.next
-                return true
-            }
             guard message.sequence < job.end, fits(message.length, in: job) else {
                 job.isTruncated = job.isTruncated || message.sequence < job.end
                 job.end = min(job.end, message.sequence)

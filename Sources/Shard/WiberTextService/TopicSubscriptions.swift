@@ -243,9 +243,8 @@ package final class TopicSubscriptions: TopicComponent {
         var written = 0
         var delivered: UInt64 = 0
         var reached = next
-        func forEachMessage(_ visit: (Message) -> Void) {
-            chunk.forEachMessage(from: start) { message in
-                guard !contents.isRemoved(message.sequence) else { return true }
+        func forEachNew(_ visit: (Message) -> Void) {
+            contents.forEachRetained(in: chunk, from: start) { message in
                 visit(message)
                 reached = message.sequence.next
                 delivered += 1
@@ -256,12 +255,12 @@ package final class TopicSubscriptions: TopicComponent {
             let before = out.count
             if let reader {
                 reader.update { delivery in
-                    forEachMessage { message in
+                    forEachNew { message in
                         delivery.add(message, into: &out) { line(message, $0, &$1) }
                     }
                 }
             } else {
-                forEachMessage { line($0, nil, &out) }
+                forEachNew { line($0, nil, &out) }
             }
             written = out.count - before
         }

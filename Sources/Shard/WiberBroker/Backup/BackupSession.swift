@@ -51,10 +51,6 @@ struct BackupSession {
     struct Cursor {
         /// The bytes of chunks after which a part ends.
         private static let partBytes = (sent: 2 << 20, read: 32 << 20)
-        /// The age up to which a part has the bodies of deleted messages, in nanoseconds.
-        ///
-        /// The standby must not lack a finished job before it has what the worker has published.
-        private static let recentAge: UInt64 = 60_000_000_000
 
         /// The messages that existed when the backup started.
         let contents: TopicContents
@@ -74,8 +70,8 @@ struct BackupSession {
         private var totals = BackupTotals()
         private var bytes = (sent: 0, read: 0)
         private let window: IDWindow
-        /// The time from which deleted messages keep their bodies.
-        private let bodiesSince: Timestamp
+        /// The removed messages that keep their bodies.
+        private let finished: FinishedJobs.Window
         /// The pieces of the consumers' checkpoint that are not sent yet.
         private var checkpoint: ArraySlice<[UInt8]>
         private let consumerCount: Int
@@ -85,15 +81,14 @@ struct BackupSession {
             _ consumers: ConsumerState,
             _ window: IDWindow,
             part: Backups.Part?,
-            now: Timestamp
+            finished: FinishedJobs.Window
         ) {
             checkpoint = consumers.portableCheckpoint[...]
             consumerCount = consumers.count
             (self.contents, self.window, isPart) = (contents, window, part != nil)
             start = part?.start ?? min(contents.firstSequence, window.first)
             next = start
-            let recent = now.rawValue - min(now.rawValue, Self.recentAge)
-            bodiesSince = Timestamp(part?.hasDeleted == true ? recent : .max)
+            self.finished = finished
         }
 
         /// Whether any message is left to read.
@@ -108,14 +103,14 @@ struct BackupSession {
 
         /// Moves to the next message that is not deleted, or may have an ID in the window.
         mutating func skipDeleted() {
-            if next < window.first, bodiesSince == Timestamp(.max) { _ = skipUnreadable() }
+            if next < min(window.first, finished.first) { _ = skipUnreadable() }
         }
 
         /// Moves past deleted messages that the log no longer has, and returns whether it could.
         mutating func skipUnreadable() -> Bool {
             guard !contents.has(next) else { return false }
             let kept = contents.firstKept(from: next)
-            next = next < window.first ? min(kept, window.first) : kept
+            next = [window.first, finished.first].filter { $0 > next }.reduce(kept, min)
             return true
         }
 
@@ -137,7 +132,7 @@ struct BackupSession {
         private mutating func add(_ message: Message) -> Bool {
             let isLive = contents.has(message.sequence)
             let isAdded: Bool
-            if isLive || message.time >= bodiesSince {
+            if isLive || finished.contains(message) {
                 isAdded = messages.append(message)
             } else if let digest = window.digest(of: message) {
                 isAdded = digest.withRemnant {

@@ -17,7 +17,7 @@ package final class Backups {
     package struct Part {
         /// The first sequence.
         package let start: Sequence
-        /// Whether the part has the IDs of deleted messages, and the bodies of recent ones.
+        /// Whether the part has the IDs of deleted messages, and the bodies of ``FinishedJobs``.
         package let hasDeleted: Bool
 
         package init(from start: Sequence, hasDeleted: Bool) {
@@ -32,6 +32,7 @@ package final class Backups {
     private let meta: MetaStore
     private let readIndex: ReadIndex
     private let consumerLog: ConsumerLog
+    let finishedJobs: FinishedJobs
 
     /// The maximum number of backups in progress.
     static let sessionsMax = 16
@@ -63,6 +64,7 @@ package final class Backups {
         meta = lower.cluster.meta
         readIndex = lower.replicas.readIndex
         self.consumerLog = consumerLog
+        finishedJobs = FinishedJobs(shard, groups)
     }
 
     // MARK: - Commands
@@ -268,7 +270,14 @@ package final class Backups {
         let hasIDs = part?.hasDeleted ?? (meta.level >= .second)
         let window = groups.withTopic(slot) { IDWindow($0, isWanted: hasIDs, shard.digester) }
         let now = shard.clock.estimate
-        var cursor = BackupSession.Cursor(contents, consumers, window, part: part, now: now)
+        let finished = part?.hasDeleted == true ? finishedJobs.window(slot) : .init()
+        var cursor = BackupSession.Cursor(
+            contents,
+            consumers,
+            window,
+            part: part,
+            finished: finished
+        )
         let topic = TopicBlock(
             backup: part == nil
                 ? UniqueID(high: shard.random.next(), low: shard.random.next() | 1)

@@ -317,7 +317,7 @@ package final class MessageReader {
             groups[slot].configuration.defaultSubject
         var json: [UInt8]?
         for chunk in chunks {
-            chunk.forEachMessage(from: sequence) { message in
+            groups.contents(slot).forEachRetained(in: chunk, from: sequence) { message in
                 guard message.sequence == sequence else { return false }
                 var writer = JSONWriter()
                 writer.object(message, subject: defaultSubject)
@@ -371,8 +371,7 @@ package final class MessageReader {
     ) -> Bool {
         for chunk in chunks where chunk.header.index <= groups[slot].applied {
             var found: Sequence?
-            chunk.forEachMessage(since: start) { message in
-                guard !groups[slot].topic.isRemoved(message.sequence) else { return true }
+            groups.contents(slot).forEachRetained(in: chunk, since: start) { message in
                 found = message.sequence
                 return false
             }

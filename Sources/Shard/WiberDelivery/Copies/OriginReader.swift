@@ -135,7 +135,7 @@ final class OriginReader: Job {
         let first = reply.next
         reply.next = max(first.next, chunk.header.nextSequence)
         groups[slot].ownSubject.withUnsafeBytes { ownSubject in
-            chunk.forEachMessage(from: first) { message in
+            groups.contents(slot).forEachRetained(in: chunk, from: first) { message in
                 guard reply.messages.count < Self.replyBytes,
                     steps * WorkMeter.step < Self.stepBytes
                 else {
@@ -145,8 +145,7 @@ final class OriginReader: Job {
                 reply.lastTime = message.time
                 let subject = message.body.subject ?? ownSubject
                 guard message.time >= request.since,
-                    filters.matches(subject, steps: &steps),
-                    !groups.withTopic(slot, { $0.isRemoved(message.sequence) })
+                    filters.matches(subject, steps: &steps)
                 else { return true }
                 var copy = message
                 copy.body.subject = subject
@@ -154,6 +153,7 @@ final class OriginReader: Job {
                 return true
             }
         }
+        if reply.next == chunk.header.nextSequence { reply.lastTime = chunk.lastTime }
     }
 
     private func finish(_ reply: OriginReply) {

@@ -209,7 +209,10 @@ final class DeadLetterCourier: Job {
                 cursor = MessageCursor(chunk)
             }
             cursor?.move(to: sequence)
-            guard cursor?.withMessage({ send(letter, $0, to: target) }) == true else {
+            guard
+                cursor?.withMessage(of: topic.slot, in: groups, { send(letter, $0, to: target) })
+                    == true
+            else {
                 return runLater()
             }
             ready.popFirst()

@@ -269,7 +269,7 @@ final class DirectGet: Job {
             }
             cursor?.move(to: sequence)
             var size: Int?
-            if cursor?.withMessage({ size = send($0, slot) }) == true {
+            if cursor?.withMessage(of: slot, in: groups, { size = send($0, slot) }) == true {
                 guard let size else { return }
                 (current, budget) = (nil, budget - size)
             } else if wasAwaited || cursor != nil,

@@ -26,7 +26,9 @@ final class KeyReader: Job {
             guard cursor != nil else { return false }
         }
         cursor?.move(to: sequence)
-        if cursor?.withMessage(body) == true { return true }
+        if cursor?.withMessage(of: slot, in: context.lower.replicas.groups, body) == true {
+            return true
+        }
         context.cache.retryLater(self)
         return false
     }

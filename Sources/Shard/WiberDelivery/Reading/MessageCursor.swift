@@ -1,4 +1,6 @@
 import WiberBase
+import WiberReplica
+import WiberTopic
 
 /// Finds the messages of one chunk by sequence, in constant time if they are visited in order.
 struct MessageCursor {
@@ -48,9 +50,11 @@ struct MessageCursor {
         row = target
     }
 
-    /// Lends the current message to `body`, or returns `false` if it is erased.
-    func withMessage(_ body: (Message) -> Void) -> Bool {
-        chunk.bytes.withUnsafeBytes { bytes in
+    /// Lends the current message to `body`, or returns `false` if its topic has deleted it.
+    func withMessage(of slot: GroupSlot, in groups: GroupTable, _ body: (Message) -> Void) -> Bool {
+        let sequence = Sequence(chunk.header.baseSequence.rawValue + UInt64(row))
+        guard !groups.withTopic(slot, { $0.isRemoved(sequence) }) else { return false }
+        return chunk.bytes.withUnsafeBytes { bytes in
             let length = Self.field(0, ofRow: row, in: bytes)
             var reader = ByteReader(bytes, at: offset)
             guard length & ChunkHeader.erasedRow == 0, let encoded = try? reader.slice(Int(length)),
@@ -63,7 +67,7 @@ struct MessageCursor {
             let delta = UInt64(Self.field(4, ofRow: row, in: bytes))
             body(
                 Message(
-                    sequence: Sequence(chunk.header.baseSequence.rawValue + UInt64(row)),
+                    sequence: sequence,
                     time: Timestamp(chunk.header.baseTime.rawValue &+ delta),
                     lamport: chunk.header.baseLamport &+ UInt64(row),
                     length: Int(length),

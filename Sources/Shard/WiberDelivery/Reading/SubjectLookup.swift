@@ -59,7 +59,7 @@ final class SubjectLookup: Job {
         context.scheduler.charge(bytes: 4 * Self.lengthMax)
         guard cursor.contains(sequence) else { return true }
         cursor.move(to: sequence)
-        _ = cursor.withMessage { message in
+        _ = cursor.withMessage(of: slot, in: groups) { message in
             let subject = message.body.subject.map { Array($0.prefix(Self.lengthMax)) }
             messages[count].subject = String(
                 decoding: subject ?? groups[slot].ownSubject,

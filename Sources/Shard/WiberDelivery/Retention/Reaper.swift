@@ -247,7 +247,7 @@ final class Reaper: Job {
         }
         cursor?.move(to: sequence)
         var length = 0
-        guard cursor?.withMessage({ length = $0.length }) == true else {
+        guard cursor?.withMessage(of: slot, in: groups, { length = $0.length }) == true else {
             context.cache.retryLater(self)
             return false
         }

@@ -146,7 +146,7 @@ final class RunnerHost: DispatchHost {
         }
         cursor?.move(to: sequence)
         sent.bytes += 32
-        if cursor?.withMessage(body) == true { return true }
+        if cursor?.withMessage(of: slot, in: groups, body) == true { return true }
         if let job { context.cache.retryLater(job) }
         return false
     }

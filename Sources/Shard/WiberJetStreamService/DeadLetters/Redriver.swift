@@ -103,7 +103,7 @@ final class Redriver {
     private func visit(_ chunk: Chunk, _ page: Page, _ slot: GroupSlot) {
         let (query, ownSubject) = (page.query, groups[slot].ownSubject)
         var stop = chunk.header.nextSequence
-        chunk.forEachMessage(from: page.position) { message in
+        groups.contents(slot).forEachRetained(in: chunk, from: page.position) { message in
             guard message.sequence.rawValue < page.response.end, !page.isFull else {
                 stop = message.sequence
                 return false

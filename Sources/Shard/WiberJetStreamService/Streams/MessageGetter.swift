@@ -165,7 +165,7 @@ final class MessageGetter {
 
     private func respond(_ job: Job, _ chunk: Chunk, _ sequence: Sequence, _ slot: GroupSlot) {
         var isFound = false
-        chunk.forEachMessage(from: sequence) { message in
+        groups.contents(slot).forEachRetained(in: chunk, from: sequence) { message in
             guard message.sequence == sequence else { return false }
             var message = message
             if job.query.omitsHeaders { message.body.headers = nil }

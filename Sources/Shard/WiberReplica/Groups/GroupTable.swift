@@ -132,6 +132,12 @@ package final class GroupTable {
         return lend(&groups[slot].topic)
     }
 
+    /// The messages that a topic retains now, through which readers get those of a chunk.
+    package func contents(_ slot: GroupSlot) -> TopicContents { withTopic(slot) { $0.contents } }
+
+    /// The meter of the shard, for checks whose work depends on the topics.
+    package var work: WorkMeter { shard.work }
+
     /// The remotes that the origins of topics can name.
     package var remotes: [RemoteRoute] { shard.remotes }
 

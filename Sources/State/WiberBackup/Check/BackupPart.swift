@@ -10,7 +10,7 @@ public struct BackupPart: Sendable {
 
     /// The state of the whole topic.
     public let topic: TopicBlock
-    /// The messages, which include remnants and those that were deleted a moment ago.
+    /// The messages, which include remnants and jobs that were finished a moment ago.
     public private(set) var messages: [ImportedMessage] = []
     /// The sequence at which the next part starts.
     public let end: Sequence

@@ -36,6 +36,19 @@ public struct TopicContents: Sendable {
         sequence < firstSequence || removed.contains(sequence)
     }
 
+    /// Calls `visit` with each message of a chunk that is not deleted, until it returns `false`.
+    ///
+    /// A chunk keeps the bytes of deleted messages until it is compacted. Every reader that passes
+    /// messages on must therefore get them here, or from a `MessageCursor`.
+    public func forEachRetained(
+        in chunk: Chunk,
+        from first: Sequence = .zero,
+        since start: Timestamp = .zero,
+        _ visit: (Message) -> Bool
+    ) {
+        chunk.forEachMessage(from: first, since: start) { isRemoved($0.sequence) || visit($0) }
+    }
+
     /// The first `most` ranges of messages from `start` on that were deleted from the middle.
     public func removedRuns(from start: Sequence, most: Int) -> [Range<Sequence>] {
         removed.runs(from: max(start, firstSequence), to: nextSequence, most: most)

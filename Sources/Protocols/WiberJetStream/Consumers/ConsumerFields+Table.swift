@@ -35,7 +35,7 @@ extension ConsumerFields {
         Field(
             "deliver_subject",
             \.plain.push.subject,
-            .text,
+            .deliverSubject,
             update: .restricted(.consumerRefused("can not update push consumer to pull based")) {
                 _,
                 new in !new.isEmpty
@@ -61,7 +61,14 @@ extension ConsumerFields {
         Field("deliver_group", \.plain.push.group, .text),
         Field("inactive_threshold", \.inactiveThreshold, .signed),
         Field("num_replicas", \.replicas, .signed, .always),
-        Field("metadata", \.plain.metadata, .textMap),
+        Field(
+            "metadata",
+            \.plain.metadata,
+            .textMap.sending { metadata in
+                metadata[ConsumerConfiguration.deadLetterKey].map { [.deadLetters(topic: $0)] }
+                    ?? []
+            }
+        ),
         Field("pause_until", \.plain.pauseUntil, .optional(.time)),
         Field("priority_groups", \.plain.priority.groups, .list(.text)),
         Field("priority_policy", \.plain.priority.policy, priorityPolicy),

@@ -41,6 +41,7 @@ public struct Field<Root: Sendable>: Sendable {
     let write: @Sendable (Root, _ blank: Root, inout JSONWriter) -> Void
     private(set) var applyDefault: (@Sendable (inout Root, _ blank: Root) -> Void)?
     private(set) var refusal: (@Sendable (_ old: Root, _ new: Root) -> APIError?)?
+    private(set) var destinations: (@Sendable (Root) -> [Destination])?
 }
 
 extension Field {
@@ -65,6 +66,7 @@ extension Field {
             json.key(name)
             kind.write(value, &json)
         }
+        destinations = { kind.destinations($0[keyPath: path]) }
         if let standard {
             applyDefault = { root, blank in
                 if root[keyPath: path] == blank[keyPath: path] { root[keyPath: path] = standard }

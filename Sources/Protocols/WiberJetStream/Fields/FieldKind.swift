@@ -6,6 +6,7 @@ public struct FieldKind<Value: Equatable & Sendable>: Sendable {
     /// Reads a value, or returns `nil` for `null`; throws a `JSONError` or an ``APIError``.
     let read: @Sendable (inout JSONReader) throws -> Value?
     let write: @Sendable (Value, inout JSONWriter) -> Void
+    private(set) var destinations: @Sendable (Value) -> [Destination] = { _ in [] }
 
     /// Creates a kind; `read` returns `nil` for `null`, and may throw an ``APIError``.
     public init(
@@ -14,6 +15,13 @@ public struct FieldKind<Value: Equatable & Sendable>: Sendable {
     ) {
         self.read = read
         self.write = write
+    }
+
+    /// Declares places to which the node sends because of a value, besides those of its parts.
+    public func sending(to more: @escaping @Sendable (Value) -> [Destination]) -> Self {
+        var kind = self
+        kind.destinations = { [destinations] in destinations($0) + more($0) }
+        return kind
     }
 
     /// One of several words.
@@ -40,6 +48,7 @@ public struct FieldKind<Value: Equatable & Sendable>: Sendable {
         } write: { value, json in
             json.object { table.write(value, into: &$0) }
         }
+        .sending { table.destinations(in: $0) }
     }
 
     /// An array, none of whose elements may be `null`.
@@ -57,6 +66,7 @@ public struct FieldKind<Value: Equatable & Sendable>: Sendable {
         } write: { elements, json in
             json.array(elements) { element.write($1, &$0) }
         }
+        .sending { $0.flatMap(element.destinations) }
     }
 
     /// A value whose absence differs from its empty form.
@@ -67,6 +77,7 @@ public struct FieldKind<Value: Equatable & Sendable>: Sendable {
         } write: { value, json in
             if let value { wrapped.write(value, &json) } else { json.null() }
         }
+        .sending { $0.map(wrapped.destinations) ?? [] }
     }
 }
 

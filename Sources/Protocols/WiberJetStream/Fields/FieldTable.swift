@@ -16,6 +16,11 @@ public struct FieldTable<Root: Sendable>: Sendable {
         self.rows = rows
     }
 
+    /// Returns the places to which the node sends because of an object's fields.
+    public func destinations(in root: Root) -> [Destination] {
+        rows.flatMap { $0.destinations?(root) ?? [] }
+    }
+
     /// Reads a payload that consists of one object.
     ///
     /// - Throws: ``APIError/invalidJSON(_:)``, or ``APIError/unsupported(_:)``.

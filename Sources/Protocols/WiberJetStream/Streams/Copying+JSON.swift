@@ -60,6 +60,20 @@ enum CopyingFields {
         ]
     )
 
+    static func origin(isMirror: Bool) -> FieldKind<TopicConfiguration.Origin> {
+        FieldKind.object(origin).sending { origin in
+            var places: [Destination] = origin.isRemote ? [.api(origin, isMirror: isMirror)] : []
+            if !origin.deliverPrefix.isEmpty {
+                places.append(.deliveries("\(origin.deliverStart)\(isMirror ? "M" : "S").*"))
+            }
+            // The copy acknowledges the messages of the consumer that it names.
+            if let name = origin.consumer?.name {
+                places.append(.subjects("$JS.ACK.\(origin.name).\(name).>"))
+            }
+            return places
+        }
+    }
+
     /// Writes the fields `mirror` and `sources` of stream info.
     static func write(
         _ copying: TopicConfiguration.Copying,

@@ -11,10 +11,13 @@ public struct SnapshotRequest: Equatable, Sendable {
     private var requestedChunkSize: Int64 = 0
     private var requestedWindowSize: Int64 = 0
 
+    /// The places to which the request makes the node send.
+    public var destinations: [Destination] { Self.table.destinations(in: self) }
+
     private static let table = FieldTable(
         Self(),
         [
-            Field("deliver_subject", \.target, .text),
+            Field("deliver_subject", \.target, .deliverSubject),
             Field("no_consumers", \.omitsConsumers, .flag),
             Field("chunk_size", \.requestedChunkSize, .signed, default: 128 << 10),
             Field("window_size", \.requestedWindowSize, .signed, default: 8 << 20),

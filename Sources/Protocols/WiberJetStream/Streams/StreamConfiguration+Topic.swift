@@ -73,6 +73,11 @@ extension StreamConfiguration {
         metadata = ServerMetadata.removed(from: metadata)
     }
 
+    /// Gives the origins the modes that they keep if these settings update `topic`.
+    public mutating func inheritModes(of topic: TopicConfiguration) {
+        copying.inheritModes(of: topic.stream.copying)
+    }
+
     /// Whether a new stream asks for as many replicas as a topic gets by default.
     public var wantsTopicReplicas: Bool {
         replicas == 0 && metadata[WiberMetadata.replicasKey] != nil

@@ -1,5 +1,6 @@
 package import WiberBase
 import WiberSettings
+import WiberSubject
 
 /// A stream's settings in the terms of the JetStream API.
 ///
@@ -116,11 +117,11 @@ public struct StreamConfiguration: Equatable, Sendable {
         Field(
             "mirror",
             \.copying.mirror,
-            .optional(.object(CopyingFields.origin)),
+            .optional(CopyingFields.origin(isMirror: true)),
             // The copier checks that another origin continues the sequences of a remote one.
             update: .restricted(.mirrorChanged) { old, new in new == nil || old?.isRemote == true }
         ),
-        Field("sources", \.copying.sources, .list(.object(CopyingFields.origin))),
+        Field("sources", \.copying.sources, .list(CopyingFields.origin(isMirror: false))),
         Field("compression", \.isCompressed, .choice(["none": false, "s2": true]), .always),
         Field(
             "first_seq",
@@ -133,7 +134,13 @@ public struct StreamConfiguration: Equatable, Sendable {
             \.copying.transform,
             .optional(.object(CopyingFields.transform))
         ),
-        Field("republish", \.copying.republish, .optional(.object(CopyingFields.republish))),
+        Field(
+            "republish",
+            \.copying.republish,
+            .optional(
+                .object(CopyingFields.republish).sending { [.subjects($0.transform.results)] }
+            )
+        ),
         Field("allow_direct", \.[flag: "allow_direct"], .flag, .always),
         Field("mirror_direct", \.copying.isMirrorDirect, .flag, .always),
         Field("discard_new_per_subject", \.[flag: "discard_new_per_subject"], .flag),

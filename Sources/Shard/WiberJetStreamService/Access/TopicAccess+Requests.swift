@@ -19,7 +19,7 @@ extension TopicAccess {
         case .streamCreate, .streamUpdate:
             guard let new = try? StreamConfiguration(payload, for: topic) else { return }
             let isNew = request.endpoint == .streamCreate
-            try checkSettings(of: topic, subjects: new.subjects, copying: new.copying, isNew: isNew)
+            try checkSettings(new, of: topic, isNew: isNew)
             if (try? StandbyOrigin.field.decode(payload)) != nil { try checkStandby() }
         case .streamExport, .consumerKeys: try checkRead(of: topic, filters: [])
         case .streamImport, .streamPromote: try checkStandby()
@@ -27,7 +27,7 @@ extension TopicAccess {
         case .consumerCreate, .consumerDurableCreate:
             guard let consumer = ConsumerCreateRequest.uncheckedSettings(payload) else { return }
             try checkRead(of: topic, filters: consumer.filters)
-            try checkTargets(of: consumer, in: topic)
+            try check(consumer.destinations, of: topic)
         case .messageGet:
             guard let get = try? MessageGetRequest.decode(payload) else { return }
             let last = get.startTime == nil ? get.lastSubject : ""
@@ -51,11 +51,11 @@ extension TopicAccess {
         case .streamSnapshot:
             try checkRead(of: topic, filters: [])
             if let snapshot = try? SnapshotRequest.decode(payload) {
-                try checkDelivery(to: snapshot.target)
+                try check(snapshot.destinations, of: topic)
             }
         case .streamRestore:
             guard let new = try? RestoreRequest.uncheckedSettings(payload) else { return }
-            try checkSettings(of: topic, subjects: new.subjects, copying: new.copying, isNew: true)
+            try checkSettings(new, of: topic, isNew: true)
         case .accountInfo, .streamNames, .streamList, .streamPeerRemove, .streamInfo,
             .streamPurge, .streamStepDown, .messageDelete, .consumerDelete, .consumerInfo,
             .consumerNames, .consumerList, .consumerPause, .consumerReset, .consumerStepDown, .pull,
@@ -72,19 +72,20 @@ extension TopicAccess {
         switch command {
         case .createTopic(let topic):
             try require(topic.isRestoring ? .streamRestore : .streamCreate, topic.name)
-            let (subjects, copying) = (topic.subjects, topic.stream.copying)
-            try checkSettings(of: topic.name, subjects: subjects, copying: copying, isNew: true)
+            try checkSettings(StreamConfiguration(topic), of: topic.name, isNew: true)
+            // The messages of a restored queue end up in its topic, which may be another user's.
+            if let target = topic.delayTarget {
+                try require(.streamRestore, target)
+                if configuration(of: target).map({ $0.restoredFrom == nil }) == true {
+                    try checkWrite(to: target)
+                }
+            }
         case .updateTopic(let name, let changes):
             try require(.streamUpdate, name)
             var missing = TopicConfiguration(name: name, replicas: 1)
             missing.subjects = []
             let new = changes.applied(to: configuration(of: ByteString(name)) ?? missing)
-            try checkSettings(
-                of: new.name,
-                subjects: new.subjects,
-                copying: new.stream.copying,
-                isNew: false
-            )
+            try checkSettings(StreamConfiguration(new), of: new.name, isNew: false)
         case .moveTopic(let name, _), .setReplicas(let name, _): try require(.streamUpdate, name)
         case .deleteTopic(let name):
             if ByteString(name) == TopicConfiguration.supervisorName { try checkStandby() }
@@ -97,7 +98,7 @@ extension TopicAccess {
             if configuration(of: ByteString(name))?.standby != nil { try checkStandby() }
             try require(.streamRestore, name)
             for consumer in Self.consumers(in: block) {
-                try checkTargets(of: consumer, in: ByteString(name))
+                try check(consumer.destinations, of: ByteString(name))
             }
         case .finishRestore(let name): try require(.streamRestore, name)
         case .beginBackup(let name): try checkSubscription(to: ByteString(name))
@@ -111,20 +112,6 @@ extension TopicAccess {
             .endBackup, .confirmState, .note, .mqtt(.listSessions):
             break  // The user's role decides.
         }
-    }
-
-    /// Checks the places to which a consumer makes the node send messages.
-    private func checkTargets(
-        of consumer: ConsumerConfiguration,
-        in topic: ByteString
-    ) throws(Forbidden) {
-        if let target = consumer.deadLetterTopic { try checkWrite(to: target, lettersOf: topic) }
-        if consumer.isPush { try checkDelivery(to: consumer.push.subject) }
-    }
-
-    private func checkDelivery(to target: ByteString) throws(Forbidden) {
-        guard target == privateInbox || target.utf8.withUnsafeBytes(permissions.mayDirectReplies)
-        else { throw Forbidden(publishTo: target) }
     }
 
     /// The consumers in a block of a backup; none if it is invalid, which its performer rejects.

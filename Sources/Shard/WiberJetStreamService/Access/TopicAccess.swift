@@ -197,50 +197,56 @@ package struct TopicAccess {
     /// Refuses the topic that a first publish would create, which captures only its name.
     package func checkCreation(of topic: ByteString) throws(Forbidden) {
         try checkPublish(to: "$JS.API.STREAM.CREATE.\(topic)")
-        try checkSettings(of: topic, subjects: [], copying: .init(), isNew: true)
+        try checkSettings(StreamConfiguration.table.blank, of: topic, isNew: true)
     }
 
     /// Refuses topic settings that would capture, copy or rename denied messages.
     func checkSettings(
+        _ given: StreamConfiguration,
         of topic: ByteString,
-        subjects: [ByteString],
-        copying: TopicConfiguration.Copying,
         isNew: Bool
     ) throws(Forbidden) {
         if topic == TopicConfiguration.supervisorName { try checkStandby() }
         let denied = denied
-        try Self.check(subjects + [topic], against: denied, in: topic)
+        try Self.check(given.subjects + [topic], against: denied, in: topic)
         if !isNew { try checkRead(of: topic, filters: []) }
-        let renames = copying.transform != nil || copying.republish != nil
-        var copying = copying
-        if let old = configuration(of: topic) { copying.inheritModes(of: old.stream.copying) }
-        for origin in copying.origins {
-            // The node reads a remote with its own credentials, which not every user may borrow.
-            if origin.isRemote {
-                let isMirror = copying.mirror != nil
-                let onlyReads =
-                    !origin.remote.isEmpty
-                    && groups.remotes.isPassive(origin, isMirror: isMirror, in: account)
-                let endpoint = onlyReads ? "STREAM.MSG.GET" : "CONSUMER.CREATE"
-                try checkPublish(to: "\(origin.apiPrefix).\(endpoint).\(origin.name)")
-            }
-            // The copy acknowledges the messages of the consumer that it names.
-            if let name = origin.consumer?.name {
-                let acknowledgements: ByteString = "$JS.ACK.\(origin.name).\(name).>"
-                guard permissions.mayPublish(toAll: Array(acknowledgements.utf8)) else {
-                    throw Forbidden(publishTo: acknowledgements)
-                }
-            }
+        var settings = given
+        if let old = configuration(of: topic) {
+            settings.inheritModes(of: old)
+        }
+        let renames = settings.copying.transform != nil || settings.copying.republish != nil
+        for origin in settings.copying.origins {
             // No later check could recognize a renamed message, whatever the origin stores then.
             let hidden =
                 renames || !origin.transforms.isEmpty || origin.isRemote
                 ? denied : hidden(among: denied, in: origin.name)
             try Self.check(origin.rules.map(\.source), against: hidden, in: origin.name)
         }
-        if let target = copying.republish?.transform.results,
-            !permissions.mayPublish(toAll: Array(target.utf8))
-        {
-            throw Forbidden(publishTo: target)
+        try check(settings.destinations, of: topic)
+    }
+
+    /// Refuses the settings of a topic, or of its consumer, that send where the user may not.
+    func check(_ destinations: [Destination], of topic: ByteString) throws(Forbidden) {
+        for destination in destinations {
+            switch destination {
+            case .subjects(let pattern):
+                guard permissions.mayPublish(toAll: pattern.utf8) else {
+                    throw Forbidden(publishTo: pattern)
+                }
+            case .deliveries(let subject):
+                guard
+                    subject == privateInbox
+                        || subject.utf8.withUnsafeBytes(permissions.mayDirectReplies)
+                else { throw Forbidden(publishTo: subject) }
+            case .deadLetters(let target): try checkWrite(to: target, lettersOf: topic)
+            case .api(let origin, let isMirror):
+                // The node reads a remote with its own credentials, which not every user may borrow.
+                let onlyReads =
+                    !origin.remote.isEmpty
+                    && groups.remotes.isPassive(origin, isMirror: isMirror, in: account)
+                let endpoint = onlyReads ? "STREAM.MSG.GET" : "CONSUMER.CREATE"
+                try checkPublish(to: "\(origin.apiPrefix).\(endpoint).\(origin.name)")
+            }
         }
     }
 

@@ -23,13 +23,20 @@ final class SubscriptionReview {
         }
         // Connections with the same permissions share their verdicts, so that each topic is checked
         // once for each user.
-        var allowed: [(permissions: Permissions, topics: Set<GroupID>)] = []
+        var allowed: [(access: TopicAccess, topics: Set<GroupID>)] = []
         for session in readers.sorted(by: { $0.connection.rawValue < $1.connection.rawValue }) {
             guard let permissions = session.permissions else { continue }
-            let index = allowed.firstIndex { $0.permissions == permissions } ?? allowed.count
-            if index == allowed.count { allowed.append((permissions, [])) }
+            let index =
+                allowed.firstIndex {
+                    $0.access.account == session.account && $0.access.permissions == permissions
+                } ?? allowed.count
+            if index == allowed.count {
+                allowed.append((TopicAccess(permissions, groups, in: session.account), []))
+            }
             let topics = session.text.subscribedTopics.subtracting(allowed[index].topics)
-            if review(topics, of: session) { allowed[index].topics.formUnion(topics) }
+            if review(topics, of: session, allowed[index].access) {
+                allowed[index].topics.formUnion(topics)
+            }
         }
     }
 
@@ -37,11 +44,15 @@ final class SubscriptionReview {
     @discardableResult
     func review(_ topics: Set<GroupID>, of session: Session) -> Bool {
         guard let permissions = session.permissions else { return true }
+        return review(topics, of: session, TopicAccess(permissions, groups, in: session.account))
+    }
+
+    private func review(_ topics: Set<GroupID>, of session: Session, _ access: TopicAccess) -> Bool
+    {
         do {
             for group in topics.sorted() {
                 guard let slot = groups.slotOfGroup[group] else { continue }
-                try TopicAccess(permissions, groups, in: session.account)
-                    .checkSubscription(to: groups[slot].configuration.name)
+                try access.checkSubscription(to: groups[slot].configuration.name)
             }
         } catch {
             sessions.accessLog.denied(session, error.text)

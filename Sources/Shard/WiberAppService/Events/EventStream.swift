@@ -169,8 +169,7 @@ final class EventStream {
         let access = TopicAccess(permissions, context.groups, in: client.account)
         let subjects: [ByteString?] =
             filters.isEmpty ? [nil] : filters.map { ByteString(bytes: $0) }
-        let topics = permissions.subscribe.deny.isEmpty ? 0 : context.groups.count
-        context.shard.work.charge(steps: subjects.count * (32 + topics))
+        context.shard.work.charge(steps: 32 * subjects.count)
         do {
             for subject in subjects {
                 try access.checkSubscription(to: ByteString(bytes: topic), subject: subject)

@@ -31,10 +31,15 @@ package struct Forbidden: Error {
 }
 
 /// Applies a user's permissions to whole topics, from this node's metadata (decision 42).
+///
+/// A value serves one request, because it remembers results and limits the work.
 package struct TopicAccess {
-    let permissions: Permissions
-    let account: AccountName
+    private static let everything = Array(">".utf8)
+
+    package let permissions: Permissions
+    package let account: AccountName
     private let groups: GroupTable
+    private let comparisons: PatternComparisons
     /// A deliver subject that needs no permission, because only the requester subscribes to it.
     var privateInbox: ByteString?
 
@@ -42,6 +47,7 @@ package struct TopicAccess {
         self.account = account
         self.permissions = permissions
         self.groups = groups
+        comparisons = PatternComparisons(groups.work)
     }
 
     // MARK: Reading
@@ -50,9 +56,12 @@ package struct TopicAccess {
     func hidden(in topic: ByteString) -> [[UInt8]] { hidden(among: denied, in: topic) }
 
     /// The user's denied patterns, and those on which topics republish denied messages.
-    private var denied: [[UInt8]] {
+    private var denied: [[UInt8]] { comparisons.denied(findDenied) }
+
+    private func findDenied() -> [[UInt8]] {
         var patterns = permissions.unreadable
         guard !patterns.isEmpty else { return [] }
+        groups.work.charge(steps: groups.count)
         var republishers = groups.filter { $0.account == account }.compactMap { group in
             group.configuration.stream.copying.republish.map {
                 (group.configuration.name, $0.transform)
@@ -62,45 +71,42 @@ package struct TopicAccess {
         // Republished messages may be captured and republished again.
         while !added.isEmpty, !republishers.isEmpty {
             let leaking = republishers.partition { name, rule in
-                (try? Self.check([rule.source], against: hidden(among: added, in: name), in: name))
-                    == nil
+                // Few sources overlap the new patterns, which is cheaper to tell than what a topic stores.
+                let source = rule.source.isEmpty ? Self.everything : rule.source.utf8
+                return comparisons.first(of: added, overlapping: source) != nil
+                    && comparisons.first(of: hidden(among: added, in: name), overlapping: source)
+                        != nil
             }
-            added = republishers[leaking...].map { Array($1.results.utf8) }
+            added = republishers[leaking...].map { results(of: $1) }
             republishers.removeSubrange(leaking...)
             patterns += added
         }
         return patterns
     }
 
+    private func results(of rule: TopicConfiguration.Transform) -> [UInt8] {
+        guard !comparisons.isExhausted else { return Self.everything }
+        comparisons.charge(comparisons: 64 + rule.source.utf8.count + rule.destination.utf8.count)
+        return rule.results.utf8
+    }
+
     private func hidden(among denied: [[UInt8]], in topic: ByteString) -> [[UInt8]] {
         guard !denied.isEmpty else { return [] }
+        guard !comparisons.isExhausted else { return [Self.everything] }
         // The subjects in a delay queue have prefixes, so no filter can exclude a denied one.
         if let target = configuration(of: topic)?.delayTarget {
-            return hidden(among: denied, in: target).isEmpty ? [] : [Array(">".utf8)]
+            return hidden(among: denied, in: target).isEmpty ? [] : [Self.everything]
         }
         let stored = storedSubjects(of: topic, withNames: true)
-        return denied.filter { rule in stored.contains { Subject.overlaps(rule, $0) } }
+        let found = denied.filter { comparisons.first(of: stored, overlapping: $0) != nil }
+        return comparisons.isExhausted ? [Self.everything] : found
     }
 
     /// Refuses a read whose filters overlap a denied subject of the topic.
     ///
     /// An empty filter or an empty list selects all messages.
     func checkRead(of topic: ByteString, filters: [ByteString]) throws(Forbidden) {
-        try Self.check(filters, against: hidden(in: topic), in: topic)
-    }
-
-    static func check(
-        _ filters: [ByteString],
-        against hidden: [[UInt8]],
-        in topic: ByteString
-    ) throws(Forbidden) {
-        for filter in filters.isEmpty ? [""] : filters {
-            let pattern = Array(filter.utf8)
-            let isValid = pattern.withUnsafeBytes(Subject.isValid)
-            if let denied = hidden.first(where: { !isValid || Subject.overlaps($0, pattern) }) {
-                throw Forbidden(reading: denied, in: topic)
-            }
-        }
+        try comparisons.check(filters, against: hidden(in: topic), in: topic)
     }
 
     /// Refuses a read outside the JetStream API, for which the `allow` list counts too.
@@ -112,6 +118,8 @@ package struct TopicAccess {
         guard permissions.subscribe.allow != nil else { return }
         let patterns =
             subject.map { [Array($0.utf8)] } ?? storedSubjects(of: topic, withNames: false)
+        comparisons.charge(comparisons: patterns.count * permissions.subscribeRuleCount / 2)
+        try comparisons.checkLimit()
         for pattern in patterns.isEmpty ? [Array(topic.utf8)] : patterns
         where !pattern.withUnsafeBytes({ permissions.maySubscribe(to: $0, queue: nil) }) {
             throw Forbidden(
@@ -139,26 +147,34 @@ package struct TopicAccess {
         withNames: Bool,
         withPast: Bool = true
     ) -> [[UInt8]] {
-        guard let first = slot(topic) else { return [Array(">".utf8)] }
-        var patterns: [ByteString] = []
+        guard let first = slot(topic) else { return [Self.everything] }
+        var patterns: [[UInt8]] = []
         var (waiting, seen) = ([first], Set([first]))
         while let next = waiting.popLast() {
             var settings = groups[next].configuration
             if next == first, !withPast { settings.stream.inheritedSubjects = [] }
-            patterns += settings.localSubjects + (withNames ? settings.nameSubjects : [])
+            if let rule = settings.stream.copying.transform.take() {
+                patterns.append(results(of: rule))
+            }
+            let own = settings.localSubjects + (withNames ? settings.nameSubjects : [])
+            comparisons.charge(
+                comparisons: 16 + 2 * own.count + 4 * settings.stream.copying.origins.count
+            )
+            guard !comparisons.isExhausted else { return [Self.everything] }
+            patterns += own.map(\.utf8)
             for origin in settings.stream.copying.origins {
                 // Only an older topic is certain to be the one from which all copies came.
                 guard origin.filter.isEmpty, origin.transforms.isEmpty, !origin.isRemote,
                     settings.restoredFrom == nil,
                     let source = slot(origin.name), groups[source].id < groups[next].id
                 else {
-                    patterns += origin.rules.map(\.results)
+                    patterns += origin.rules.map(results)
                     continue
                 }
                 if seen.insert(source).inserted { waiting.append(source) }
             }
         }
-        return patterns.map { Array($0.utf8) }
+        return patterns
     }
 
     // MARK: Writing
@@ -176,7 +192,7 @@ package struct TopicAccess {
         to topic: ByteString,
         lettersOf source: ByteString? = nil
     ) throws(Forbidden) {
-        if permissions.mayPublish(toAll: Array(">".utf8)) { return }
+        if permissions.mayPublish(toAll: Self.everything) { return }
         guard var patterns = configuration(of: topic)?.subjects.map(\.utf8) else {
             throw Forbidden(
                 "topic \(topic.text.prefix(256)) does not exist, so this user's permissions for its"
@@ -189,6 +205,9 @@ package struct TopicAccess {
         } else if source != nil {
             patterns = storedSubjects(of: topic, withNames: false, withPast: false)
         }
+        let ruleCount = permissions.publish.deny.count + (permissions.publish.allow?.count ?? 0)
+        comparisons.charge(comparisons: patterns.count * ruleCount / 2)
+        try comparisons.checkLimit()
         if let pattern = patterns.first(where: { !permissions.mayPublish(toAll: $0) }) {
             throw Forbidden(publishTo: ByteString(bytes: pattern))
         }
@@ -208,7 +227,7 @@ package struct TopicAccess {
     ) throws(Forbidden) {
         if topic == TopicConfiguration.supervisorName { try checkStandby() }
         let denied = denied
-        try Self.check(given.subjects + [topic], against: denied, in: topic)
+        try comparisons.check(given.subjects + [topic], against: denied, in: topic)
         if !isNew { try checkRead(of: topic, filters: []) }
         var settings = given
         if let old = configuration(of: topic) {
@@ -220,7 +239,7 @@ package struct TopicAccess {
             let hidden =
                 renames || !origin.transforms.isEmpty || origin.isRemote
                 ? denied : hidden(among: denied, in: origin.name)
-            try Self.check(origin.rules.map(\.source), against: hidden, in: origin.name)
+            try comparisons.check(origin.rules.map(\.source), against: hidden, in: origin.name)
         }
         try check(settings.destinations, of: topic)
     }
@@ -252,7 +271,7 @@ package struct TopicAccess {
 
     /// Refuses to set up or promote a standby, which brings any settings, messages and consumers.
     func checkStandby() throws(Forbidden) {
-        guard permissions.mayPublish(toAll: Array(">".utf8)), permissions.unreadable.isEmpty else {
+        guard permissions.mayPublish(toAll: Self.everything), permissions.unreadable.isEmpty else {
             throw Forbidden("a standby or a migration needs a user without `permissions`.")
         }
     }

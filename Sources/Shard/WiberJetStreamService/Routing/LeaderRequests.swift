@@ -302,9 +302,8 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         guard let patterns = request.deniedPatterns else { return true }
         let hidden = patterns.split(separator: UInt8(ascii: " ")).map { Array($0) }
         let topic = ByteString(bytes: subject.stream)
-        shard.work.charge(steps: 4 * hidden.count * consumer.definition.configuration.filters.count)
         do {
-            try TopicAccess.check(
+            try PatternComparisons(shard.work).check(
                 consumer.definition.configuration.filters,
                 against: hidden,
                 in: topic

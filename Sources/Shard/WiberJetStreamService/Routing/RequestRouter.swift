@@ -124,8 +124,7 @@ package final class RequestRouter {
         {
             access?.privateInbox = target
         }
-        // The check of a user with denied subjects looks at all topics.
-        if permissions?.subscribe.deny.isEmpty == false { shard.work.charge(steps: groups.count) }
+
         if !endpoint.isDataPath { shard.work.charge(formatted: 64 + message.payload.count) }
         switch endpoint.isDataPath ? .leader : endpoint.row.performer {
         case .entryNode:

@@ -11,6 +11,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
     case leaf
     case mqtt
     case http
+    case imports
 
     /// Passes an input to the target's probe, and traps if a property fails.
     package func check(_ bytes: UnsafeRawBufferPointer) {
@@ -26,6 +27,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
         case .leaf: LeafProbe.check(bytes)
         case .mqtt: MQTTProbe.check(bytes)
         case .http: HTTPProbe.check(bytes)
+        case .imports: ImportProbe.check(bytes)
         }
     }
 }

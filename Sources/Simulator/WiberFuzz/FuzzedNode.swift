@@ -13,10 +13,13 @@ final class FuzzedNode {
     /// Gets the bytes that the node writes to a connection.
     var output: (ConnectionID, [UInt8]) -> Void = { _, _ in }
 
+    /// Gets the operations on the connections to remotes, with their channel.
+    var remote: (UInt64, RemoteOperation) -> Void = { _, _ in }
     /// The last connection that the node has opened to a hub.
     private(set) var hubConnection: ConnectionID?
     private let disk = SimDisk(seed: 1)
     private let access: AccessPolicy
+    private var lastCommand: (token: UInt64, outcome: AdminOutcome?) = (0, nil)
     private var time = ShardTime(now: Instant(nanoseconds: 1 << 30), wall: Timestamp(1 << 60))
 
     init(
@@ -75,6 +78,16 @@ final class FuzzedNode {
         input.withUnsafeBytes { core.receive(connection, $0, at: time) }
     }
 
+    func handle(_ event: ShardEvent) { core.handle(event, at: time) }
+
+    /// Runs an admin command, and returns its outcome; `nil` if it has none after eight seconds.
+    func administer(_ command: AdminCommand, in account: AccountName) -> AdminOutcome? {
+        lastCommand = (lastCommand.token + 1, nil)
+        handle(.admin(lastCommand.token, command, in: account))
+        for _ in 0..<400 where lastCommand.outcome == nil { run(turns: 1) }
+        return lastCommand.outcome
+    }
+
     /// Runs some turns, each after a pause.
     func run(turns: Int, pause: Instant.Span = .milliseconds(20)) {
         var effects: [ShardEffect] = []
@@ -127,8 +140,11 @@ final class FuzzedNode {
                 #"{"server_name":"hub","client_id":1,"headers":true,"info_on_connect":true}"#.utf8
             )
             return .hubDialed(connection, HubGreeting(address: "hub", info: info, login: Login()))
+        case .remote(let channel, let operation): remote(channel, operation)
+        case .adminDone(let token, let outcome):
+            if token == lastCommand.token { lastCommand.outcome = outcome }
         case .abort, .dial, .setReading, .stopListening,
-            .runRecovery, .runArchive, .remote, .resolve, .adminDone, .trace, .stopped:
+            .runRecovery, .runArchive, .resolve, .trace, .stopped:
             break
         }
         return nil

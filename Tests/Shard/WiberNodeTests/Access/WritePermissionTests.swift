@@ -46,6 +46,30 @@ struct WritePermissionTests {
         #expect(nameTarget("OWN", of: "S").contains(#""created""#))
     }
 
+    @Test(arguments: [("s.x", true), ("other", false), ("_INBOX.x", false)], [true, false])
+    func `a copy has its messages delivered only where its author may publish`(
+        target: (prefix: String, isRefused: Bool),
+        isMirror: Bool
+    ) {
+        _ = harness.streams("DELETE.S")
+        harness.restrict(noPublish)
+        let origin = #"{"name":"O","external":{"api":"$JS.hub.API","deliver":"\#(target.prefix)"}}"#
+        let setting = isMirror ? #""mirror":\#(origin)"# : #""sources":[\#(origin)]"#
+        let response = harness.call(
+            harness.logIn("bob"),
+            "STREAM.CREATE.C",
+            #"{"name":"C",\#(setting)}"#
+        )
+        #expect(response.number(of: "code") == (target.isRefused ? 403 : nil))
+    }
+
+    @Test func `a restored delay queue does not write into a forbidden topic`() {
+        var queue = DelayQueue.configuration(for: TopicConfiguration(name: "S", replicas: 1))
+        queue.restoredFrom = UniqueID(high: 1, low: 1)
+        queue.isRestoring = true
+        #expect(isForbidden(.createTopic(queue), noPublish))
+    }
+
     @Test func `a publish by name needs the subjects that the topic copies`() {
         harness.stream("M", #""sources":[{"name":"S"}]"#)
         harness.restrict(noPublish)

@@ -85,6 +85,8 @@ final class NodeHarness {
     var onPeerWrite: ((_ from: Int, _ to: Int, [UInt8]) -> Void)?
     /// Answers the attempts to connect to a hub.
     var onHubDial: ((_ nodeIndex: Int, ConnectionID, LeafSettings.URL) -> Void)?
+    /// Gets the operations on the connections to remotes.
+    var onRemote: ((_ channel: UInt64, RemoteOperation) -> Void)?
     private var events = EventQueue<Action>()
     private var clients = 0
 
@@ -416,7 +418,8 @@ final class NodeHarness {
             let facts = event.metadata.map { "\($0.0)=\($0.1)" }.joined(separator: " ")
             note(nodeIndex, "\(event.message) \(facts)")
         case .authenticate(let connection, let login): authenticate(nodeIndex, connection, login)
-        case .stopListening, .resolve, .remote: break
+        case .remote(let channel, let operation): onRemote?(channel, operation)
+        case .stopListening, .resolve: break
         case .fatal(let reason): failed(nodeIndex, reason)
         case .stopped:
             note(nodeIndex, "stopped")

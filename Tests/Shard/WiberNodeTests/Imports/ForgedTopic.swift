@@ -1,0 +1,182 @@
+import Testing
+import WiberBackup
+import WiberBase
+import WiberConsumer
+import WiberJetStream
+import WiberShardContext
+import WiberTopic
+
+/// The topic `t` as a tenant can forge it, with valid checksums.
+struct ForgedTopic {
+    enum Way: CaseIterable { case restore, standby }
+
+    static let identity = UniqueID(high: 5, low: 7)
+
+    var settings = TopicConfiguration(name: "t", replicas: 1)
+    var consumers = ConsumerState()
+    private(set) var messages: [ImportedMessage] = []
+
+    var next: Sequence { messages.last?.sequence.next ?? Sequence(1) }
+
+    mutating func add(
+        _ subject: String? = "t.a",
+        headers: String? = nil,
+        lamport: UInt64 = 1,
+        at sequence: UInt64? = nil,
+        flags: UInt8 = 0,
+        isTimer: Bool = false
+    ) {
+        var body = [flags | (subject == nil ? 0 : 1) | (headers == nil ? 0 : 8)]
+        if let subject {
+            body.appendInteger(UInt16(subject.utf8.count))
+            body += subject.utf8
+        }
+        if let headers { body.appendString(headers) }
+        if isTimer {
+            body[0] |= 16
+            body.appendInteger(UInt64(1) << 63)
+        }
+        let time = Timestamp(1_767_225_600_000_000_000 + UInt64(messages.count))
+        body += "x".utf8
+        messages.append(
+            ImportedMessage(
+                sequence: sequence.map { Sequence($0) } ?? next,
+                time: time,
+                lamport: lamport,
+                body: body[...]
+            )
+        )
+    }
+
+    mutating func addConsumer(_ name: ByteString, description: String = "") {
+        var settings = ConsumerConfiguration()
+        settings.name = name
+        settings.isDurable = true
+        settings.description = ByteString(description)
+        consumers.insert(
+            StoredConsumer(
+                id: UInt64(consumers.count + 1),
+                configuration: settings,
+                created: Timestamp(1),
+                continuing: PortableProgress(),
+                now: Timestamp(1)
+            )
+        )
+    }
+
+    func blocks(withConsumers: Bool) -> [[UInt8]] {
+        let totals = BackupTotals(messages)
+        let topic = TopicBlock(
+            backup: Self.identity,
+            takenAt: .zero,
+            firstSequence: Sequence(1),
+            nextSequence: next,
+            totals: totals,
+            configuration: settings
+        )
+        var rows = [UInt8](repeating: 0, count: 8)
+        rows.appendInteger(UInt32(messages.count))
+        for message in messages {
+            for number in [message.sequence.rawValue, message.time.rawValue, message.lamport] {
+                rows.appendInteger(number)
+            }
+            rows.appendBlob(Array(message.body))
+        }
+        var writer = BlockWriter()
+        var blocks = [writer.block(.topic, topic.payload)]
+        if !messages.isEmpty { blocks.append(writer.block(.messages, rows)) }
+        for records in withConsumers ? consumers.checkpoint : [] {
+            blocks.append(
+                writer.block(
+                    .consumers,
+                    ConsumerBlock(last: next.previous, nextSequence: next, records: records).payload
+                )
+            )
+        }
+        let end = EndBlock(
+            last: next.previous,
+            nextSequence: next,
+            totals: totals,
+            consumers: UInt32(consumers.count)
+        )
+        return blocks + [writer.block(.end, end.payload)]
+    }
+
+    var outline: OutlineBlock {
+        var page = OutlineBlock(sequences: Sequence(1)..<next)
+        page.identity = Self.identity
+        page.configuration = settings
+        page.consumers = .init(records: consumers.page(from: "").records)
+        return page
+    }
+}
+
+/// Imports into the account `B` of a single node.
+extension NodeHarness {
+    static let standbySettings =
+        #"{"name":"$STANDBY","sources":[{"name":"$STANDBY","external":{"api":"$JS.p.API"}}]}"#
+
+    static func nameList(_ names: [String], hasMore: Bool = false) -> [UInt8] {
+        let total = names.count + (hasMore ? 1 : 0)
+        return Array(#"{"streams":\#(names),"total":\#(total),"wiber_identity":7}"#.utf8)
+    }
+
+    func administer(_ command: AdminCommand, in account: String) -> AdminOutcome? {
+        let count = machines[0].outcomes.count
+        handle(0, .admin(UInt64(100 + count), command, in: .tenant(account)))
+        return run { self.machines[0].outcomes.count > count } ? machines[0].outcomes.last : nil
+    }
+
+    /// Starts a standby whose primary answers with `names` and `export`, and returns its status.
+    @discardableResult
+    func follow(
+        names: @escaping () -> [UInt8],
+        export: @escaping (ExportRequest) -> [UInt8]? = { _ in nil }
+    ) -> String {
+        var route = RemoteRoute(name: "p")
+        route.account = .tenant("B")
+        handle(0, .remote(.reloaded([route])))
+        onRemote = { [unowned self] channel, operation in
+            guard case .publish(let request) = operation,
+                let query = try? ExportRequest.table.decode(request.payload),
+                let payload = request.subject.hasSuffix("NAMES") ? names() : export(query)
+            else { return }
+            var messages = RemoteMessages()
+            messages.append(subject: request.reply ?? "", reply: "", headers: [], payload: payload)
+            after(.milliseconds(10)) { [messages] in
+                $0.handle(0, .remote(.received(channel: channel, messages, areReplies: true)))
+            }
+        }
+        let client = tenant("B")
+        #expect(
+            tenantRequest(client, "$JS.API.STREAM.CREATE.$STANDBY", Self.standbySettings).contains(
+                "did_create"
+            )
+        )
+        run(for: .seconds(2))
+        return tenantRequest(client, "$JS.API.STREAM.INFO.$STANDBY")
+    }
+
+    /// Imports a topic, and returns the refusal of a restore or the status of a standby.
+    @discardableResult
+    func bringIn(_ topic: ForgedTopic, by way: ForgedTopic.Way) throws -> String {
+        guard way == .restore else {
+            let part = Array(topic.blocks(withConsumers: false).joined())
+            let status = follow {
+                Self.nameList([topic.settings.name.text])
+            } export: {
+                $0.isOutline ? topic.outline.encoded : $0.from < topic.next.rawValue ? part : nil
+            }
+            tenantRequest(tenant("B"), "$JS.API.STREAM.PROMOTE.$STANDBY")
+            return status
+        }
+        let blocks = topic.blocks(withConsumers: true)
+        let name = topic.settings.name.text
+        var commands: [AdminCommand] = [.createTopic(try Self.topic(blocks).restored(as: name))]
+        commands += blocks.dropFirst().map { .importBlock(topic: name, $0) }
+        for command in commands + [.finishRestore(topic: name)] {
+            if case .refused(let text)? = administer(command, in: "B") { return text }
+        }
+        return ""
+    }
+}

@@ -258,7 +258,8 @@ package final class Frontend {
     /// Whether ``resumeLeftovers()`` or ``endTurn()`` has work, so that the next turn should start
     /// at once.
     package var hasLeftovers: Bool {
-        router.hub.hasWaiting || router.hub.hasStale || router.hub.hasPostponedOutput
+        router.hub.hasWaiting || router.hub.hasStale
+            || router.hub.hasPostponedOutput && !sessions.clientMemory.isTransitFull
             || !router.postponed.isEmpty || sessions.input.hasWaiting
             || sessions.adapters.text?.hasLeftovers == true
             || sessions.adapters.leaf?.hasLeftovers == true

@@ -90,7 +90,8 @@ final class HistoryReader {
         }
     }
 
-    var hasYielded: Bool { !yielded.isEmpty }
+    /// Whether a job that has yielded can continue.
+    var hasYielded: Bool { !yielded.isEmpty && !sessions.clientMemory.isTransitFull }
 
     /// Continues the jobs that did not fit into the last turn, as far as the budget allows.
     func resumeYielded() {
@@ -136,7 +137,7 @@ final class HistoryReader {
                 job.isTruncated = job.isTruncated || job.next < job.end
                 break
             }
-            guard !shard.work.isExhausted else {
+            guard !shard.work.isExhausted, !sessions.clientMemory.isTransitFull else {
                 jobs[id] = job
                 return yielded.append(id)
             }

@@ -206,6 +206,7 @@ final class LineFrontend {
 
     private func sendOutput(_ connection: ConnectionID) {
         guard let session = sessions[connection] else { return }
+        guard !subscriptions.transit.holdsOutput(of: session) else { return }
         // Unless the client is congested or requests are held, leftover input is an incomplete
         // line. Otherwise it may contain complete requests that must still be answered.
         let hasNoWaitingRequests =

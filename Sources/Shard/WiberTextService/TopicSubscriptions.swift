@@ -23,6 +23,7 @@ package final class TopicSubscriptions: TopicComponent {
     private let reports: TopicReports
     private let sessions: SessionTable
 
+    let transit: TransitWaiters
     /// Subscriptions to topics that do not exist yet.
     var waiting = WaitingSubscriptions()
     /// The memory of all event-time subscriptions.
@@ -41,6 +42,7 @@ package final class TopicSubscriptions: TopicComponent {
         groups = lower.replicas.groups
         reports = lower.cluster.reports
         self.sessions = sessions
+        transit = TransitWaiters(sessions, clients, groups)
     }
 
     // MARK: Subscribing
@@ -161,6 +163,7 @@ package final class TopicSubscriptions: TopicComponent {
             let index = session.text.subscriptions.firstIndex(where: { $0.group == id })
         else { return }
         shard.work.charge(steps: 2 + index / 32)
+        guard !sessions.clientMemory.isTransitFull else { return transit.resumeLater(session) }
         let subscription = session.text.subscriptions[index]
         var next = subscription.next
         defer { if let reader = subscription.reader { endBatch(reader, next, slot, connection) } }

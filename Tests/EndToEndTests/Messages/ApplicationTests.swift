@@ -14,7 +14,7 @@ extension EndToEnd {
     @Suite("The application port with failures and with other features")
     struct AppClusterTests {
         @Test(arguments: [
-            "failover", "minority", "neighbors", "imports", "leaf", "tiering", "readers",
+            "failover", "minority", "neighbors", "imports", "leaf", "tiering", "readers", "unread",
         ])
         func `a check of the script passes`(check: String) throws {
             try runApplicationCheck("apps/cluster.py", check)

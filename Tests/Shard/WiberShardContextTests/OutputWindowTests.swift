@@ -34,6 +34,14 @@ struct OutputWindowTests {
         #expect(text(later) == ["2 writable", "4 writable"])
     }
 
+    @Test mutating func `output is charged until the thread owes no report of it`() {
+        _ = [window.post(5_000, to: one), window.post(100, to: two)]
+        window.remove(one)
+        #expect(window.chargedBytes == 5_100)
+        _ = window.release(5_000)
+        #expect(window.chargedBytes == 0)
+    }
+
     @Test mutating func `a closed connection is forgotten`() {
         _ = window.post(2_000, to: one)
         window.remove(one)

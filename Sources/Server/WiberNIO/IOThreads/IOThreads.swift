@@ -57,6 +57,8 @@ final class IOThreads {
     private var firstQueue = 0
     /// The part of ``WriteBacklog/sharedByAll`` that is on the shard's own loop.
     private var ownSharedBacklog = 0
+    /// The output in transit that the shard was last told about.
+    private var chargedBytes = 0
     /// The time for which the shard's loop has not polled its own sockets.
     var busy = BusyPeriod()
 
@@ -96,7 +98,16 @@ final class IOThreads {
         }
         urgent += queue.window.release(batch.written)
         if !queue.window.isFull { queue.isAwaited = false }
+        if let event = chargeTransit() { urgent.append(event) }
         return urgent
+    }
+
+    /// Returns the event with the output in transit to all threads, if that has changed.
+    private func chargeTransit() -> ShardEvent? {
+        let bytes = queues.reduce(0) { $0 + $1.window.chargedBytes }
+        guard bytes != chargedBytes else { return nil }
+        chargedBytes = bytes
+        return .outputInTransit(bytes: bytes)
     }
 
     /// Whether the window of any thread is full.
@@ -207,6 +218,7 @@ final class IOThreads {
             (queue.reported, queue.isPostDue) = (batch.taken, false)
             queue.thread.post(batch)
         }
+        if let event = chargeTransit() { events.append(event) }
         defer { events = [] }
         return events
     }

@@ -46,7 +46,7 @@ final class TopicFeed {
     private var nextLagging = 0
     /// The times before which no read starts after a failure, at the topic's end and behind it.
     private var pausedUntil = (end: Instant.zero, catchUp: Instant.zero)
-    private var wakeUps = (isQueued: false, isTimed: false)
+    private var wakeUps = (isQueued: false, isTimed: false, awaitsTransit: false)
 
     init(_ slot: GroupSlot, _ context: AppContext) {
         self.context = context
@@ -80,6 +80,16 @@ final class TopicFeed {
         context.steps.add(after: pause, for: account) { [self] in
             wakeUps.isTimed = false
             wake()
+        }
+    }
+
+    /// Continues when the I/O threads have caught up.
+    private func awaitTransit() {
+        guard !wakeUps.awaitsTransit else { return }
+        wakeUps.awaitsTransit = true
+        context.sessions.clientMemory.awaitTransit { [weak self] in
+            self?.wakeUps.awaitsTransit = false
+            self?.wake()
         }
     }
 
@@ -124,6 +134,10 @@ final class TopicFeed {
 
     private func forEach(_ list: [EventStream], _ body: (EventStream) -> Void) -> Bool {
         while servedCount < list.count {
+            guard !context.sessions.clientMemory.isTransitFull else {
+                awaitTransit()
+                return false
+            }
             guard !context.sessions.clientMemory.throttlesDelivery else {
                 context.steps.add(after: .milliseconds(1), for: account, wake)
                 return false

@@ -282,14 +282,15 @@ final class NATSFrontend {
     /// Sends the output of this turn.
     ///
     /// An unwritable client keeps its output until it is writable. If there is too much for one
-    /// turn, the remaining clients come first in the next one.
+    /// turn, or for the I/O threads, the remaining clients come first in the next one.
     func flush() {
         router.hub.pendingBytes = 0
         announcer.announce()
         guard !router.hub.touched.isEmpty else { return }
         let touched = router.hub.touched
         router.hub.touched.removeAll(keepingCapacity: true)
-        var budget = Self.outputBudgets * shard.work.budget
+        var budget =
+            sessions.clientMemory.isTransitFull ? 0 : Self.outputBudgets * shard.work.budget
         for client in touched {
             // A short reply, such as PONG, does not wait for the messages of other clients.
             let isReply = client.lastHeard >= flushedAt && client.output.count < Self.writeCost

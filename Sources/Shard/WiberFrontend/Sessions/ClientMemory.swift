@@ -33,6 +33,9 @@ package final class ClientMemory {
     /// Payloads that several clients wait for count once in the shard, and once in the host.
     private var sharedBytes = 0
     private var hostSharedBytes = 0
+    /// Output that waits for the I/O threads, with a shared payload counted for each recipient.
+    @exclusivity(unchecked) private var transitBytes = 0
+    private var transitWaiters: [() -> Void] = []
     private var shedCount: UInt64 = 0
     /// The highest use since the last release, and since the last call of ``shouldRelease()``.
     private var peak = 0
@@ -53,9 +56,11 @@ package final class ClientMemory {
     /// The bytes in use.
     ///
     /// The memory that no disconnection would free counts up to half of the budget, so that it
-    /// cannot displace all clients.
+    /// cannot displace all clients. Output in transit counts up to its own limit, which only the
+    /// last turn can have exceeded.
     package var used: Int {
-        let unsheddable = publishBytes + httpBytes + peerSubscriptionBytes
+        let unsheddable =
+            publishBytes + httpBytes + peerSubscriptionBytes + min(transitBytes, transitLimit)
         return ownBytes + sharedBytes + hostSharedBytes + min(unsheddable, limit / 2)
     }
 
@@ -103,6 +108,31 @@ package final class ClientMemory {
     /// Whether a pause of ``beginsPause(of:for:at:)`` continues, in one account or else in any.
     func pausesPublishers(in share: AccountShare? = nil, at now: Instant) -> Bool {
         now < share?.pauseEnd ?? pauseEnd && used > limit / 2
+    }
+
+    // MARK: Output in transit
+
+    private var transitLimit: Int { limit / 8 }
+
+    /// Whether the I/O threads must catch up before the shard hands them more than short replies.
+    ///
+    /// Output then stays in the shard, where it counts for its client and can be discarded. Readers
+    /// of topics produce none, so that a busy thread disconnects none of them.
+    package var isTransitFull: Bool { transitBytes > transitLimit }
+
+    /// Calls `resume` once ``isTransitFull`` has become `false`; it must only schedule work.
+    ///
+    /// A caller that polled instead could find the space taken by other output every time.
+    package func awaitTransit(_ resume: @escaping () -> Void) { transitWaiters.append(resume) }
+
+    /// Records the host's report of the output that waits for the I/O threads.
+    package func chargeTransit(_ bytes: Int) {
+        transitBytes = bytes
+        recentPeak = max(recentPeak, used)
+        guard !isTransitFull else { return }
+        let waiters = transitWaiters
+        transitWaiters = []
+        for resume in waiters { resume() }
     }
 
     // MARK: Accounting

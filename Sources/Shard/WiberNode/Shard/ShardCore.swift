@@ -164,6 +164,7 @@ public final class ShardCore {
         case .writable(let connection, let isWritable): writable(connection, isWritable)
         case .sendProgressed(let connection): frontend.sendProgressed(connection)
         case .backlog(let connection, let backlog): frontend.charge(backlog, to: connection)
+        case .outputInTransit(let bytes): frontend.sessions.clientMemory.chargeTransit(bytes)
         case .limitsReloaded(let limits): frontend.reload(limits)
         case .mappingsReloaded(let mappings): frontend.reload(mappings)
         case .certificatesLoaded(let first): transport.detector.announce(first)

@@ -3,7 +3,8 @@
 /// A socket reports that it is full only after the thread has written to it. Without this window,
 /// consumers would outrun a busy thread, and `client_memory` would not see their output. While the
 /// window is full, each connection that gets output counts as unwritable, and the host gives the
-/// shard no input from clients (decision 99).
+/// shard no input from clients. Each further connection could still add one large write, so the
+/// host also tells the shard about ``chargedBytes`` (decision 99).
 package struct OutputWindow {
     /// The size of a window on a real node, in bytes.
     package static let standardLimit = 4 << 20
@@ -28,6 +29,11 @@ package struct OutputWindow {
     package static func isReportDue(_ cost: Int, limit: Int = standardLimit) -> Bool {
         cost >= limit / 4
     }
+
+    /// The output in transit that counts in `client_memory`.
+    ///
+    /// It is zero while the thread owes no report, so the shard never waits for one in vain.
+    package var chargedBytes: Int { Self.isReportDue(inTransit, limit: limit) ? inTransit : 0 }
 
     /// Counts a write that goes to the thread, and returns the event for the shard, if any.
     package mutating func post(_ cost: Int, to connection: ConnectionID) -> ShardEvent? {

@@ -48,6 +48,8 @@ public enum ShardEvent: Sendable {
     case sendProgressed(ConnectionID)
     /// The amount of output that the host buffers for a client has changed.
     indirect case backlog(ConnectionID, WriteBacklog)
+    /// The amount of output that waits for the I/O threads has changed.
+    case outputInTransit(bytes: Int)
     /// The configuration file was reloaded.
     indirect case limitsReloaded(ClientLimits)
     /// The subject mappings were reloaded.

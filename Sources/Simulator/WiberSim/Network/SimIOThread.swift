@@ -14,6 +14,8 @@ final class SimIOThread {
     private var window: OutputWindow
     /// The cost of the writes that the shard has not been told about.
     private var unreported = 0
+    /// The output in transit that the shard was last told about.
+    private var chargedBytes = 0
     /// The true times at which the last effect reaches the thread, and the last report the shard.
     private var arrivals = (effect: UInt64(0), report: UInt64(0))
 
@@ -32,6 +34,7 @@ final class SimIOThread {
             world.statistics.fullSockets += 1
             world.handle(machineIndex, event)
         }
+        chargeTransit()
         arrivals.effect = max(arrivals.effect, world.now + world.random.draw(plan.delay))
         world.onMachine(machineIndex, after: arrivals.effect - world.now) { [self] _, _ in
             perform()
@@ -54,6 +57,15 @@ final class SimIOThread {
         arrivals.report = max(arrivals.report, world.now + world.random.draw(plan.delay))
         world.onMachine(machineIndex, after: arrivals.report - world.now) { [self] world, _ in
             for event in apply(&window) { world.handle(machineIndex, event) }
+            chargeTransit()
         }
+    }
+
+    /// Scales the small window to a real one, so that bursts fill their part of `client_memory`.
+    private func chargeTransit() {
+        let bytes = window.chargedBytes * OutputWindow.standardLimit / plan.windowBytes
+        guard bytes != chargedBytes else { return }
+        chargedBytes = bytes
+        world.handle(machineIndex, .outputInTransit(bytes: bytes))
     }
 }

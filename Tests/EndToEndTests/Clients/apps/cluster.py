@@ -6,7 +6,9 @@ Usage: cluster.py CHECK, with the `wiber` executable in WIBER_BINARY.
 import contextlib
 import http.client
 import itertools
+import os
 import pathlib
+import re
 import resource
 import signal
 import socket
@@ -201,6 +203,25 @@ def check_readers():
         elif name == "end":
             slow = Events(node.app, EVENTS, Last_Event_ID=slow.last_id)
     expect(sequences, list(range(2, 402)))
+
+
+def check_unread():
+    cluster = Cluster("topics: [{ name: jobs }]\nio_threads: 2\nclient_memory: 64MiB\n")
+    node = cluster.first
+    unread = [open_stream(node, "from=first") for _ in range(200)]
+    until(lambda: node.metric("wiber_app_event_streams") == len(unread), "the streams")
+    before = resident_bytes(node)
+    # The I/O threads get little processor time, as if they were busy.
+    tasks = list(pathlib.Path(f"/proc/{node.process.pid}/task").iterdir())
+    for task in tasks:
+        os.sched_setaffinity(int(task.name), [min(os.sched_getaffinity(0))])
+        if "io-" in (task / "comm").read_text():
+            os.setpriority(os.PRIO_PROCESS, int(task.name), 10)
+    # JSON needs six bytes for each of these.
+    Client(node.app).ok("POST /v1/publish/jobs", b"\1" * 1_000_000)
+    until(lambda: node.metric("wiber_app_event_streams") < 20, "the end of the streams")
+    peak = int(re.search(r"VmHWM:\s*(\d+)", (tasks[0] / "status").read_text())[1]) << 10
+    assert peak - before < 256 << 20, peak - before
 
 
 main(globals())

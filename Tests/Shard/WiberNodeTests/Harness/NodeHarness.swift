@@ -27,6 +27,7 @@ final class NodeHarness {
         var topics: [TopicConfiguration] = []
         var autoCreateTopics = true
         var mqtt: MQTTSettings?
+        var app: AppSettings?
         var limits = NodeLimits()
         var log = NodeHarness.smallLog
         /// The tags of the initial machines, by node index.
@@ -231,6 +232,7 @@ final class NodeHarness {
         }
         configuration.bootstrap.isForced = machines[nodeIndex].forcesBootstrap
         configuration.mqtt = options.mqtt
+        configuration.app = options.app
         configuration.tags = machines[nodeIndex].tags
         configuration.diskQuota = options.diskQuota
         configuration.memory = options.memory

@@ -9,6 +9,8 @@ import ssl
 import sys
 import warnings
 
+from resets import is_reset
+
 CONNECT = b'CONNECT {"verbose":false}\r\n'
 TLS_REQUIRED = b"-ERR 'Secure Connection - TLS Required'\r\n"
 
@@ -176,7 +178,7 @@ def check_backlog(port):
     assert rest(subscribers[1]).replace(b"PING\r\n", b"") == expected
     slow = ping(upgraded(port), CONNECT + b"SUB never 1\r\n")
     publish(port, b"never", 30)
-    assert len(rest(slow)) < 30_000_000
+    assert is_reset(slow)
 
 
 def check_backpressure(port):

@@ -23,6 +23,7 @@ import threading
 import zlib
 
 from console.harness import Browser, expect, free_ports, request, until
+from resets import is_reset
 from scratch import scratch_directory
 
 BINARY = os.environ["WIBER_BINARY"]
@@ -269,8 +270,7 @@ def check_limits():
     data = frame(FINAL | BINARY_DATA, publish(b"a", bytes(500_000)))
     while not node.get("/varz")["slow_consumers"]:
         sender.socket.sendall(data)
-    status, reason = slow.end()
-    assert status == 1_008 and reason.startswith("Slow Consumer")
+    assert is_reset(slow.socket)
 
 
 def check_descriptors():

@@ -1,6 +1,7 @@
 import NIOCore
+import WiberNIO
 
-/// Closes a connection whose client stops reading in the middle of a response.
+/// Resets a connection whose client stops reading in the middle of a response.
 ///
 /// Otherwise the client could occupy one of the limited connections indefinitely.
 final class SlowReaderHandler: ChannelInboundHandler, RemovableChannelHandler {
@@ -17,7 +18,7 @@ final class SlowReaderHandler: ChannelInboundHandler, RemovableChannelHandler {
         limit = nil
         if !context.channel.isWritable {
             let channel = context.channel
-            limit = context.eventLoop.scheduleTask(in: timeout) { channel.close(promise: nil) }
+            limit = context.eventLoop.scheduleTask(in: timeout) { channel.reset() }
         }
         context.fireChannelWritabilityChanged()
     }

@@ -2,6 +2,7 @@ import NIOCore
 import WiberAuth
 import WiberBase
 import WiberCredentials
+import WiberFrontend
 import WiberNode
 import WiberShardContext
 
@@ -240,6 +241,8 @@ final class ConnectionHandler: ChannelInboundHandler {
     }
 
     /// Closes the connection once its output is sent, or after at most ``lastReadTime``.
+    ///
+    /// A client that is dropped for being slow gets a reset at once.
     func close(_ reason: String) {
         guard !isClosing, let channel else { return }
         isClosing = true
@@ -247,8 +250,10 @@ final class ConnectionHandler: ChannelInboundHandler {
         channel.flush()
         let most = origin.isClientLike ? Self.lastReadTime : Self.lingerTime
         let timeout = unwritableSince.map { $0 + Self.lastReadTime - .now() } ?? most
-        guard timeout > .zero else { return channel.close(promise: nil) }
-        let limit = channel.eventLoop.scheduleTask(in: timeout) { channel.close(promise: nil) }
+        guard timeout > .zero, !isSlowReader(reason) else { return abandonOutput() }
+        let limit = channel.eventLoop.assumeIsolated().scheduleTask(in: timeout) {
+            self.abandonOutput()
+        }
         channel.writeAndFlush(channel.allocator.buffer(capacity: 0)).assumeIsolated()
             .whenComplete { result in
                 limit.cancel()
@@ -256,6 +261,19 @@ final class ConnectionHandler: ChannelInboundHandler {
                 guard case .success = result, channel.isActive else { return }
                 self.drained(channel)
             }
+    }
+
+    private func isSlowReader(_ reason: String) -> Bool {
+        let reason = CloseReason(rawValue: reason)
+        guard reason == .clientMemory else {
+            return reason == .pendingBytes || reason == .writeDeadline
+        }
+        // Only this thread knows whether the socket is full. Otherwise the client gets its notice.
+        return (try? channel?.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0 > 0
+    }
+
+    private func abandonOutput() {
+        if origin.isClientLike { channel?.reset() } else { channel?.close(promise: nil) }
     }
 
     /// Closes the connection after all output has been sent.

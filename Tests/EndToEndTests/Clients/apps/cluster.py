@@ -17,6 +17,7 @@ import time
 from rig import Client, Cluster, Events, expect, main, until
 
 from mqtt_peers import Device  # isort: skip
+from resets import is_reset  # isort: skip
 from tokens import Client as NATSClient  # isort: skip
 
 NEXT = "POST /v1/topics/jobs/consumers/workers/next"
@@ -222,6 +223,7 @@ def check_unread():
     until(lambda: node.metric("wiber_app_event_streams") < 20, "the end of the streams")
     peak = int(re.search(r"VmHWM:\s*(\d+)", (tasks[0] / "status").read_text())[1]) << 10
     assert peak - before < 256 << 20, peak - before
+    assert is_reset(unread[0])
 
 
 main(globals())

@@ -39,9 +39,11 @@ struct SignedClaims {
 
     /// All claims as text, which only a token with a valid signature is worth.
     var claims: ProviderClaims {
-        var claims = ProviderClaims([:])
+        var (claims, count) = (ProviderClaims([:]), 0)
         // The initializer has checked the syntax.
-        try? payload.withUnsafeBytes { try Self.collect($0, as: [], into: &claims) }
+        try? payload.withUnsafeBytes {
+            try Self.collect($0, as: [], in: [:], &count, into: &claims)
+        }
         // Spaces separate the scopes (RFC 8693 §4.2).
         for name: ByteString in ["scope", "scp"] where claims.values[name] != nil {
             claims.values[name] = claims[name].flatMap {
@@ -70,9 +72,12 @@ struct SignedClaims {
         }
     }
 
+    /// Adds the claims in a JSON value; `count` numbers the objects in lists.
     private static func collect(
         _ value: UnsafeRawBufferPointer,
         as name: [UInt8],
+        in objects: ProviderClaims.Objects,
+        _ count: inout Int,
         into claims: inout ProviderClaims
     ) throws(JSONError) {
         guard name.count <= nameLengthMax else { return }
@@ -81,16 +86,22 @@ struct SignedClaims {
         case UInt8(ascii: "{"):
             try json.object { (member, json) throws(JSONError) in
                 let path = name + (name.isEmpty ? "" : ".").utf8 + member.utf8
-                try collect(try json.rawValue(), as: path, into: &claims)
+                try collect(try json.rawValue(), as: path, in: objects, &count, into: &claims)
             }
         case UInt8(ascii: "["):
             try json.array { json throws(JSONError) in
-                try collect(try json.rawValue(), as: name, into: &claims)
+                let element = try json.rawValue()
+                var inner = objects
+                if element.first(where: { $0 > 0x20 }) == UInt8(ascii: "{") {
+                    count += 1
+                    inner[ByteString(bytes: name)] = count
+                }
+                try collect(element, as: name, in: inner, &count, into: &claims)
             }
         case UInt8(ascii: "n"): break
         case UInt8(ascii: "\""):
-            claims.values[ByteString(bytes: name), default: []].append(try json.byteString() ?? "")
-        case _: claims.values[ByteString(bytes: name), default: []].append(ByteString(bytes: value))
+            claims.append(try json.byteString() ?? "", to: ByteString(bytes: name), in: objects)
+        case _: claims.append(ByteString(bytes: value), to: ByteString(bytes: name), in: objects)
         }
     }
 }

@@ -24,7 +24,8 @@ extension EndToEnd {
     @Suite("Logins with an identity provider, and links to the console")
     struct IdentityTests {
         @Test(arguments: [
-            "protocols", "mistakes", "rotation", "kubernetes", "console", "redirects", "link",
+            "protocols", "rules", "mistakes", "rotation", "kubernetes", "console", "redirects",
+            "link",
         ])
         func `a check of the script passes`(check: String) throws {
             try runApplicationCheck("apps/identity.py", check)

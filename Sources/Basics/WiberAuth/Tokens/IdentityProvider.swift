@@ -15,18 +15,6 @@ public struct IdentityProvider: Equatable, Sendable {
 
         /// Creates a rule that gives every token the whole global account.
         public init() {}
-
-        /// Whether each of the claims has one of its accepted values.
-        func matches(_ claims: ProviderClaims) -> Bool {
-            conditions.allSatisfy { name, accepted in
-                claims[name].contains { value in accepted.contains { Self.fits(value, $0) } }
-            }
-        }
-
-        private static func fits(_ value: ByteString, _ pattern: ByteString) -> Bool {
-            pattern.utf8.last == UInt8(ascii: "*")
-                ? value.utf8.starts(with: pattern.utf8.dropLast()) : value == pattern
-        }
     }
 
     /// The client as which the console signs its users in.
@@ -112,26 +100,9 @@ public struct IdentityProvider: Equatable, Sendable {
             !values[0].utf8.isEmpty, name.count <= Self.nameLengthMax,
             name.allSatisfy({ $0 >= 0x20 && $0 != 0x7f })
         else { throw .name }
-        // Many providers let a user enter any address.
-        guard nameClaim != "email" || claims["email_verified"].allSatisfy({ $0 == "true" }) else {
-            throw .email
-        }
+        guard !claims.verifiedValues(of: nameClaim).isEmpty else { throw .email }
         return ByteString(bytes: name)
     }
-}
-
-/// The claims of a provider's token, whose signature and times the host has verified.
-public struct ProviderClaims: Equatable, Sendable {
-    /// The values of each claim as text, where `a.b` names the member `b` of the object `a`.
-    public var values: [ByteString: [ByteString]]
-    /// Whether the console has got them, in an ID token for its own client.
-    public var isForConsole = false
-
-    /// Creates the claims of an access token.
-    public init(_ values: [ByteString: [ByteString]]) { self.values = values }
-
-    /// The values of a claim; none if it is missing.
-    public subscript(name: ByteString) -> [ByteString] { values[name] ?? [] }
 }
 
 extension AccessPolicy {
@@ -156,9 +127,11 @@ extension AccessPolicy {
             let (provider, rule) = try? rule(for: claims, from: token.issuer)
         else { return token }
         var token = token
-        token.claims?.values = claims.values.filter {
-            $0.key == "aud" || $0.key == provider.nameClaim || rule.conditions[$0.key] != nil
-        }
+        // Only the objects that met the conditions remain, so none need to be told apart.
+        var kept = ProviderClaims(claims.values(meeting: rule.conditions) ?? [:])
+        for name in ["aud", provider.nameClaim] { kept.values[name] = claims.values[name] }
+        kept.isForConsole = claims.isForConsole
+        token.claims = kept
         return token
     }
 
@@ -188,7 +161,8 @@ extension AccessPolicy {
         guard let provider = tokens.provider(of: issuer), provider.isAudience(of: claims) else {
             throw .audience
         }
-        guard let rule = provider.rules.first(where: { $0.matches(claims) }) else { throw .claims }
+        let rule = provider.rules.first { claims.values(meeting: $0.conditions) != nil }
+        guard let rule else { throw .claims }
         return (provider, rule)
     }
 }

@@ -69,7 +69,7 @@ public enum TokenRefusal: String, Error, Sendable {
     /// The claim with the user's name is unusable.
     case name = "the token's name claim is missing, too long or not a single line of text"
     /// The user's name is an address that the provider has not verified.
-    case email = "the token's email address is not verified"
+    case email = "the token's email address or other name is not verified"
     /// The configuration has a user of the same name.
     case nameTaken = "a configured user has the token's name, so set name_prefix"
 }

@@ -84,6 +84,38 @@ def check_protocols():
     expect([status(cluster, provider.token("alice")), status(cluster, alice)], [200, 200])
 
 
+def check_rules():
+    issuer = Issuer([Key("ed", "EdDSA")])
+    rules = """[
+      { claims: { email: boss@example.com } }, { claims: { phone_number: "+1*" } }, { claims: { links.email: a@b.c } },
+      { claims: { orgs.id: acme, orgs.role: owner } },
+      { claims: { orgs.id: acme, orgs.teams.id: ops, orgs.teams.role: lead, sites.id: eu } }]"""
+    cluster = Cluster(settings(issuer.url, rules), admin="ops")
+    guest, owner, lead = {"id": "acme", "role": "guest"}, {"id": "own", "role": "owner"}, {"id": "ops", "role": "lead"}
+    sites = [{"id": "us"}, {"id": "eu"}]
+    accepted = [
+        {"email": "boss@example.com"},
+        {"email": "boss@example.com", "email_verified": True, "phone_number_verified": False},
+        {"links": [{"email": "x", "email_verified": False}, {"email": "a@b.c", "email_verified": True}]},
+        {"orgs": {"id": "acme", "role": "owner"}},
+        {"orgs": [owner, {"id": "acme", "role": ["guest", "owner"]}]},
+        {"orgs": [guest | {"teams": [{"id": "dev"}, lead]}], "sites": sites},
+    ]
+    refused = [
+        {"email": "boss@example.com", "email_verified": False},
+        {"email": "boss@example.com", "email_verified": "false"},
+        {"phone_number": "+1555", "phone_number_verified": False},
+        {"links": [{"email": "x", "email_verified": True}, {"email": "a@b.c", "email_verified": False}]},
+        {"orgs": [guest, owner]},
+        {"orgs": [[guest], [owner]]},
+        {"orgs": [guest], "orgs.role": "owner"},
+        {"orgs": [guest, owner | {"teams": [lead]}], "sites": sites},
+        {"orgs": [guest | {"teams": [{"id": "ops"}, {"id": "dev", "role": "lead"}]}], "sites": sites},
+    ]
+    for cases, wanted in ((accepted, 200), (refused, 401)):
+        expect([status(cluster, issuer.token(**claims)) for claims in cases], [wanted] * len(cases))
+
+
 def check_mistakes():
     key, weak = Key("rsa"), Key("weak", bits=1_024)
     issuer = Issuer([key, Key("ec", "ES256"), Key("ed", "EdDSA"), weak])

@@ -186,6 +186,7 @@ final class HistoryReader {
             }
             job.writer?.add(message)
             shard.work.charge(bytes: 8 * message.length + 16 * WorkMeter.step)
+            shard.work.charge(formatted: message.body.headers?.count ?? 0)
             job.remaining -= 1
             job.next = message.sequence.next
             return true

@@ -234,6 +234,7 @@ package final class TopicSubscriptions: TopicComponent {
                 if isLate == true { LineWriter.late(topic: name, message.sequence, into: &out) }
                 LineWriter.message(topic: name, message, into: &out)
             case .json:
+                shard.work.charge(formatted: message.body.headers?.count ?? 0)
                 LineWriter.jsonMessage(
                     topic: name,
                     subject: subject,

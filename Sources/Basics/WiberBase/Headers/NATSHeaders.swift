@@ -71,32 +71,6 @@ public enum NATSHeaders {
         return nil
     }
 
-    /// Returns all values of each name, ordered by the name's first occurrence.
-    ///
-    /// Names keep their case, and values are trimmed. Lines without a colon, such as the version
-    /// line, are skipped.
-    public static func fields(
-        in headers: UnsafeRawBufferPointer
-    ) -> [(name: UnsafeRawBufferPointer, values: [UnsafeRawBufferPointer])] {
-        var fields: [(name: UnsafeRawBufferPointer, values: [UnsafeRawBufferPointer])] = []
-        var indexOfName: [[UInt8]: Int] = [:]
-        var start = 0
-        while let end = ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: headers, from: start) {
-            let line = UnsafeRawBufferPointer(rebasing: headers[start..<end])
-            start = end + 1
-            guard let colon = line.firstIndex(of: UInt8(ascii: ":")), colon > 0 else { continue }
-            let name = UnsafeRawBufferPointer(rebasing: line[..<colon])
-            let value = trimmed(line[(colon + 1)...])
-            if let index = indexOfName[Array(name)] {
-                fields[index].values.append(value)
-            } else {
-                indexOfName[Array(name)] = fields.count
-                fields.append((name: name, values: [value]))
-            }
-        }
-        return fields
-    }
-
     /// Returns a header block without the lines that `isDropped` selects, and with more fields.
     ///
     /// The version line of `headers` is kept. Text after the last line feed is left out, as in every
@@ -139,7 +113,7 @@ public enum NATSHeaders {
         return start..<end
     }
 
-    private static func trimmed(_ text: Slice<UnsafeRawBufferPointer>) -> UnsafeRawBufferPointer {
+    static func trimmed(_ text: Slice<UnsafeRawBufferPointer>) -> UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(rebasing: text.base[trimmed(text.base, text.indices)])
     }
 

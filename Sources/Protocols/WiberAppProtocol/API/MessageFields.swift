@@ -126,19 +126,22 @@ public enum MessageFields {
     public static func response(headers: [UInt8], payload: [UInt8]) -> Response {
         var response = Response(200, body: payload)
         var hasType = false
+        let prefix = Array("\(ownPrefix)".utf8)
         headers.withUnsafeBytes { block in
             for field in NATSHeaders.fields(in: block) {
                 let name = Array(field.name)[...]
                 if name.starts(withSpellingOf: "Nats-Expected-") { continue }
+                let first = field.values[field.values.startIndex]
                 if let row = rows.first(where: { name.isSpelling(of: $0.name) }) {
                     let isType = name.isSpelling(of: "Content-Type")
-                    if !(isType && hasType) { response.add("\(row.name)", field.values[0]) }
+                    if !(isType && hasType) { response.add("\(row.name)", first) }
                     hasType = hasType || isType
                 } else if name.isSpelling(of: idHeader) {
-                    response.add("\(idField)", field.values[0])
+                    response.add("\(idField)", first)
                 } else {
-                    let escaped = Escaping.percent.encode(name, keeping: \.isToken)
-                    let own = ByteString(bytes: Array("\(ownPrefix)".utf8) + escaped)
+                    let own = ByteString(
+                        bytes: prefix + Escaping.percent.encode(name, keeping: \.isToken)
+                    )
                     for value in field.values { response.add(own, value) }
                 }
             }

@@ -180,6 +180,7 @@ final class KeyCall {
         if condition.differs(from: revision) {
             response = MessageFields.response(headers: entry.headers, payload: entry.payload)
             exchange.client.didWriteMessage(bytes: entry.payload.count)
+            exchange.context.shard.work.charge(formatted: entry.headers.count)
         }
         response.add("ETag", text: "\"\(revision)\"")
         exchange.respond(response)

@@ -25,7 +25,8 @@ final class PullCall {
     private let isSingle: Bool
     private let end: Instant
     private var request = PullRequest()
-    private var deliveries: [(receipt: Receipt, message: Reply)] = []
+    /// The messages so far in JSON, each of which was written in a step of its own.
+    private var deliveries: [[UInt8]] = []
     private var byteCount = 0
 
     init(_ call: Call, _ exchange: Exchange) throws(Problem) {
@@ -95,9 +96,10 @@ final class PullCall {
     private func receive(_ reply: Reply) {
         guard let (code, text) = reply.status else {
             guard let receipt = reply.ackSubject.flatMap({ Receipt(subject: $0) }) else { return }
-            deliveries.append((receipt, reply))
-            exchange.heldBytes += reply.byteCount
             exchange.client.didWriteMessage(bytes: reply.payload.count)
+            exchange.context.shard.work.charge(formatted: reply.headers.count)
+            if isSingle { return respond(with: reply, receipt) }
+            add(reply, receipt)
             byteCount +=
                 reply.subject.count + receipt.subject.count + reply.headers.count
                 + reply.payload.count
@@ -138,10 +140,11 @@ final class PullCall {
     /// Answers with the messages so far, or with `problem` if there are none.
     private func finish(or problem: Problem?) {
         if deliveries.isEmpty, let problem { return exchange.fail(problem) }
-        guard isSingle else { return exchange.respond(list()) }
-        guard let (receipt, message) = deliveries.first else {
-            return exchange.respond(Response(204))
-        }
+        if isSingle { return exchange.respond(Response(204)) }
+        exchange.respond(Response(200) { $0.array("messages", deliveries) { $0.rawValue($1) } })
+    }
+
+    private func respond(with message: Reply, _ receipt: Receipt) {
         var response = MessageFields.response(headers: message.headers, payload: message.payload)
         response.add("Wiber-Receipt", receipt.text.utf8)
         response.add(
@@ -156,19 +159,18 @@ final class PullCall {
         exchange.respond(response)
     }
 
-    private func list() -> Response {
-        exchange.context.shard.work.charge(bytes: 4 * byteCount + 2_048 * deliveries.count)
-        return Response(200) { json in
-            json.array("messages", deliveries) { json, element in
-                json.object { json in
-                    json.field("receipt", element.receipt.text)
-                    json.field("sequence", element.receipt.delivery.sequence.rawValue)
-                    json.field("time", element.receipt.delivery.time)
-                    json.field("deliveries", element.receipt.delivery.count)
-                    Self.write(element.message, into: &json)
-                }
-            }
+    private func add(_ message: Reply, _ receipt: Receipt) {
+        var json = JSONWriter()
+        json.object { json in
+            json.field("receipt", receipt.text)
+            json.field("sequence", receipt.delivery.sequence.rawValue)
+            json.field("time", receipt.delivery.time)
+            json.field("deliveries", receipt.delivery.count)
+            Self.write(message, into: &json)
         }
+        deliveries.append(json.bytes)
+        exchange.heldBytes += json.bytes.count
+        exchange.context.shard.work.charge(bytes: 4 * json.bytes.count + 2_048)
     }
 
     private static func write(_ message: Reply, into json: inout JSONWriter) {

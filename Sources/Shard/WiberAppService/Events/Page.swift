@@ -94,7 +94,8 @@ final class Page {
         guard events[index].isEmpty else { return events[index] }
         let id = EventID(topic: topicID, sequence: entries[index].sequence.rawValue)
         let event = withMessage(at: index) { message in
-            EventWriter.event(nil, id: id) { json in
+            work.charge(formatted: message.body.headers?.count ?? 0)
+            return EventWriter.event(nil, id: id) { json in
                 json.field("sequence", message.sequence.rawValue)
                 json.field("time", message.time)
                 if let time = message.body.eventTime { json.field("event_time", time) }

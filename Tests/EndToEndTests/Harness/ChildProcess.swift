@@ -31,6 +31,10 @@ final class ChildProcess {
         var inherited = ProcessInfo.processInfo.environment
         // A developer's selected `nats` context must not send a test's commands to a real cluster.
         inherited["XDG_CONFIG_HOME"] = folder.path
+        // Scripts pass this on to their nodes. Benchmarks measure the default.
+        if inherited[SuiteThreads.variable] == nil, !Settings.isBench {
+            inherited[SuiteThreads.variable] = "\(SuiteThreads.current)"
+        }
         let all = inherited.merging(environment) { $1 }
         // `env` changes the directory and executes the program, which keeps the process ID.
         let inFolder = ["/usr/bin/env", "-C", folder.path] + arguments

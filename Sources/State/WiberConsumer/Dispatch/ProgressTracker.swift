@@ -359,7 +359,9 @@ struct ProgressTracker {
             var partial = logged
             partial.cursor = max(logged.cursor, last.end)
             if Mutant.cursorAheadOfRuns.isOn { partial.cursor = marks.cursor }
+            // The ack floor rises to the last delivery, which therefore must not pass the cursor.
             partial.delivered = marks.delivered
+            partial.delivered.stream = min(marks.delivered.stream, partial.cursor.previous)
             partial.oldestTime = marks.oldestTime
             partial.scanFrom = .zero
             return partial

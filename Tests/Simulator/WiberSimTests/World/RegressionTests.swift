@@ -17,6 +17,11 @@ struct RegressionTests {
     /// The newest come first.
     static let all = [
         Regression(
+            seed: 5_600_059,
+            scenario: .queues,
+            name: "a partial record stated a last delivery beyond its cursor"
+        ),
+        Regression(
             seed: 1_798_611_833_002,
             scenario: .queues,
             name: "the checker expected one dead letter even after the deduplication window"

@@ -67,6 +67,23 @@ struct FailoverTests {
         }
     }
 
+    @Test func `a log that ends within a flush reports no position past a pending message`() throws
+    {
+        let rig = Rig()
+        rig.pieceBytes = 32
+        rig.create { $0.filterSubject = "a" }
+        try rig.flush()
+        rig.publish("a", "b", "a", "b", "a")
+        rig.pull(3)
+        try #require(try rig.flush(kept: 1) >= 3)
+        try rig.failOver()
+        #expect(rig.info.pending == 2)
+        #expect(rig.info.delivered.stream == Sequence(1))
+        rig.ack(1)
+        #expect(rig.info.ackFloor.stream == Sequence(1))
+        #expect(rig.pull(3) == ["s3/c4/d1/p1", "s5/c5/d1/p0"])
+    }
+
     private func checkCheckpoint(_ rig: Rig) throws {
         let logged = try #require(rig.log["C"]).progress
         #expect(logged.allRuns == rig.dispatcher.progress.allRuns)

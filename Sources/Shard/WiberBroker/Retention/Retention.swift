@@ -346,9 +346,8 @@ package final class Retention: TopicComponent {
     package func deleteExpiredFiles(_ slot: GroupSlot) {
         // Backups, flushes and the archive decide when a closed segment may go, and whether it is
         // summarized or relocated. Few topics are large enough to have one, so they do not sleep.
-        if groups[slot].memberID != nil,
-            log.groups.closedSegment(groups[slot].id, after: .zero) != nil
-        {
+        // A segment that is not synced counts too, because the flush of any group may sync it.
+        if groups[slot].memberID != nil, log.groups.hasClosedSegment(groups[slot].id) {
             groups.requestSweep(of: slot)
         }
         if groups[slot].raft != nil, states[slot].replicatedTo > .zero {

@@ -12,6 +12,11 @@ extension GroupLogs {
         return SegmentSummary(closed[position])
     }
 
+    /// Whether a group has a closed segment, even one that is not synced yet.
+    public func hasClosedSegment(_ group: GroupID) -> Bool {
+        slots[group].map { !groups[$0].closed.isEmpty } ?? false
+    }
+
     /// The closed segment that contains `index`, if it is synced and the group is in service.
     public func closedSegment(_ group: GroupID, holding index: LogIndex) -> SegmentSummary? {
         guard let slot = slots[group] else { return nil }

@@ -1,5 +1,6 @@
 import Testing
 import WiberBase
+import WiberLog
 import WiberReplica
 import WiberTopic
 
@@ -85,6 +86,30 @@ struct IdleNodeTests {
         #expect(!core.groups.isDue(slot))
         core.replicas.readIndex.request(slot) { _ in }
         #expect(core.groups.isDue(slot))
+    }
+
+    @Test func `an idle topic notices when a later flush syncs its first closed segment`() throws {
+        let harness = NodeHarness.single { options in
+            // A full WAL file would sync the segment while the topic is still active.
+            (options.log.firstWALFileSize, options.log.walFileSize) = (1 << 20, 1 << 20)
+        }
+        let core = try #require(harness.machines[0].core)
+        let slot = try #require(core.slotOfName[Array("S".utf8)])
+        var isSynced: Bool {
+            core.store.logs.closedSegment(core.groups[slot].id, after: .zero) != nil
+        }
+        let client = harness.natsClient(0)
+        for _ in 0..<12 {
+            _ = harness.publish(client, "s.a", "Padding: " + String(repeating: "x", count: 5_000))
+        }
+        harness.run(for: .seconds(10))
+        try #require(harness.segments("S", 0).count > 1 && !isSynced)
+        core.inspector.watchSleepingTopics {
+            Issue.record("Group \($0) sleeps, but \($1) has work.")
+        }
+        core.store.segments.flush(.meta)
+        harness.run(for: .seconds(3))
+        #expect(isSynced)
     }
 
     @Test func `a sleeping topic forgets its message IDs when their window ends`() throws {

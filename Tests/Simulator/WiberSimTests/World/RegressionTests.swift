@@ -17,6 +17,11 @@ struct RegressionTests {
     /// The newest come first.
     static let all = [
         Regression(
+            seed: 5_600_081,
+            scenario: .queues,
+            name: "a topic slept when a later flush synced its first closed segment"
+        ),
+        Regression(
             seed: 5_600_059,
             scenario: .queues,
             name: "a partial record stated a last delivery beyond its cursor"

@@ -106,19 +106,19 @@ final class ConsumerWorkload {
         for worker in workers { worker.mode = .draining }
         let clients =
             workers.map { "\($0.session.name) of \($0.plan.name)" } + readers.map(\.session.name)
-        var states = clients.map { _ in (remaining: 0, cursor: UInt64.zero, since: world.now) }
+        var states = clients.map { _ in (sample: ProgressSample(remaining: 0), since: world.now) }
         for _ in 0..<Simulation.recoveryTimeout / 250_000_000 {
             let counts =
                 workers.map { remaining(of: $0.plan, world) }
                 + readers.map { $0.remaining(world) }
             guard counts.contains(where: { $0 > 0 }) else { return }
             for (index, count) in counts.enumerated() {
-                // The count omits the subjects that only some versions of the filter select.
-                let cursor =
+                let consumer =
                     index < workers.count
-                    ? world.checker.consumers.cursor(of: workers[index].plan) : .zero
-                if count == 0 || count != states[index].remaining || cursor > states[index].cursor {
-                    states[index] = (count, cursor, world.now)
+                    ? world.checker.consumers.consumer(workers[index].plan) : nil
+                let sample = ProgressSample(remaining: count, of: consumer)
+                if sample.showsProgress(since: states[index].sample) {
+                    states[index] = (sample, world.now)
                 }
                 world.checker.require(
                     world.now - states[index].since <= Self.stallMax,

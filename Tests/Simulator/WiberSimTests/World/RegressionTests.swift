@@ -17,6 +17,11 @@ struct RegressionTests {
     /// The newest come first.
     static let all = [
         Regression(
+            seed: 5_500_026,
+            scenario: .queues,
+            name: "the checker missed the progress among waiting messages"
+        ),
+        Regression(
             seed: 5_600_081,
             scenario: .queues,
             name: "a topic slept when a later flush synced its first closed segment"

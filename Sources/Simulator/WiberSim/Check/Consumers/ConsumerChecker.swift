@@ -53,9 +53,6 @@ final class ConsumerChecker {
         }
     }
 
-    /// The first sequence that a consumer has not taken yet; zero if it does not exist.
-    func cursor(of plan: PlannedConsumer) -> UInt64 { consumer(plan)?.examined ?? 0 }
-
     /// Returns the checks of work-queue and interest retention, for the present committed log.
     func removalChecker(_ world: World) -> RemovalChecker {
         let topic = topic(RemovalChecker.topic)

@@ -610,7 +610,7 @@ targets += folder(
         executable("mutants", ["WiberBase", "WiberModelCheck", "WiberProcess", "WiberSim"]),
         tests(
             "WiberSimTests",
-            ["WiberBase", "WiberLog", "WiberSim"],
+            ["WiberBase", "WiberConsumer", "WiberLog", "WiberSim"],
             exclude: ["World/golden-traces.txt"]
         ),
         tests("WiberGuidesTests", ["WiberGuides"]),

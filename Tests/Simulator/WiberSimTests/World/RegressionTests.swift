@@ -17,6 +17,11 @@ struct RegressionTests {
     /// The newest come first.
     static let all = [
         Regression(
+            seed: 5_500_005,
+            scenario: .consumers,
+            name: "the checker counted a released reservation as a delivery"
+        ),
+        Regression(
             seed: 5_500_026,
             scenario: .queues,
             name: "the checker missed the progress among waiting messages"

@@ -35,11 +35,13 @@ struct MessageLedger {
     }
 
     /// The messages, from sequence 1.
-    private var rows: [Row] = []
+    private var rows: [Row]
     private var first: UInt64 = 1
     private(set) var deletedCount: UInt64 = 0
     /// The last committed entry.
     private(set) var lastEntry = EntryID.zero
+
+    init(_ rows: [Row] = []) { self.rows = rows }
 
     /// The sequence after the last message.
     var end: UInt64 { UInt64(rows.count) + 1 }

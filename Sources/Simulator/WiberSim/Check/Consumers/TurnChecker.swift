@@ -30,6 +30,8 @@ struct TurnChecker {
     private var served: [UInt8: Int] = [:]
     /// The lanes that have lost a waiting message to a deletion, which the leader finds out by reading.
     private var thinned: Set<UInt8> = []
+    /// The messages that the last complete state has reserved for their first delivery.
+    private var reserved: [UInt64] = []
 
     init() {}
 
@@ -61,6 +63,11 @@ struct TurnChecker {
         for sequence in taken + waiting where !messages[sequence].isLive {
             if !consumer.plan.mayBeDone(sequence) || !progress.isFinished(Sequence(sequence)) {
                 thinned.insert(lane(sequence))
+            }
+        }
+        for sequence in releasedMessages(open: open, consumer, messages) {
+            for other in Array(waits.keys) {
+                waits[other]?.others[lane(sequence)]?.remove(sequence)
             }
         }
         for sequence in taken {
@@ -100,6 +107,25 @@ struct TurnChecker {
             .filter { consumer.mayDeliver($0, messages) }
         let remaining = Set(waiting)
         return (before.waiting + read).filter { !remaining.contains($0) }
+    }
+
+    /// Returns the reservations that have ended without a delivery, so that their lanes kept the turn.
+    ///
+    /// Such a message waits again, or the topic has deleted it and no client has acknowledged it.
+    private mutating func releasedMessages(
+        open: [UInt64],
+        _ consumer: LoggedConsumer,
+        _ messages: MessageLedger
+    ) -> [UInt64] {
+        let progress = consumer.stored.progress
+        let ended = reserved.filter { !progress.isOpen(Sequence($0)) }
+        reserved = open.filter {
+            progress.timer(of: Sequence($0)) == nil && progress.deadLetter(Sequence($0)) == nil
+        }
+        return ended.filter {
+            !progress.isFinished(Sequence($0))
+                || !messages[$0].isLive && !consumer.plan.mayBeDone($0)
+        }
     }
 
     private mutating func note(_ sequence: UInt64, takenFrom lane: UInt8, counts: Bool) {

@@ -1,10 +1,10 @@
 /// Gives each key a small number, which is used again once the key is removed.
 ///
-/// Keys are told apart by a hash. Two keys with the same hash share a number.
+/// Keys are told apart by a secret 64-bit hash, so that a long key takes no more memory than a short one.
 struct KeySlots {
     private struct Entry {
         /// `nil` for the messages without a key.
-        let hash: UInt64?
+        let hash: Int?
         let name: String
     }
 
@@ -13,9 +13,9 @@ struct KeySlots {
 
     private var entries: [Entry?] = []
     private var free: [Int32] = []
-    private var slots: [UInt64?: Int32] = [:]
-    /// The last key that was looked up, which spares a flood the hashing.
-    private var last: (hash: UInt64?, slot: Int)?
+    private var slots: [Int?: Int32] = [:]
+    /// The last key that was looked up, which spares a flood the dictionary.
+    private var last: (hash: Int?, slot: Int)?
     private var nameBytes = 0
 
     /// The number of keys.

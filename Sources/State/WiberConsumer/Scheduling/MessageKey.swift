@@ -4,8 +4,10 @@ public import WiberBase
 public struct MessageKey {
     /// The key, which is valid only during the call that lends it; `nil` if the message has none.
     let name: UnsafeRawBufferPointer?
-    /// The 64-bit FNV-1a hash of the key.
-    let hash: UInt64?
+    /// The SipHash of the key under a secret of the process, so that no publisher can choose a collision.
+    ///
+    /// It differs in each process. Only compare it for equality, and never store or send it.
+    let hash: Int?
     let priority: MessagePriority
     /// The time at which the message was stored.
     let time: Timestamp
@@ -13,7 +15,11 @@ public struct MessageKey {
     /// Describes a message that was stored at `time`.
     public init(name: UnsafeRawBufferPointer?, priority: MessagePriority, time: Timestamp) {
         (self.name, self.priority, self.time) = (name, priority, time)
-        hash = name?.reduce(0xcbf2_9ce4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01b3 }
+        hash = name.map { bytes in
+            var hasher = Hasher()
+            hasher.combine(bytes: bytes)
+            return hasher.finalize()
+        }
     }
 
     /// The ``time`` in seconds since 1970.

@@ -84,6 +84,13 @@ import WiberBase
         #expect(pull(100) == "a")
     }
 
+    @Test func `a key that collides with another under FNV-1a has its own turns and limit`() {
+        let (flooder, victim) = ("gMPflVXtwGDXbIhP73TX", "LtHf1prlU1bCeYZEdqWf")
+        create()
+        rig.publish(flooder, flooder, victim)
+        #expect(pull(10) == "\(flooder) \(victim)")
+    }
+
     @Test func `a key whose messages keep failing gets no more turns than the others`() {
         create("key.in_flight=unlimited")
         publish("bad", times: 3)

@@ -70,7 +70,7 @@ extension NATSFrontend: ClientAdapter {
     func inputEnded(_ session: Session) {
         guard let client = router.hub.clients[session.connection] else { return }
         client.hasInputEnded = true
-        router.hub.end(client.subscriptions.values.filter { router.hub[$0]?.interest.queue != nil })
+        router.hub.endAbandoned(of: client)
         router.hub.touch(client)
     }
 
@@ -108,6 +108,6 @@ extension NATSFrontend: ClientAdapter {
         client.isClosing = true
         client.codec = nil
         client.output.removeAll()
-        router.removeSubscriptions(client)
+        router.hub.endAbandoned(of: client)
     }
 }

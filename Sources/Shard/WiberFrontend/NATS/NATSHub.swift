@@ -112,6 +112,7 @@ struct NATSHub {
         guard index < subscriptions.count, let found = subscriptions[index], !found.hasEnded
         else { return nil }
         if case .node(let peer) = found.target, found.epoch != epochs[peer] { return nil }
+        if hasStale, found.isAbandoned { return nil }
         return found
     }
 
@@ -228,6 +229,18 @@ struct NATSHub {
         removeStaleLater()
     }
 
+    /// Ends the subscriptions that a client has abandoned, without visiting them if there are many.
+    mutating func endAbandoned(of client: NATSClient) {
+        guard client.subscriptions.count <= work.budget / Self.changeCost else {
+            return removeStaleLater()
+        }
+        end(
+            client.subscriptions.values.filter {
+                subscriptions[Int($0.rawValue)]?.isAbandoned == true
+            }
+        )
+    }
+
     /// The least work of adding or removing a subscription.
     private static let changeCost = 16 * WorkMeter.step
 
@@ -261,7 +274,7 @@ struct NATSHub {
             guard let subscription = subscriptions[staleBelow] else { continue }
             let isStale =
                 switch subscription.target {
-                case .client, .leaf, .handler: subscription.hasEnded
+                case .client, .leaf, .handler: subscription.hasEnded || subscription.isAbandoned
                 case .node(let peer): subscription.epoch != epochs[peer]
                 case .topic, .link: false
                 }

@@ -22,7 +22,7 @@ extension NATSRouter {
             "nats client disconnected",
             [("client", client.label), ("reason", reason.rawValue)]
         )
-        removeSubscriptions(client)
+        hub.endAbandoned(of: client)
         client.inbox = []
         client.output.drain(to: client.connection, shard.emit)
         client.charge(sessions.clientMemory, at: shard.now)
@@ -38,7 +38,7 @@ extension NATSRouter {
         close(client, reason)
     }
 
-    /// Ends all subscriptions of a client.
+    /// Ends all subscriptions of a client that stays connected.
     func removeSubscriptions(_ client: NATSClient) {
         let ids = Array(client.subscriptions.values)
         client.subscriptions = [:]

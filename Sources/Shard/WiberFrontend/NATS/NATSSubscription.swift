@@ -70,6 +70,10 @@ final class NATSSubscription {
     var delivered: UInt64 = 0
     /// Whether the subscription gets no more messages, and only waits for its removal.
     var hasEnded = false
+    /// Whether the connection is closing, or is a worker of a queue group that can no longer answer.
+    var isAbandoned: Bool {
+        client.map { $0.isClosing || $0.hasInputEnded && interest.queue != nil } ?? false
+    }
 
     init(target: Target, interest: Interest, epoch: UInt32) {
         self.target = target

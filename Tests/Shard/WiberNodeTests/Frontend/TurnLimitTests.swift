@@ -160,6 +160,18 @@ struct TurnLimitTests {
         #expect(!modest.isClosed)
     }
 
+    @Test func `a disconnect does not visit all subscriptions in one turn`() throws {
+        let harness = cluster()
+        let core = try #require(harness.machines[0].core)
+        let (staying, sender) = (client(harness, "SUB jobs workers 1\r\n"), client(harness))
+        let count = core.metric("wiber_nats_subscriptions")
+        harness.disconnect(client(harness, lines(4_000) { "SUB jobs workers \($0)" }))
+        #expect(harness.work(for: .seconds(1)).longestTurn < 3 * Self.budget)
+        #expect(core.metric("wiber_nats_subscriptions") == count)
+        harness.send(sender, Array("PUB jobs 0\r\n\r\n".utf8))
+        #expect(harness.run { staying.messages.count == 1 })
+    }
+
     @Test func `a repeated CONNECT ends its subscriptions at once, and frees them later`() {
         let harness = cluster()
         let sender = client(harness, lines(5_000) { "SUB old \($0)" })

@@ -353,5 +353,6 @@ final class MQTTConnection: ClientCodec {
         (parts.peer.fail, parts.peer.didFinishWork) = ({ _ in }, {})
         parts.peer.lease.record.endedAt = context.time
         parts.peer.lease.release()
+        parts.subscriptions.discard()
     }
 }

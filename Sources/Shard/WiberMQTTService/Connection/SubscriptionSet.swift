@@ -15,6 +15,8 @@ final class SubscriptionSet {
     private static let sharesMax = 256
     /// The size of all subscriptions of a persistent session, which each write repeats, in bytes.
     private static let recordBytesMax = 768 << 10
+    /// The number of subscriptions that one step frees after the connection has ended.
+    private static let discardedPerStep = 64
 
     /// The sizes that the limits apply to.
     private struct Usage {
@@ -58,7 +60,7 @@ final class SubscriptionSet {
 
     /// Continues the subscriptions of a session that is resumed.
     func resume() {
-        for subscription in lease.record.sortedSubscriptions {
+        for subscription in lease.record.subscriptions.all {
             usage.add(subscription.request, subscription.filter, times: 1)
             if isPermitted(subscription.filter) { attach(subscription) }
             if subscription.owesRetained { window.retained.add(subscription, isResumed: true) }
@@ -298,6 +300,21 @@ final class SubscriptionSet {
         }
     }
 
+    /// Frees the subscriptions of a session that has ended with its connection, over several turns.
+    ///
+    /// The record keeps the shared subscriptions, which the lease has yet to leave.
+    func discard() {
+        guard !lease.record.isPersistent, bySID.count > Self.discardedPerStep else { return }
+        for sid in Array(bySID.keys.prefix(Self.discardedPerStep)) {
+            guard let subscription = bySID.removeValue(forKey: sid), subscription.share == nil
+            else { continue }
+            window.retained.cancel(subscription)
+            lease.record.subscriptions[subscription.request.filter] = nil
+        }
+        peer.space.context.shard.work.charge(steps: 32 * Self.discardedPerStep)
+        peer.space.context.steps.add(for: peer.space.account, discard)
+    }
+
     // MARK: Consumers
 
     private func save(if isNeeded: Bool, then next: @escaping () -> Void) {
@@ -309,15 +326,10 @@ final class SubscriptionSet {
 
     /// Makes the consumers match the subscriptions, and starts to read them.
     private func updateConsumers(_ completion: @escaping (MQTTError?) -> Void) {
-        guard lease.record.hasConsumer && !isConsumerCurrent || usage.shares > 0 else {
-            return completion(nil)
-        }
-        peer.space.context.shard.work.charge(steps: 8 * lease.record.subscriptions.count)
-        let all = lease.record.subscriptions.values.filter(\.usesConsumer).sorted {
-            $0.request.filter.lexicographicallyPrecedes($1.request.filter)
-        }
+        let work = peer.space.context.shard.work
         if lease.record.hasConsumer, !isConsumerCurrent {
-            let own = all.filter(\.usesOwnConsumer)
+            let own = lease.record.subscriptions.ofOwnConsumer
+            work.charge(steps: 8 * own.count)
             window.subscriptions = SubscriptionIndex(own, seed: peer.space.context.node)
             return lease.consumers.configureOwn(of: lease.record, for: own) {
                 [self] error in
@@ -327,9 +339,10 @@ final class SubscriptionSet {
                 updateConsumers(completion)
             }
         }
+        work.charge(steps: 8 * usage.shares)
         guard !peer.client.isClosing,
-            let share = all.first(where: {
-                $0.share != nil && !window.reads($0) && bySID[sids(of: $0)[0]] != nil
+            let share = lease.record.subscriptions.shares.first(where: {
+                !window.reads($0) && bySID[sids(of: $0)[0]] != nil
             })
         else { return completion(nil) }
         lease.consumers.join(share, as: lease.record.id) {

@@ -8,6 +8,9 @@ final class RetainedLookup {
     let isResumed: Bool
     /// The messages that wait for their turn or for their acknowledgement.
     var heldCount = 0
+    /// The neighbors in the ``LookupQueue``.
+    unowned var earlier: RetainedLookup?
+    unowned var later: RetainedLookup?
 
     /// The patterns that are not read completely, and the next sequence for the first of them.
     private var patterns: ArraySlice<[UInt8]>

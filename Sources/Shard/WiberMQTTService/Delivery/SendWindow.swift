@@ -86,7 +86,7 @@ final class SendWindow {
             peer.lease.record.outgoing = []
             return
         }
-        let owesRetained = peer.lease.record.subscriptions.values.contains(where: \.owesRetained)
+        let owesRetained = peer.lease.record.subscriptions.unordered.contains(where: \.owesRetained)
         peer.lease.record.outgoing = flights.unfinished(readsRetained: owesRetained)
     }
 

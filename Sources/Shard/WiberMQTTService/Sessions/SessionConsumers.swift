@@ -78,14 +78,15 @@ struct SessionConsumers {
 
     /// Creates all consumers of a session again, or gives them the filters that they may have lost.
     func repair(_ record: SessionRecord, _ completion: @escaping (MQTTError?) -> Void) {
-        let all = record.sortedSubscriptions
         func join(_ shares: ArraySlice<Subscription>, after error: MQTTError?) {
             guard error == nil, let share = shares.first else { return completion(error) }
             self.join(share, as: record.id) { join(shares.dropFirst(), after: $0.failure) }
         }
-        let shares = all.filter { $0.share != nil }[...]
+        let shares = record.subscriptions.shares[...]
         guard record.hasConsumer else { return join(shares, after: nil) }
-        configureOwn(of: record, for: all.filter(\.usesOwnConsumer)) { join(shares, after: $0) }
+        configureOwn(of: record, for: record.subscriptions.ofOwnConsumer) {
+            join(shares, after: $0)
+        }
     }
 
     func deleteOwn(of session: UInt64, _ completion: @escaping (MQTTError?) -> Void) {

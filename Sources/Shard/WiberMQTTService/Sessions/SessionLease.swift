@@ -218,7 +218,7 @@ final class SessionLease {
             consumers.deleteOwn(of: record.id) { error in
                 next(error) { self.record.hasConsumer = false }
             }
-        } else if let member = record.sortedSubscriptions.first(where: { $0.share != nil }) {
+        } else if let member = record.subscriptions.shares.first {
             consumers.leave(member, as: record.id) { error in
                 next(error) { self.record.subscriptions[member.request.filter] = nil }
             }

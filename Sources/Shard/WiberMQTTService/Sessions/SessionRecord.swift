@@ -76,8 +76,7 @@ struct SessionRecord {
     var sentThrough: UInt64 = 0
     var outgoing: [Outgoing] = []
     var incoming: [UInt16: Incoming] = [:]
-    /// The subscriptions, by the text of their filter.
-    var subscriptions: [[UInt8]: Subscription] = [:]
+    var subscriptions = SessionSubscriptions()
 
     /// Whether the session outlives its connection, so that its progress must be stored.
     var isPersistent: Bool { expiry > 0 }
@@ -96,14 +95,8 @@ struct SessionRecord {
         endedAt.map { seconds == 0 ? 0 : min($0, .max / 2) + 1_000 * UInt64(seconds) } ?? .max
     }
 
-    var sortedSubscriptions: [Subscription] {
-        subscriptions.values.sorted {
-            $0.request.filter.lexicographicallyPrecedes($1.request.filter)
-        }
-    }
-
     /// Whether anything outside the record must be cleaned up when the session ends.
-    var ownsConsumers: Bool { hasConsumer || subscriptions.values.contains { $0.share != nil } }
+    var ownsConsumers: Bool { hasConsumer || subscriptions.hasShares }
 
     /// Forgets all that was known about the messages of another history.
     mutating func move(to new: History) {
@@ -113,7 +106,7 @@ struct SessionRecord {
             Outgoing(packetID: $0.packetID, sequence: 0, qos: .exactlyOnce, isReceived: true)
         }
         incoming = incoming.mapValues { Incoming(number: $0.number) }
-        for subscription in subscriptions.values { subscription.since = 0 }
+        for subscription in subscriptions.unordered { subscription.since = 0 }
     }
 
     // MARK: Encoding
@@ -144,7 +137,7 @@ struct SessionRecord {
             bytes.appendInteger(publish.number)
             bytes.append(publish.isStored ? 1 : 0)
         }
-        let kept = sortedSubscriptions.filter { isPersistent || $0.share != nil }
+        let kept = isPersistent ? subscriptions.all : subscriptions.shares
         bytes.appendInteger(UInt32(kept.count))
         for subscription in kept { Self.encode(subscription, into: &bytes) }
         bytes.appendInteger(history.stamp)

@@ -86,9 +86,11 @@ final class Device {
         return self
     }
 
+    func beginDisconnecting() { send(0xE0, []) }
+
     /// Ends the connection with DISCONNECT.
     func disconnect() {
-        send(0xE0, [])
+        beginDisconnecting()
         #expect(harness.run { isClosed })
     }
 
@@ -104,10 +106,14 @@ final class Device {
         return self
     }
 
-    func subscribe(all filters: [String]) { request(0x82, filters.flatMap { Self.text($0) + [1] }) }
+    func subscribe(all filters: [String], _ options: UInt8 = 1) {
+        request(0x82, filters.flatMap { Self.text($0) + [options] })
+    }
 
-    func beginSubscribing(_ filter: String) {
-        send(0x82, Self.number(nextID()) + [0] + Self.text(filter) + [1])
+    func beginSubscribing(_ filter: String) { beginSubscribing(all: [filter], 1) }
+
+    func beginSubscribing(all filters: [String], _ options: UInt8) {
+        send(0x82, Self.number(nextID()) + [0] + filters.flatMap { Self.text($0) + [options] })
     }
 
     func unsubscribe(_ filter: String) { request(0xA2, Self.text(filter)) }

@@ -175,8 +175,11 @@ final class HistoryReader {
         return false
     }
 
-    private func add(_ chunk: Chunk, to job: inout HistoryJob, _ slot: GroupSlot) {
+    /// Returns `false` if the job must yield, possibly in the middle of the chunk.
+    @discardableResult
+    private func add(_ chunk: Chunk, to job: inout HistoryJob, _ slot: GroupSlot) -> Bool {
         let before = job.next
+        var headers = HeaderWork()
         groups.contents(slot).forEachRetained(in: chunk, from: before) { message in
             guard job.remaining > 0 else { return false }
             guard message.sequence < job.end, fits(message.length, in: job) else {
@@ -186,12 +189,13 @@ final class HistoryReader {
             }
             job.writer?.add(message)
             shard.work.charge(bytes: 8 * message.length + 16 * WorkMeter.step)
-            shard.work.charge(formatted: message.body.headers?.count ?? 0)
+            headers.charge(message, to: shard.work)
             job.remaining -= 1
             job.next = message.sequence.next
-            return true
+            return !headers.mustYield
         }
         if job.next == before { job.next = max(job.next.next, chunk.header.nextSequence) }
+        return !headers.mustYield
     }
 
     /// Whether the reply has space for a message of this size; the first one always fits.
@@ -239,7 +243,7 @@ final class HistoryReader {
         guard !shard.work.isExhausted else { return yielded.append(id) }
         let before = job.next
         for chunk in chunks where chunk.header.nextSequence > job.next && job.next < job.end {
-            add(chunk, to: &job, slot)
+            guard add(chunk, to: &job, slot) else { break }
         }
         jobs[id] = job
         guard job.next > before else { return fail(id, .storage, DiskReads.failureText) }

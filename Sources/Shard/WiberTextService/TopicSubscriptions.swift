@@ -213,7 +213,7 @@ package final class TopicSubscriptions: TopicComponent {
         return true
     }
 
-    /// Writes the messages of a chunk from `next` on, and advances `next`.
+    /// Writes the messages of a chunk from `next` on, and advances `next`, possibly not to its end.
     ///
     /// - Returns: The bytes to charge against the turn's delivery budget; at least 1.
     private func write(
@@ -234,7 +234,6 @@ package final class TopicSubscriptions: TopicComponent {
                 if isLate == true { LineWriter.late(topic: name, message.sequence, into: &out) }
                 LineWriter.message(topic: name, message, into: &out)
             case .json:
-                shard.work.charge(formatted: message.body.headers?.count ?? 0)
                 LineWriter.jsonMessage(
                     topic: name,
                     subject: subject,
@@ -247,12 +246,14 @@ package final class TopicSubscriptions: TopicComponent {
         var written = 0
         var delivered: UInt64 = 0
         var reached = next
+        var headers = HeaderWork()
         func forEachNew(_ visit: (Message) -> Void) {
             contents.forEachRetained(in: chunk, from: start) { message in
                 visit(message)
                 reached = message.sequence.next
                 delivered += 1
-                return true
+                if case .json = format { headers.charge(message, to: shard.work) }
+                return !headers.mustYield
             }
         }
         sessions.withOutput(of: connection) { out in
@@ -274,7 +275,8 @@ package final class TopicSubscriptions: TopicComponent {
         if sessions[connection]?.isProxied == true {
             sessions.counters.proxiedDeliveries += delivered
         }
-        next = max(reached, chunk.header.nextSequence, next.next)
+        next = headers.mustYield ? reached : max(reached, chunk.header.nextSequence, next.next)
+        if headers.mustYield { written += shard.limits.deliveryBytesPerTurn }
         guard reader != nil else { return max(1, written) }
         if reorderMemory.byteCount > shard.limits.reorderBytes {
             dropOrderedSubscriber(connection)
@@ -372,6 +374,7 @@ package final class TopicSubscriptions: TopicComponent {
         for chunk in chunks where chunk.header.nextSequence > next {
             guard chunk.header.count > 0 else { continue }
             _ = write(chunk, for: current, to: connection, slot, &next)
+            if next < chunk.header.nextSequence { break }
         }
         guard next > before else {
             return shard.emit(.close(connection, reason: "cannot read a message from disk"))

@@ -54,6 +54,28 @@ struct ManyHeadersTests {
         #expect(work.reduce(0, +) >= Self.count * Self.cost)
     }
 
+    @Test(arguments: ["SUB news 1 JSON", "HISTORY news"])
+    func `the text protocol yields inside a chunk, and skips no message`(request: String) {
+        var options = NodeHarness.Options()
+        (options.nodes, options.topics) = (1, [TopicConfiguration(name: "news", replicas: 1)])
+        let harness = NodeHarness(options)
+        #expect(harness.run { harness.isSettled("news") })
+        let block = "NATS/1.0\r\nA: \(String(repeating: "x", count: 39_983))\r\n\r\n"
+        let publishes = String(repeating: "HPUB news 40000 40001\r\n\(block)~\r\n", count: 20)
+        harness.send(harness.natsClient(0), Array(publishes.utf8))
+        harness.run(for: .milliseconds(50))
+        let client = harness.connect(to: 0)
+        client.rawInput = []
+        harness.ask(client, request)
+        var most = 0
+        _ = harness.run(within: .seconds(1)) {
+            most = max(most, harness.machines[0].core?.shard.work.lastTurn?.total ?? 0)
+            return false
+        }
+        #expect(client.rawInput?.count { $0 == UInt8(ascii: "~") } == 20)
+        #expect(most < 20 * 40_000 * WorkMeter.formattedByte)
+    }
+
     @Test func `a text subscription counts the headers as work`() {
         let client = harness.connect(to: 0)
         client.rawInput = []

@@ -165,7 +165,10 @@ public enum NATSServerScanner {
             let limit = min(bytes.count, NATSServerScanner.lineMax)
             while position < limit, bytes[position] == UInt8(ascii: " ") { position += 1 }
             let start = position
-            while position < limit, bytes[position] > UInt8(ascii: " ") { position += 1 }
+            // Servers pass on subjects with any other control character.
+            while position < limit, case let byte = bytes[position],
+                byte > 32 || byte != 32 && byte != 13 && byte != 10 && byte != 9
+            { position += 1 }
             guard position + 1 < limit else {
                 isIncomplete = limit < NATSServerScanner.lineMax
                 return nil

@@ -78,6 +78,10 @@ struct NATSServerScannerTests {
         }
     }
 
+    @Test func `a subject may have control characters`() {
+        #expect(Self.found([Array("MSG a\u{1}\0 1 1\r\nx\r\n".utf8)[...]]) == ["a\u{1}\0 1 - - x"])
+    }
+
     @Test(arguments: [
         "MSG a 1\r\n", "MSG a 1 x\r\n", "MSG a 1 r 1 2 3\r\n", "HMSG a 1 3 2\r\nxx\r\n",
         "MSG a 1 1\r\nxyz", "MSG a 1 99999999999\r\n", "HELLO\r\n", "FOO", "-ER!", "\r\n\r\n\r\n",

@@ -70,7 +70,11 @@ package final class ImportValidator {
         let topic: TopicConfiguration
         if case .createTopic(let new, _) = command {
             topic = new
-        } else if case .updateTopic(_, _, let new) = command, new.isProvisional {
+        } else if case .updateTopic(_, let old, let new) = command, new.isProvisional {
+            guard Self.start(of: new) <= Self.start(of: old) else {
+                return
+                    "The first sequence of topic \(new.name) cannot be raised. Delete it, and copy it again."
+            }
             topic = new
         } else {
             return nil
@@ -93,6 +97,11 @@ package final class ImportValidator {
         return nil
     }
 
+    /// The sequence below which the promotion of a standby would hide its messages.
+    private static func start(of topic: TopicConfiguration) -> Sequence {
+        Sequence(topic.standby?.settings.stream.firstSequence ?? 0)
+    }
+
     // MARK: Messages
 
     /// Checks messages that keep their sequences, timestamps and sizes, and directly follow the log.
@@ -100,6 +109,9 @@ package final class ImportValidator {
         _ given: ArraySlice<ImportedMessage>,
         _ slot: GroupSlot
     ) throws(ImportRefusal) -> Validated<ArraySlice<ImportedMessage>> {
+        if let first = given.first?.sequence, first < Self.start(of: groups[slot].configuration) {
+            throw ImportRefusal("Message \(first) is invalid: it precedes the topic's first_seq.")
+        }
         var messages = given
         for index in messages.indices {
             try checkNumber(messages[index].sequence.rawValue, "sequence")
@@ -144,9 +156,13 @@ package final class ImportValidator {
     /// The topic applies its quotas and its own Lamport value when it admits the copy.
     package func validate(
         copy: Message,
+        _ slot: GroupSlot,
         _ store: (Validated<Message>) -> CopyWriter.Outcome
     ) -> CopyWriter.Outcome {
-        guard Self.fault(in: copy.body) == nil else { return .refused(.tooLarge) }
+        let start = groups[slot].configuration.standby?.settings.stream.firstSequence ?? 0
+        guard Self.fault(in: copy.body) == nil, copy.sequence.rawValue >= start else {
+            return .refused(.tooLarge)
+        }
         guard let headers = copy.body.headers, NATSHeaders.hasStatus(headers) else {
             return store(Validated(copy))
         }

@@ -202,7 +202,7 @@ final class CopyTarget {
         }
         let size = message.body.payload.count + (message.body.headers?.count ?? 0)
         return rules.withCopy(of: message, origin: position.origin) { copy in
-            context.lower.broker.validator.validate(copy: copy) { valid in
+            context.lower.broker.validator.validate(copy: copy, slot) { valid in
                 guard !isDelayQueue else { return writer.release(valid, slot) }
                 return isMirror
                     ? writer.mirror(valid, size: size, slot)

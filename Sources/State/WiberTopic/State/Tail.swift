@@ -33,6 +33,15 @@ public struct Tail: Equatable, Sendable {
         return isStranded ? clock : max(nextLamport, clock)
     }
 
+    /// Moves a log that has entries but no messages on to `start`, and returns whether it was behind.
+    @discardableResult
+    mutating func skip(to start: Sequence) -> Bool {
+        guard self != Tail(), liveMessages == 0, nextSequence < start else { return false }
+        nextSequence = start
+        firstSequence = start
+        return true
+    }
+
     /// Creates the state after a chunk whose latest timestamp is `lastTime`.
     ///
     /// A topic whose sequences start above 1 skips to `start` after its first entry, which has no

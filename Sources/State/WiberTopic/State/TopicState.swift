@@ -77,6 +77,14 @@ public struct TopicState {
     /// Applies new settings, or ignores them if they would change the deduplication key.
     public mutating func configure(_ new: TopicConfiguration) {
         guard new.dedupKey == configuration.dedupKey else { return }
+        // A standby that has copied nothing gets its origin's first sequence with the promotion.
+        let start = Sequence(new.stream.firstSequence)
+        if configuration.standby != nil, openChunk.isEmpty, tail.skip(to: start) {
+            committed.skip(to: start)
+            subjects.index?.skip(to: start)
+            deadlines?.skip(to: start)
+            resetOpen()
+        }
         configuration = new
         if !new.writesDeleteMarkers { markers.releaseAll(into: &removals) }
         if !mayTrim || head.parkedCount > 0 { head.reset() }

@@ -102,6 +102,18 @@ struct ImportValidationTests {
         #expect(harness.messageCount("B/t") == 1)
     }
 
+    @Test(arguments: [false, true])
+    func `a promoted standby keeps its next message, and gives it the first sequence`(
+        hasEarlier: Bool
+    ) throws {
+        var topic = ForgedTopic()
+        topic.settings.stream.firstSequence = 7
+        if hasEarlier { topic.add() }
+        try harness.bringIn(topic, by: .standby)
+        #expect(harness.tenantRequest(harness.tenant("B"), "t.a", "kept").number(of: "seq") == 7)
+        #expect(pull(1).contains("kept") && harness.messageCount("B/t") == 1)
+    }
+
     @Test func `an imported schedule does not write to an invalid subject`() throws {
         var topic = ForgedTopic()
         topic.settings.stream.allowsSchedules = true

@@ -363,12 +363,13 @@ public final class ShardHost: @unchecked Sendable {
         for query in core.takeHostQueries() { callbacks.query(query) }
         guard !isPartial else { return scheduleTurn() }
         let now = SystemClock.now
-        armTimer(at: now)
         io?.busy.finish(at: now)
         timing.add(.end, took: ended.since(time.now))
         timing.add(.output, took: now.since(ended))
         core.record(timing)
         timing = TurnTiming()
+        // This comes last. If the timer were due on return, NIO would not poll its sockets.
+        armTimer(at: now)
     }
 
     /// Queues the events of an I/O thread, and handles them unless the loop must poll first.

@@ -129,7 +129,7 @@ final class Copier: Job, OriginCopier {
         var pause = Instant.Span.milliseconds(isBrief ? 100 : 1_000)
         // An election ends soon, and must not wait behind the origins that do not exist.
         if problem != .unavailable {
-            pause = context.retries.pause(retryID, atLeast: pause, for: origin.name, in: owner) {
+            pause = context.retries.pause(retryID, atLeast: pause, for: origin, in: owner) {
                 [unowned self] in
                 if case .pausing = phase { phase = .pausing(until: .zero) }
                 sweep()

@@ -5,8 +5,10 @@ import WiberBase
 /// One request can create 512 sources. The pause between two attempts therefore grows with the
 /// number of the account's copies that are failing, and their total cost stays the same.
 final class RetryPacer {
-    /// The time that each failing copy adds to the pause, for 200 attempts a second in all.
-    private static let spacing = Instant.Span.milliseconds(5)
+    /// The time that each failing copy adds to a pause; an attempt within the cluster costs less.
+    private static let spacing: (local: Instant.Span, external: Instant.Span) = (
+        .milliseconds(2), .milliseconds(25)
+    )
 
     private struct Place: Hashable {
         let account: AccountName
@@ -27,23 +29,23 @@ final class RetryPacer {
 
     /// Counts the copy `id` as failing, and returns its pause, which is at least `shortest`.
     ///
-    /// `resume` is called if the place answers earlier. That is the name of a topic in this cluster,
-    /// or the API prefix of another cluster.
+    /// `resume` is called if the same topic, or the same external API, answers another copy earlier.
     func pause(
         _ id: UInt64,
         atLeast shortest: Instant.Span,
-        for place: ByteString,
+        for origin: TopicConfiguration.Origin,
         in account: AccountName,
         resume: @escaping () -> Void
     ) -> Instant.Span {
         remove(id)
-        let key = Place(account: account, name: place)
+        let key = Place(account: account, name: origin.isRemote ? origin.apiPrefix : origin.name)
+        let spacing = origin.isRemote ? Self.spacing.external : Self.spacing.local
         places[id] = key
         waiting[key, default: [:]][id] = resume
         counts[account, default: 0] += 1
         return max(
             shortest,
-            Instant.Span(nanoseconds: Self.spacing.nanoseconds * counts[account, default: 0])
+            Instant.Span(nanoseconds: spacing.nanoseconds * counts[account, default: 0])
         )
     }
 

@@ -210,7 +210,7 @@ final class ExternalCopier: Job, OriginCopier {
     }
 
     private func pause(atLeast shortest: Instant.Span) -> Instant.Span {
-        context.retries.pause(id, atLeast: shortest, for: target.origin.apiPrefix, in: owner) {
+        context.retries.pause(id, atLeast: shortest, for: target.origin, in: owner) {
             [unowned self] in
             if case .pausing = phase { phase = .pausing(until: .zero) }
             context.scheduler.wake(self)

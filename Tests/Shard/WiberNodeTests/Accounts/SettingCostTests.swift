@@ -50,7 +50,7 @@ struct SettingCostTests {
         let before = core.metric("wiber_remote_reads_total")
         harness.run(for: .seconds(5))
         // Each attempt is repeated once without its request for a description.
-        #expect((1_000...2_100).contains(core.metric("wiber_remote_reads_total") - before))
+        #expect((200...500).contains(core.metric("wiber_remote_reads_total") - before))
     }
 
     @Test func `all sources of a missing origin start soon after it is created`() {

@@ -19,6 +19,8 @@ struct ImportQuotas {
     private static let gapBytesMin: UInt64 = 16 << 20
     /// The number of sequences that share one bitmap of deletions, and its size in bytes.
     private static let bitmap: (sequences: UInt64, bytes: UInt64) = (4_096, 576)
+    /// The `max_ack_pending` of the consumer that a node creates for a copy.
+    private static let copyAckPendingMax: UInt64 = 1_000
 
     private let shard: ShardContext
     private let groups: GroupTable
@@ -112,11 +114,21 @@ struct ImportQuotas {
         }
         let count = kept.count + defined.count
         let ackPendingMax = quotas.limits(slot)?.ackPending ?? 0
-        guard count <= present.count || quotas.admits(consumers: count, slot),
-            ackPendingMax <= 0
-                || piece.configurations.allSatisfy({ $0.ackPendingMax <= ackPendingMax })
-        else {
-            throw ImportRefusal("\(start) exceed the account's max_consumers or max_ack_pending.")
+        // The node creates the consumers of copies and delay queues itself, whatever the limits are.
+        let exempt = groups[slot].configuration.owner == nil ? 0 : 1
+        guard count <= max(present.count, exempt) || quotas.admits(consumers: count, slot) else {
+            throw ImportRefusal(
+                "\(start) exceed the account's max_consumers. Raise it to \(count)."
+            )
+        }
+        for new in piece.configurations where ackPendingMax > 0 && new.ackPendingMax > ackPendingMax
+        {
+            let old = consumerLog.consumers(slot)?[new.name]?.definition.configuration.ackPendingMax
+            guard new.ackPendingMax > max(old ?? 0, new.servesCopy ? Self.copyAckPendingMax : 0)
+            else { continue }
+            throw ImportRefusal(
+                "\(start) exceed the account's max_ack_pending. Raise it to \(new.ackPendingMax)."
+            )
         }
         let bytes = piece.configurations.reduce(size(of: kept) + piece.memoryBytes) {
             $0 + Self.size(of: $1)

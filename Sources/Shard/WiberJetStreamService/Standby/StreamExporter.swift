@@ -41,7 +41,7 @@ final class StreamExporter {
         guard !groups[slot].configuration.isRestoring else {
             throw APIError(503, 10_118, "The topic is being restored on the primary.")
         }
-        guard max(query.from, query.removedFrom) < RemoteMessage.numberMax else {
+        guard max(query.from, query.removedFrom) < ImportedMessage.numberEnd else {
             throw .badRequest
         }
         if query.isOutline {

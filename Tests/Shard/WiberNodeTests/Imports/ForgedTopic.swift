@@ -48,11 +48,14 @@ struct ForgedTopic {
         )
     }
 
-    mutating func addConsumer(_ name: ByteString, description: String = "") {
+    mutating func addConsumer(
+        _ name: ByteString,
+        _ change: (inout ConsumerConfiguration) -> Void = { _ in }
+    ) {
         var settings = ConsumerConfiguration()
         settings.name = name
         settings.isDurable = true
-        settings.description = ByteString(description)
+        change(&settings)
         consumers.insert(
             StoredConsumer(
                 id: UInt64(consumers.count + 1),

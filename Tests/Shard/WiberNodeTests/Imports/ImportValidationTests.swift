@@ -1,6 +1,7 @@
 import Testing
 import WiberAuth
 import WiberBase
+import WiberConsumer
 import WiberShardContext
 
 @testable import WiberNode
@@ -10,6 +11,7 @@ struct ImportValidationTests {
     private let harness = NodeHarness.tenants(nodes: 1) {
         $0["B"]?.jetStream?.all.diskBytes = 16 << 20
         $0["B"]?.jetStream?.all.consumers = 2
+        $0["B"]?.jetStream?.all.ackPending = 100
     }
 
     private func pull(_ count: Int) -> String {
@@ -134,6 +136,20 @@ struct ImportValidationTests {
         #expect(try harness.bringIn(topic, by: way).contains("max_consumers"))
     }
 
+    @Test(arguments: ForgedTopic.Way.allCases, [true, false])
+    func `only the consumer of a copy may exceed max_ack_pending`(
+        way: ForgedTopic.Way,
+        servesCopy: Bool
+    ) throws {
+        var topic = ForgedTopic()
+        topic.addConsumer("c") {
+            $0.ackPolicy = .explicit
+            $0.ackPendingMax = 1_000
+            if servesCopy { $0.metadata[ConsumerConfiguration.copyKey] = "other" }
+        }
+        #expect(try harness.bringIn(topic, by: way).contains("Raise it to 1000") != servesCopy)
+    }
+
     @Test func `the consumers of all of an account's topics count for its share of memory`() throws
     {
         var options = NodeHarness.Options()
@@ -144,7 +160,9 @@ struct ImportValidationTests {
         harness.reloadTenants { _ in }
         var topic = ForgedTopic()
         for number in 0..<25 {
-            topic.addConsumer("c\(number)", description: String(repeating: "x", count: 4_000))
+            topic.addConsumer("c\(number)") {
+                $0.description = ByteString(String(repeating: "x", count: 4_000))
+            }
         }
         #expect(try harness.bringIn(topic, by: .restore) == "")
         topic.settings = TopicConfiguration(name: "u", replicas: 1)

@@ -171,6 +171,9 @@ package final class Backups {
         advance(session)
     }
 
+    /// Frees the place of a large block, which now counts as the output of a client.
+    package func didHandOver(_ session: UInt64) { sessions[session]?.hasLargeBlock = false }
+
     /// Ends a backup, and releases its segments.
     package func end(_ session: UInt64) {
         guard let backup = sessions.removeValue(forKey: session) else { return }
@@ -345,8 +348,12 @@ package final class Backups {
     }
 
     /// With tenants, each account gets only one of the large blocks.
+    ///
+    /// Operators have places of their own, so that an account's clients cannot hold up its backup.
     private func hasSpaceForLargeBlock(_ session: UInt64) -> Bool {
-        let holders = sessions.values.filter(\.hasLargeBlock)
+        let holders = sessions.values.filter {
+            $0.hasLargeBlock && $0.isManaged == sessions[session]?.isManaged
+        }
         return holders.count < Self.largeBlocksMax
             && !(shard.tenancy.hasTenants
                 && holders.contains { $0.account == sessions[session]?.account })

@@ -162,6 +162,7 @@ final class StreamExporter {
                     wholes.filter { backups.isOpen($0.session) } + [(query.backup, group, session)]
             }
             responder.respond(to: request, blocks: block)
+            backups.didHandOver(session)
         }
         if let known { backups.read(token, known) } else { backups.begin(token, of: group) }
     }

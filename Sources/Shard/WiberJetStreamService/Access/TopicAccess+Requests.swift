@@ -5,6 +5,7 @@ import WiberConsumer
 import WiberJetStream
 import WiberSettings
 import WiberShardContext
+import WiberTopic
 
 /// Checks what a request would read or write, beyond the permission for its API subject.
 extension TopicAccess {
@@ -73,13 +74,7 @@ extension TopicAccess {
         case .createTopic(let topic):
             try require(topic.isRestoring ? .streamRestore : .streamCreate, topic.name)
             try checkSettings(StreamConfiguration(topic), of: topic.name, isNew: true)
-            // The messages of a restored queue end up in its topic, which may be another user's.
-            if let target = topic.delayTarget {
-                try require(.streamRestore, target)
-                if configuration(of: target).map({ $0.restoredFrom == nil }) == true {
-                    try checkWrite(to: target)
-                }
-            }
+
         case .updateTopic(let name, let changes):
             try require(.streamUpdate, name)
             var missing = TopicConfiguration(name: name, replicas: 1)
@@ -97,6 +92,7 @@ extension TopicAccess {
         case .importBlock(let name, let block):
             if configuration(of: ByteString(name))?.standby != nil { try checkStandby() }
             try require(.streamRestore, name)
+            try checkDelayedMessages(in: block, of: ByteString(name))
             for consumer in Self.consumers(in: block) {
                 try check(consumer.destinations, of: ByteString(name))
             }
@@ -112,6 +108,30 @@ extension TopicAccess {
             .endBackup, .confirmState, .note, .mqtt(.listSessions):
             break  // The user's role decides.
         }
+    }
+
+    /// Checks the messages that are restored into a delay queue, which the node will publish.
+    private func checkDelayedMessages(in bytes: [UInt8], of queue: ByteString) throws(Forbidden) {
+        guard queue.starts(with: DelayQueue.namePrefix),
+            configuration(of: queue)?.stream.isDelayQueue != false,
+            let block = try? MessageBlock(Block.decode(bytes[...]))
+        else { return }
+        let target = ByteString(bytes: queue.utf8.dropFirst(DelayQueue.namePrefix.utf8.count))
+        var subjects: Set<ByteString> = []
+        for message in block.messages where !message.isRemnant {
+            message.body.withUnsafeBytes { bytes in
+                guard let body = try? MessageBody.decode(bytes) else { return }
+                // A queue stores a subject after one more token.
+                let stored = body.subject.map { Array($0) } ?? []
+                let subject = stored.drop { $0 != UInt8(ascii: ".") }.dropFirst()
+                subjects.insert(ByteString(bytes: subject))
+                guard let scope = NATSHeaders.text(of: "Nats-Rollup", in: body.headers),
+                    scope != "sub" || subject.contains(where: "*>".utf8.contains)
+                else { return }
+                subjects.insert("$JS.API.STREAM.PURGE.\(target)")
+            }
+        }
+        try checkPublish(toAll: subjects.sorted().map(\.utf8))
     }
 
     /// The consumers in a block of a backup; none if it is invalid, which its performer rejects.

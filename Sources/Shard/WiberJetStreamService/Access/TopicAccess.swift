@@ -205,6 +205,10 @@ package struct TopicAccess {
         } else if source != nil {
             patterns = storedSubjects(of: topic, withNames: false, withPast: false)
         }
+        try checkPublish(toAll: patterns)
+    }
+
+    func checkPublish(toAll patterns: [[UInt8]]) throws(Forbidden) {
         let ruleCount = permissions.publish.deny.count + (permissions.publish.allow?.count ?? 0)
         comparisons.charge(comparisons: patterns.count * ruleCount / 2)
         try comparisons.checkLimit()

@@ -63,11 +63,15 @@ struct WritePermissionTests {
         #expect(response.number(of: "code") == (target.isRefused ? 403 : nil))
     }
 
-    @Test func `a restored delay queue does not write into a forbidden topic`() {
-        var queue = DelayQueue.configuration(for: TopicConfiguration(name: "S", replicas: 1))
-        queue.restoredFrom = UniqueID(high: 1, low: 1)
-        queue.isRestoring = true
-        #expect(isForbidden(.createTopic(queue), noPublish))
+    @Test(arguments: [("waiting.s.a", true), ("due.s.a", true), ("waiting.other", false)])
+    func `a restored delay queue publishes only what its author may`(
+        subject: String,
+        isRefused: Bool
+    ) {
+        var queue = ForgedTopic()
+        queue.add(subject)
+        let block = queue.blocks(withConsumers: false)[1]
+        #expect(isForbidden(.importBlock(topic: "DELAYED_S", block), noPublish) == isRefused)
     }
 
     @Test func `a publish by name needs the subjects that the topic copies`() {

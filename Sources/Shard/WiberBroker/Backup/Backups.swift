@@ -32,7 +32,7 @@ package final class Backups {
     private let meta: MetaStore
     private let readIndex: ReadIndex
     private let consumerLog: ConsumerLog
-    let finishedJobs: FinishedJobs
+    package let finishedJobs: FinishedJobs
 
     /// The maximum number of backups in progress.
     static let sessionsMax = 16

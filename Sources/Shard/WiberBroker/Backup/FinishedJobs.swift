@@ -1,34 +1,39 @@
-import WiberBase
+package import WiberBase
 import WiberRaft
 import WiberReplica
 import WiberShardContext
-import WiberTopic
+package import WiberTopic
 
 /// Knows which removed messages a standby may still read, as their topic's leader (decision 94).
 ///
 /// A standby must not lack a finished job before it has what the worker has published. That is the
 /// only reason to read a removed message, and it never holds for one that a user has deleted. The log
-/// does not say why a message was removed, so only those count that are newer than the last deletion.
-final class FinishedJobs {
+/// does not say why a message was removed, so only those count that this leader has watched.
+package final class FinishedJobs {
     /// The removed messages that count as finished jobs, by their lowest sequence and timestamp.
     struct Window {
         var first = Sequence(.max)
         var since = Timestamp(.max)
+        /// The later messages that users have deleted one by one.
+        var deleted: Set<Sequence> = []
 
         func contains(_ message: Message) -> Bool {
             // A message with a TTL may have expired instead.
             message.sequence >= first && message.time >= since
+                && !deleted.contains(message.sequence)
                 && (message.body.timeToLive == nil || message.body.timer != nil)
         }
     }
 
     /// The age up to which a finished job is read, in nanoseconds.
     private static let ageMax: UInt64 = 60_000_000_000
+    /// The number of single deletions that are remembered for a topic.
+    private static let deletedMax = 256
 
     private let shard: ShardContext
     private let groups: GroupTable
-    /// The sequence from which no user has deleted anything, which is known only within one term.
-    private var marks: [GroupSlot: (group: GroupID, term: Term, first: Sequence)] = [:]
+    /// The window of each topic, which is known only within one term.
+    private var marks: [GroupSlot: (group: GroupID, term: Term, window: Window)] = [:]
 
     init(_ shard: ShardContext, _ groups: GroupTable) {
         self.shard = shard
@@ -39,27 +44,41 @@ final class FinishedJobs {
     func window(_ slot: GroupSlot) -> Window {
         let group = groups[slot]
         let topic = group.configuration
-        guard topic.stream.retentionPolicy != .limits, !topic.allowsRollup, group.isLeader,
+        guard topic.stream.retentionPolicy != .limits, !mayEvict(slot), group.isLeader,
             let term = group.raft?.currentTerm
-        else { return Window() }
-        var mark = (group: group.id, term: term, first: end(slot))
+        else {
+            marks[slot] = nil
+            return Window()
+        }
+        var mark = (group: group.id, term: term, window: Window(first: end(slot)))
         if let known = marks[slot], known.group == group.id, known.term == term { mark = known }
-        marks[slot] = mark
         let now = shard.clock.estimate.rawValue
-        let age = min(now, Self.ageMax, topic.retention.maxAge ?? .max)
-        return Window(first: mark.first, since: Timestamp(now - age))
+        mark.window.since = Timestamp(now - min(now, Self.ageMax, topic.retention.maxAge ?? .max))
+        marks[slot] = mark
+        return mark.window
     }
 
     /// Excludes every message that a user's command can delete or erase.
-    func willPerform(_ command: TopicCommand, _ slot: GroupSlot) {
-        guard let first = marks[slot]?.first else { return }
-        var reached = end(slot)
+    package func willPerform(_ command: TopicCommand, _ slot: GroupSlot) {
+        guard let count = marks[slot]?.window.deleted.count else { return }
         switch command {
-        case .remove(let sequence), .erase(let sequence):
-            reached = min(sequence, reached.previous).next
-        case .purge, .keep, .purgeSubject, .importBlock: break
+        case .remove(let sequence) where count < Self.deletedMax,
+            .erase(let sequence) where count < Self.deletedMax:
+            marks[slot]?.window.deleted.insert(sequence)
+        case .remove, .erase, .purge, .keep, .purgeSubject, .importBlock:
+            let window = Window(first: end(slot))
+            marks[slot]?.window = window
         }
-        marks[slot]?.first = max(first, reached)
+    }
+
+    /// Whether a limit may have removed jobs that were not finished, because the topic is near it.
+    private func mayEvict(_ slot: GroupSlot) -> Bool {
+        let topic = groups[slot].configuration
+        let (messages, bytes) = groups.withTopic(slot) { ($0.liveMessages, $0.countedBytes) }
+        return topic.allowsRollup
+            || topic.retention.maxPerSubject != nil && !topic.stream.discardsNewPerSubject
+            || messages >= (topic.retention.maxMessages ?? .max) / 2
+            || bytes >= (topic.retention.maxBytes ?? .max) / 2
     }
 
     private func end(_ slot: GroupSlot) -> Sequence {

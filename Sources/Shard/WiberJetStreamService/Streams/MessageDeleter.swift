@@ -1,4 +1,5 @@
 import WiberBase
+import WiberBroker
 import WiberCluster
 import WiberDelivery
 import WiberJSON
@@ -19,6 +20,7 @@ final class MessageDeleter {
     private let consumers: ConsumerService
     private let responder: Responder
     private let scans: SubjectScans
+    private let finishedJobs: FinishedJobs
     private let queue: CommandThrottle
 
     init(
@@ -30,6 +32,7 @@ final class MessageDeleter {
         groups = lower.replicas.groups
         commands = lower.cluster.commands
         consumers = lower.consumers
+        finishedJobs = lower.broker.backups.finishedJobs
         self.responder = responder
         self.scans = scans
         self.queue = queue
@@ -121,6 +124,8 @@ final class MessageDeleter {
         guard !group.configuration.stream.deniesDelete else {
             throw .messageDeleteFailed("message delete not permitted")
         }
+        // A job that was just finished is not found, but must not be exported any more.
+        finishedJobs.willPerform(.remove(sequence), slot)
         // The two stores of nats-server have different errors for a sequence outside the stream.
         let notFound = APIError.sequenceNotFound(sequence.rawValue)
         let isMemory = group.configuration.stream.isMemory

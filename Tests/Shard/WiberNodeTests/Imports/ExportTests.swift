@@ -49,8 +49,21 @@ struct ExportTests {
         harness.tenantRequest(client, client.lastReplySubject)
         #expect(harness.run { harness.messageCount("A/S") == 0 })
         #expect(export(#"{"from":1}"#, as: client).contains("secret"))
-        #expect(harness.administer(.erase(topic: "S", Sequence(1)), in: "A") == .done)
+        harness.tenantRequest(client, "$JS.API.STREAM.MSG.DELETE.S", #"{"seq":1}"#)
         #expect(!export(#"{"from":1}"#, as: client).contains("secret"))
+    }
+
+    @Test(arguments: ["max_msgs", "max_msgs_per_subject"])
+    func `a job that a limit has evicted is not exported`(limit: String) {
+        let client = followedTopic("workqueue")
+        harness.tenantRequest(
+            client,
+            "$JS.API.STREAM.UPDATE.S",
+            #"{"name":"S","retention":"workqueue","\#(limit)":1}"#
+        )
+        harness.tenantRequest(client, "S", "newer")
+        let part = export(#"{"from":1}"#, as: client)
+        #expect(part.contains("newer") && !part.contains("secret"))
     }
 
     @Test func `one account leaves places for the backups of the others, and for its operator`() {

@@ -62,6 +62,22 @@ extension EndToEnd {
             }
         }
 
+        @Test func `a topic that is refused halfway does not end the restore of the others`() throws
+        {
+            let tenants = try filled()
+            let backup = tenants.path("backup")
+            try tenants.run("backup --all-accounts --to \(backup)", as: "root")
+            let small = "name: CLOAKED, jetstream: { max_disk: 2 }"
+            let copy = try TenantCluster(
+                settings: TenantCluster.settings.replacing("name: CLOAKED", with: small)
+            )
+            let error = try copy.failure(of: "restore \(backup) --all-accounts", as: "sys")
+            #expect(error.contains("CLOAKED/orders") && error.contains("stays closed"))
+            for (text, user) in [("GLOBAL", "root"), ("BLUE", "blue")] {
+                #expect(try copy.run("history orders", as: user).contains(text))
+            }
+        }
+
         @Test func `a backup file does not let a tenant write into the account that it names`()
             throws
         {

@@ -51,8 +51,9 @@ package struct RestoreOperation {
     private var queues: Set<TopicName> = []
     /// Whether the current topic is restored without its consumers.
     private var omitsConsumers = false
-    /// Whether it is a delay queue, whose settings follow from its topic.
-    private var isQueue = false
+    /// The topic from which its settings follow, if it is a delay queue.
+    private var queueOwner: TopicName?
+    private var isQueue: Bool { queueOwner != nil }
     /// The retention policy that the topic has in the backup.
     private var policy = TopicConfiguration.RetentionPolicy.limits
 
@@ -94,6 +95,20 @@ package struct RestoreOperation {
 
     mutating func take(_ item: BackupItem, _ bytes: ArraySlice<UInt8>) async throws {
         progress.add(item)
+        do {
+            try await restore(item, bytes)
+        } catch ClientError.refused(let text) where changes.selection.topic == nil {
+            if case .topic = item { throw ClientError.refused(text) }
+            // One tenant's data or limits must not keep the other topics from being restored.
+            if let owner = queueOwner { queues.remove(owner) }
+            target = nil
+            refused.append(
+                text + " The topic stays closed until you restore it again or delete it."
+            )
+        }
+    }
+
+    private mutating func restore(_ item: BackupItem, _ bytes: ArraySlice<UInt8>) async throws {
         switch item {
         case .topic(let topic): try await begin(topic, bytes)
         case .messages(let block):
@@ -122,7 +137,7 @@ package struct RestoreOperation {
         target = isWanted ? try await name(for: settings) : nil
         // A topic creates the consumer with which it copies from its queue.
         omitsConsumers = changes.omitsConsumers || settings.delayTarget != nil
-        isQueue = settings.delayTarget != nil
+        queueOwner = settings.delayTarget.map { TopicName($0, in: settings.account) }
         progress = BackupProgress(topic: topic.configuration.qualifiedName.description)
         progress.add(.topic(topic))
         policy = topic.configuration.stream.retentionPolicy
@@ -146,9 +161,7 @@ package struct RestoreOperation {
             try await discardQueue(of: name, settings)
             guard changes.selection.topic == nil else { throw ClientError.refused(text) }
             // Usually another topic has this name. Continue with the remaining topics.
-            if let owner = settings.delayTarget {
-                queues.remove(TopicName(owner, in: settings.account))
-            }
+            if let owner = queueOwner { queues.remove(owner) }
             target = nil
             return refused.append(text)
         }

@@ -77,6 +77,20 @@ struct ExportTests {
         )
     }
 
+    @Test func `abandoned exports of a large message do not hold up a backup`() {
+        let harness = NodeHarness.large(nodes: 1)
+        let client = harness.natsClient(0)
+        harness.send(client, LargePayload(mebibytes: 3).publish(to: "s.a"))
+        #expect(harness.run { harness.messageCount("S") == 1 })
+        for number in 1...2 {
+            for block in 0...1 {
+                harness.call(client, "STREAM.EXPORT.S", #"{"backup":\#(number),"block":\#(block)}"#)
+            }
+        }
+        let start = harness.now
+        #expect(harness.backUp("S", at: 0).count == 3 && harness.now.since(start) < .seconds(1))
+    }
+
     @Test func `many short exports do not end that of another account`() {
         let (greedy, other) = (harness.tenant("A"), harness.tenant("B"))
         for client in [greedy, other] { harness.tenantStream(client, "S", #""max_msgs":-1"#) }

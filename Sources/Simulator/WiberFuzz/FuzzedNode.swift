@@ -59,7 +59,8 @@ final class FuzzedNode {
             store: store,
             recovery: recovery,
             ids: IDDirectory(on: disk, store: store.writer.superblock.storeID),
-            reader: { [disk] (plan) throws(LogError) in try plan.run(on: disk) },
+            // Parts of a node that is dropped while it runs stay in memory, and must not keep its disk.
+            reader: { [unowned disk] (plan) throws(LogError) in try plan.run(on: disk) },
             digester: { Digest128(high: UInt64($0.count), low: UInt64(CRC32C.checksum($0))) },
             seed: 1,
             time: time

@@ -110,7 +110,9 @@ final class TLSGate: ChannelDuplexHandler {
         let wasIdle = input == nil
         input.setOrWriteImmutableBuffer(buffer)
         switch state {
-        case .silent: classify(buffer)
+        case .silent:
+            // On an I/O thread, input can overtake INFO. The outcome must not depend on that race.
+            if !isInfoDue || allowsPlain { classifyInput() }
         case .waiting, .handshaking:
             if wasIdle { return port.handshakes.resume(self) }
             // NIO ignores a pause once the other side has closed.
@@ -139,6 +141,7 @@ final class TLSGate: ChannelDuplexHandler {
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
         if event as? ChannelEvent == .inputClosed {
+            classifyInput()
             finishInput()
             guard isOpen else { return closeSocket() }
         }
@@ -163,6 +166,12 @@ final class TLSGate: ChannelDuplexHandler {
         guard isInfoDue, state == .silent, let info = writer?.takeFirstLine() else { return }
         isInfoDue = false
         context?.writeAndFlush(wrapOutboundOut(info), promise: nil)
+        guard input != nil else { return }
+        // The writer is still running, so the pipeline must not change yet.
+        context?.eventLoop.assumeIsolated().execute {
+            self.classifyInput()
+            if self.state == .ended { self.context?.read() }
+        }
     }
 
     private var allowsPlain: Bool {
@@ -199,7 +208,8 @@ final class TLSGate: ChannelDuplexHandler {
         timer = context?.eventLoop.assumeIsolated().scheduleTask(in: delay, body)
     }
 
-    private func classify(_ first: ByteBuffer) {
+    private func classifyInput() {
+        guard state == .silent, let first = input else { return }
         if first.readableBytesView.first == Self.handshakeRecord {
             if role.sendsInfo, case .firstOrAfter = handshake { startTimeout() }
             state = .waiting

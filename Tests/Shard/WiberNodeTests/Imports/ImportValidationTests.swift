@@ -133,7 +133,7 @@ struct ImportValidationTests {
     func `the account's limit on consumers applies`(way: ForgedTopic.Way) throws {
         var topic = ForgedTopic()
         for name: ByteString in ["a", "b", "c"] { topic.addConsumer(name) }
-        #expect(try harness.bringIn(topic, by: way).contains("max_consumers"))
+        #expect(try harness.bringIn(topic, by: way).contains("max_consumers. Raise it to 3"))
     }
 
     @Test(arguments: ForgedTopic.Way.allCases, [true, false])

@@ -40,7 +40,9 @@ package final class FinishedJobs {
         self.groups = groups
     }
 
-    /// Returns the window for a standby's request. It starts with the first request to this leader.
+    /// Returns the window for a standby's request.
+    ///
+    /// It starts with the first request to this leader.
     func window(_ slot: GroupSlot) -> Window {
         let group = groups[slot]
         let topic = group.configuration

@@ -573,12 +573,6 @@ targets += folder(
                 "WiberDedup", "WiberJSON", "WiberJetStream", "WiberLog", "WiberMeta", "WiberNode",
                 "WiberPeerProtocol", "WiberRaft", "WiberRaftReference", "WiberReplica",
                 "WiberSettings", "WiberShardContext", "WiberTime", "WiberTopic",
-            ],
-            // Exclusivity checks cost 5 % of a seed's time, and the simulator holds no user data.
-            // Test builds keep the checks.
-            adding: [
-                .unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release)),
-                .unsafeFlags(["-enforce-exclusivity=checked"], .when(traits: ["Testable"])),
             ]
         ),
         pure(

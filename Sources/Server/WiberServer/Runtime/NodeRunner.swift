@@ -417,6 +417,7 @@ package struct NodeRunner: Sendable {
         if store.writer.superblock.clusterID == .zero { advice.logForEmptyNode(logger) }
         var random = SystemRandomNumberGenerator()
         var limits = NodeLimits()
+        limits.checksConsistency = Version.checksConsistency
         limits.clients = self.limits
         limits.clients.connections = min(self.limits.connections, clientsMax)
         return ShardCore(

@@ -187,6 +187,7 @@ package final class ReplicaLifecycle: TopicComponent {
         }
         clocks.mergeLogEnd(slot)
         var options = RaftOptions(seed: seed)
+        options.checksConsistency = shard.limits.checksConsistency
         options.uncommittedBytesMax = log.groups.uncommittedBytesMax
         groups[slot].raft = Raft(
             id: ownMember(of: id),

@@ -125,5 +125,10 @@ public struct NodeLimits: Sendable {
     public var heartbeatInterval = Instant.Span.milliseconds(50)
 
     /// Creates the default limits.
+    // MARK: Checks
+
+    /// Whether each step of Raft also checks the invariants that take linear time.
+    public var checksConsistency = true
+
     public init() {}
 }

@@ -1,6 +1,6 @@
 import WiberBase
 
-/// The invariants that take linear time to check, so only debug and test builds check them.
+/// The invariants that take linear time to check, so a real node checks them only in tests.
 struct ConsistencyCheck {
     let raft: Raft
 

@@ -31,12 +31,10 @@ extension Raft {
         invariant(!wasLeader || lastIndex >= before.last, "a leader's log shrank")
         invariant(persistence.requested == hardState, "\(hardState) was not asked to be durable")
         checkIndices()
-        #if DEBUG || Testable
-        ConsistencyCheck(raft: self).run()
-        #endif
+        if options.checksConsistency { ConsistencyCheck(raft: self).run() }
     }
 
-    /// Runs the constant-time checks, which stay on in release builds.
+    /// Runs the constant-time checks, which are always on.
     private func checkIndices() {
         invariant(commitIndex <= lastIndex, "commit \(commitIndex), last \(lastIndex)")
         invariant(log.base.index <= commitIndex, "base \(log.base), commit \(commitIndex)")

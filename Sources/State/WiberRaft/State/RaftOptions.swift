@@ -31,6 +31,8 @@ public struct RaftOptions: Sendable {
     public var uncommittedBytesMax = 32 << 20
     /// The maximum number of reads that wait for a quorum's confirmation.
     public var readsMax = 4_096
+    /// Whether each step also checks the invariants that take linear time.
+    public var checksConsistency = true
     /// The seed for the randomized timeouts.
     public var seed: UInt64
 

@@ -109,7 +109,7 @@ final class ConsumerWorkload {
         var states = clients.map { _ in (sample: ProgressSample(remaining: 0), since: world.now) }
         for _ in 0..<Simulation.recoveryTimeout / 250_000_000 {
             let counts =
-                workers.map { remaining(of: $0.plan, world) }
+                workers.map { world.checker.consumers.remaining(of: $0.plan, world) }
                 + readers.map { $0.remaining(world) }
             guard counts.contains(where: { $0 > 0 }) else { return }
             for (index, count) in counts.enumerated() {
@@ -128,12 +128,6 @@ final class ConsumerWorkload {
             }
             world.run(until: world.now + 250_000_000)
         }
-    }
-
-    /// The messages that a consumer must finish now, which a moved deadline can excuse (decision 51).
-    private func remaining(of plan: PlannedConsumer, _ world: World) -> Int {
-        let consumers = world.checker.consumers
-        return consumers.isPostponedByClock(plan, world) ? 0 : consumers.remaining(of: plan)
     }
 
     /// Lets two consumers drain a backlog of mostly urgent messages, one of them in order by key.

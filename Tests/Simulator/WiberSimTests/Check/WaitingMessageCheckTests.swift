@@ -65,6 +65,18 @@ final class WaitingMessageCheckTests {
         #expect(world.checker.violation?.check == TurnChecker.turnCheck)
     }
 
+    @Test func `a prolonged delay excuses its own key, and no other`() {
+        commit(waiting: [1, 3], open: 2, isSent: true)
+        #expect(consumer.remaining(MessageLedger(rows)) == 3)
+        #expect(consumer.remaining(MessageLedger(rows), postponed: [2]) == 1)
+    }
+
+    @Test func `the prolonged delay of a deleted message excuses nothing`() {
+        commit(waiting: [1, 3], open: 2, isSent: true)
+        rows[1].deletedAt = LogIndex(2)
+        #expect(consumer.remaining(MessageLedger(rows), postponed: [2]) == 2)
+    }
+
     @Test func `taking a waiting message is progress, but taking it again is not`() {
         var sample: ProgressSample { ProgressSample(remaining: 1, of: consumer) }
         let start = sample

@@ -37,20 +37,24 @@ final class ConsumerChecker {
         topic(plan.topic).consumers[plan.name]
     }
 
-    /// The number of messages that a consumer has not finished; 0 if it does not exist.
-    func remaining(of plan: PlannedConsumer) -> Int {
-        consumer(plan)?.remaining(messages(of: plan.topic)) ?? 0
+    /// The number of messages that a consumer must finish now; 0 if it does not exist.
+    func remaining(of plan: PlannedConsumer, _ world: World) -> Int {
+        guard let consumer = consumer(plan) else { return 0 }
+        return consumer.remaining(
+            messages(of: plan.topic),
+            postponed: postponed(in: consumer, world)
+        )
     }
 
-    /// Whether a clock was set back without a leader, and has moved the end of a nak's delay.
-    func isPostponedByClock(_ plan: PlannedConsumer, _ world: World) -> Bool {
+    /// The messages whose nak's delay has grown, because a clock was set back while the topic had no
+    /// leader (decision 51).
+    private func postponed(in consumer: LoggedConsumer, _ world: World) -> [UInt64] {
         guard deadlines.clockSpread > PlannedConsumer.waitMax,
             let time = world.machines.compactMap({ $0.core?.inspector.clocks.1.rawValue }).max()
-        else { return false }
-        let timers = consumer(plan)?.stored.progress.timers ?? []
-        return timers.contains {
+        else { return [] }
+        return consumer.stored.progress.timers.filter {
             $0.wait == .delay && $0.dueAt.rawValue > time + 2 * PlannedConsumer.waitMax
-        }
+        }.map(\.sequence.rawValue)
     }
 
     /// Returns the checks of work-queue and interest retention, for the present committed log.

@@ -70,10 +70,28 @@ final class LoggedConsumer {
     }
 
     /// The number of messages that the consumer must still deliver, or get acknowledged.
-    func remaining(_ messages: MessageLedger) -> Int {
-        (unfinished + messages.existing(examined..<UInt64.max)).count {
-            messages[$0].isLive && mustDeliver($0, messages)
+    ///
+    /// It omits the `postponed` messages, and those that a limit keeps behind them.
+    func remaining(_ messages: MessageLedger, postponed: [UInt64] = []) -> Int {
+        let waiting = postponed.filter { messages[$0].isLive }
+        return (unfinished + messages.existing(examined..<UInt64.max)).count {
+            messages[$0].isLive && mustDeliver($0, messages) && !isHeld($0, by: waiting, messages)
         }
+    }
+
+    private func isHeld(
+        _ sequence: UInt64,
+        by postponed: [UInt64],
+        _ messages: MessageLedger
+    ) -> Bool {
+        guard !postponed.isEmpty else { return false }
+        if postponed.contains(sequence) { return true }
+        // The limits apply only to first deliveries.
+        guard stored.progress.timer(of: Sequence(sequence)) == nil else { return false }
+        let settings = stored.definition.configuration
+        if settings.ackPendingMax > 0, postponed.count >= settings.ackPendingMax { return true }
+        let sameKey = postponed.count { messages[$0].subject == messages[sequence].subject }
+        return sameKey >= settings.scheduling.keyInFlightMax ?? .max
     }
 
     /// Checks the counts of outcomes; a topic `isLimited` unless it deletes finished messages.

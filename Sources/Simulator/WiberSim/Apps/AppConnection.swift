@@ -37,9 +37,11 @@ final class AppConnection {
     var isBusy: Bool { client.link != nil && handler != nil }
 
     /// Sends a request, and calls `handler` with its response, or with each chunk of that.
+    ///
+    /// Without a `team`, the request has no credentials, and acts in the global account.
     func send(
         _ line: String,
-        as team: Team,
+        as team: Team?,
         fields: [String] = [],
         body: String = "",
         _ world: World,
@@ -48,14 +50,16 @@ final class AppConnection {
         if client.link == nil { client.reconnect(world) }
         (input, response, self.handler, lastActive) = ([], nil, handler, world.now)
         (client.team, client.unscanned) = (team, [])
+        let login = team.map { [Self.authorization(of: $0)] } ?? []
+        let all = fields + ["Host: sim"] + login + ["Content-Length: \(body.utf8.count)"]
+        client.send("\(line) HTTP/1.1\r\n\(all.joined(separator: "\r\n"))\r\n\r\n\(body)", world)
+    }
+
+    private static func authorization(of team: Team) -> String {
         var json = JSONWriter()
         Array("\(team.user):\(Team.password)".utf8).withUnsafeBytes { json.field("", base64: $0) }
-        let login = String(decoding: json.bytes.dropFirst(4).dropLast(), as: UTF8.self)
-        let all =
-            fields + [
-                "Host: sim", "Authorization: Basic \(login)", "Content-Length: \(body.utf8.count)",
-            ]
-        client.send("\(line) HTTP/1.1\r\n\(all.joined(separator: "\r\n"))\r\n\r\n\(body)", world)
+        return "Authorization: Basic "
+            + String(decoding: json.bytes.dropFirst(4).dropLast(), as: UTF8.self)
     }
 
     func receive(_ bytes: [UInt8], _ world: World) {

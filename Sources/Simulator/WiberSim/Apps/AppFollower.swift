@@ -2,7 +2,8 @@ import WiberBase
 
 /// A browser that follows a topic as Server-Sent Events, and resumes on any node.
 final class AppFollower {
-    let team: Team
+    /// The account; `nil` for a browser that follows the readings of the MQTT devices.
+    let team: Team?
     /// The only key that it asks for; `nil` for all.
     let key: String?
     /// The first sequence that the stream has not passed.
@@ -14,13 +15,14 @@ final class AppFollower {
     private var lastID: String?
     private var awayUntil: UInt64 = 0
 
-    init(name: String, of team: Team, key: String?, _ checker: AppChecker, seed: UInt64) {
+    init(name: String, of team: Team?, key: String?, _ checker: AppChecker, seed: UInt64) {
         (self.team, self.key, self.checker) = (team, key, checker)
         random = RandomSource(seed: seed)
         connection = AppConnection(name: name, seed: seed &+ 1)
     }
 
     var name: String { connection.client.name }
+    private var topic: String { team == nil ? MQTTChecker.Channel.readings.rawValue : Team.main }
 
     func act(_ world: World) {
         if connection.isBusy {
@@ -31,10 +33,10 @@ final class AppFollower {
             return connection.client.disconnect(world)
         }
         guard awayUntil <= world.now else { return }
-        let filter = key.map { "&subject=\(Team.main).\($0)" } ?? ""
+        let filter = key.map { "&subject=\(topic).\($0)" } ?? ""
         let fields = lastID.map { ["Last-Event-ID: \($0)"] } ?? []
         connection.send(
-            "GET /v1/topics/\(Team.main)/events?from=1\(filter)",
+            "GET /v1/topics/\(topic)/events?from=1\(filter)",
             as: team,
             fields: fields,
             world

@@ -1,6 +1,6 @@
 import WiberBase
 
-/// The clients of the scenario `http`, and the checks at the end of its runs.
+/// The clients of the application port, and the checks at the end of a run.
 final class AppWorkload {
     private let checker = AppChecker()
     private var random: RandomSource
@@ -28,6 +28,17 @@ final class AppWorkload {
             }
             keepConsumer(of: team, world)
         }
+        guard world.settings.scenario.hasDevices else { return }
+        let dashboard = AppFollower(
+            name: "dashboard",
+            of: nil,
+            key: nil,
+            checker,
+            seed: random.next()
+        )
+        followers.append(dashboard)
+        keep(every: 200_000_000, world, dashboard.act)
+        keep(every: 400_000_000, world, AppSensor(seed: random.next()).act)
     }
 
     private func keep(every span: UInt64, _ world: World, _ act: @escaping World.Action) {

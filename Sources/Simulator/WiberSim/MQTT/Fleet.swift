@@ -1,7 +1,7 @@
 import WiberBase
 import WiberNode
 
-/// The devices of the scenario `mqtt`, and the checks at the end of its runs.
+/// The MQTT devices, and the checks at the end of a run.
 final class Fleet {
     static let dataChannels: [MQTTChecker.Channel] = [.readings, .alarms, .commands]
 

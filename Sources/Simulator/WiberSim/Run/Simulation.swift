@@ -77,9 +77,9 @@ package enum Simulation {
         if settings.scenario == .features {
             for number in 1...4 { FeatureClient(name: "f\(number)", in: world).live(world) }
         }
-        let apps = settings.scenario == .http ? AppWorkload(in: world) : nil
+        let apps = settings.scenario.hasApps ? AppWorkload(in: world) : nil
         let tenants = apps == nil ? world.sharing.map { TenantWorkload($0, in: world) } : nil
-        let fleet = settings.scenario == .mqtt ? Fleet(in: world) : nil
+        let fleet = settings.scenario.hasDevices ? Fleet(in: world) : nil
         let edge = settings.region == nil ? nil : EdgeSite(beside: world)
         world.run(until: FaultPlan.end)
         world.checkLiveness()

@@ -18,6 +18,10 @@ package struct Statistics: Sendable {
         package var connections = 0
         package var publishes = 0
         package var wills = 0
+        /// The readings that an event stream has carried.
+        package var events = 0
+        /// The messages of an HTTP client that have reached a device.
+        package var deliveriesFromHTTP = 0
     }
 
     /// The numbers of messages copied between clusters, of outages of their link, and of

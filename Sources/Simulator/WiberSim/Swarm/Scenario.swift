@@ -9,8 +9,6 @@ import WiberShardContext
 /// events.
 package enum Scenario: String, CaseIterable, Sendable {
     /// A random mix of all general faults.
-    ///
-    /// `./dev check` runs this scenario.
     case swarm
     /// Power cuts, failed syncs, and crashes in the middle of writes.
     case power
@@ -49,8 +47,6 @@ package enum Scenario: String, CaseIterable, Sendable {
     /// Clients use event times, TTLs and causal headers.
     case clocks
     /// NATS clients use consumers, with crashes, network faults, moves and deletions.
-    ///
-    /// `./dev check` also runs this scenario.
     case consumers
     /// Like ``consumers``, with work-queue or interest retention.
     case queues
@@ -61,30 +57,25 @@ package enum Scenario: String, CaseIterable, Sendable {
     /// Topics come, move and go, with long outages and corruption, so that nodes need checkpoints.
     case metadata
     /// NATS clients use delays, schedules, atomic batches, fast ingest and counters.
-    ///
-    /// `./dev check` also runs this scenario.
     case features
 
     /// Four accounts use the same names, while reloads add and withdraw their imports.
-    ///
-    /// `./dev check` also runs this scenario.
     case accounts
 
     /// MQTT devices move between nodes, and reconnect during partitions and freezes.
-    ///
-    /// `./dev check` also runs this scenario.
     case mqtt
 
     /// Like ``accounts``, with a second cluster behind a leaf node connection and a remote.
     ///
     /// The clusters copy each other's topics over a link that fails and slows down, and the second
-    /// one is reinstalled with a wrong clock. `./dev check` also runs this scenario.
+    /// one is reinstalled with a wrong clock.
     case regions
 
     /// Clients of several accounts publish, pull and follow topics through the application port.
-    ///
-    /// `./dev check` also runs this scenario.
     case http
+
+    /// The devices of ``mqtt`` and the clients of ``http`` share a cluster, and exchange messages.
+    case mixed
 
     /// The kinds of fault, weighted by how often each is listed, or `nil` if the seed chooses them.
     var kinds: [Fault.Kind]? {
@@ -184,7 +175,7 @@ package enum Scenario: String, CaseIterable, Sendable {
                 .isolate, .oneWay, .split, .partial, .reset, .stall, .hungDisk, .fullDisk,
                 .cutAtInstall, .transfer, .transfer, .transfer, .move, .move,
             ]
-        case .mqtt:
+        case .mqtt, .mixed:
             [
                 .pause, .pause, .pause, .isolate, .isolate, .oneWay, .partial, .stall, .stall,
                 .stall, .reset, .kill, .kill, .powerCut, .crashAtEffect, .shutdown, .hungDisk,
@@ -209,8 +200,14 @@ package enum Scenario: String, CaseIterable, Sendable {
     /// Whether topics move between a fixed set of nodes.
     var hasMoves: Bool {
         [.moves, .repairs, .copies, .metadata, .features, .accounts, .mqtt, .regions].contains(self)
-            || hasConsumers || self == .http
+            || hasConsumers || hasApps
     }
+
+    /// Whether MQTT devices connect.
+    var hasDevices: Bool { self == .mqtt || self == .mixed }
+
+    /// Whether clients use the application port.
+    var hasApps: Bool { self == .http || self == .mixed }
 
     /// Whether NATS clients use consumers.
     var hasConsumers: Bool { self == .consumers || self == .queues || self == .handovers }
@@ -235,7 +232,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             .relocations, .handovers:
             700_000_000
         case .leaders, .wipes, .absences, .consumers, .queues, .copies, .features, .accounts, .mqtt,
-            .regions, .http:
+            .regions, .http, .mixed:
             1_000_000_000
         }
     }
@@ -262,7 +259,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .idleExpiry, .consumers, .queues, .copies, .metadata, .features, .accounts, .regions,
             .http:
             4_000_000_000
-        case .mqtt: 6_000_000_000
+        case .mqtt, .mixed: 6_000_000_000
         case .absences: 8_000_000_000
         }
     }
@@ -327,7 +324,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .regions:
             settings.drawForFeatures(&random)
             settings.region = .hub
-        case .accounts, .mqtt, .http:
+        case .accounts, .mqtt, .http, .mixed:
             settings.drawForConsumers(&random)
             settings.workload.clients = 2
         }

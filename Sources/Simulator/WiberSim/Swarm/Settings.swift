@@ -94,9 +94,9 @@ package struct Settings {
         if scenario == .accounts {
             return Team.topics(replicas: 1).map(\.qualifiedName.description) + ["ids"]
         }
-        if scenario == .mqtt { return MQTTChecker.topics }
-        if scenario == .http {
-            return AppChecker.topics(replicas: 1).map(\.qualifiedName.description)
+        if scenario.hasDevices || scenario.hasApps {
+            let apps = AppChecker.topics(replicas: 1).map(\.qualifiedName.description)
+            return (scenario.hasDevices ? MQTTChecker.topics : []) + (scenario.hasApps ? apps : [])
         }
         if let region {
             return region.topics(seed: seed, replicas: 1).map(\.qualifiedName.description)
@@ -213,7 +213,9 @@ package struct Settings {
         // In these seeds, a consumer lists only 8 messages of each key, and must read the others again.
         if scenario.hasConsumers, seed % 3 > 0 { memory.consumers = 1 << 20 }
         // In these seeds, ordinary traffic fills the sockets.
-        if scenario == .mqtt || seed % 29 < 10 { network.clientBufferBytes = 512 << Int(seed % 4) }
+        if scenario.hasDevices || seed % 29 < 10 {
+            network.clientBufferBytes = 512 << Int(seed % 4)
+        }
         // In these seeds, pauses and writability take effect late, and turns end in the middle of input.
         if seed % 37 < 12 {
             network.ioThread = IOThread(
@@ -326,11 +328,11 @@ package struct Settings {
         configuration.cleanup = cleanup
         configuration.memory = memory
         configuration.diskQuota = machine.diskQuota
-        if scenario == .mqtt {
+        if scenario.hasDevices {
             configuration.mqtt = MQTTSettings()
             configuration.mqtt?.ackWait = .seconds(4)
         }
-        if scenario == .http { configuration.app = AppSettings() }
+        if scenario.hasApps { configuration.app = AppSettings() }
         region?.adjust(&configuration)
         return configuration
     }
@@ -380,17 +382,19 @@ package struct Settings {
         var news = TopicConfiguration(name: "news", replicas: replicas)
         // Without a window for message IDs, a restart skips most entries.
         (news.localRetention, news.dedupWindow) = (localRetention, 0)
-        let common = [ids, same, short] + (archives ? [news] : [])
+        var common = [ids, same, short] + (archives ? [news] : [])
+        if scenario.hasDevices { common.append(MQTTChecker.capturing(replicas: replicas)) }
+        if scenario.hasApps { common += AppChecker.topics(replicas: replicas) }
         if scenario == .features {
             return common + FeatureChecker.topics(self, replicas: replicas)
         }
-        if scenario == .mqtt { return common + [MQTTChecker.capturing(replicas: replicas)] }
+
         if let region {
             let own = region.topics(seed: seed, replicas: replicas)
             return region == .hub ? common + Team.topics(replicas: replicas) + own : own
         }
         if scenario == .accounts { return common + Team.topics(replicas: replicas) }
-        if scenario == .http { return common + AppChecker.topics(replicas: replicas) }
+
         guard scenario.hasKeys else { return common }
         var keys = TopicConfiguration(name: "keys", replicas: replicas)
         keys.retention.maxPerSubject = keysMax

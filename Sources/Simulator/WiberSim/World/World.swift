@@ -59,7 +59,8 @@ package final class World {
         history = ClientHistory(shortWindow: settings.shortWindow)
         if let hold = settings.keysHold { history.raiseHold("keys", to: hold) }
         self.settings = settings
-        let hasAccounts = [.accounts, .http].contains(settings.scenario) || settings.region != nil
+        let hasAccounts =
+            [.accounts, .http, .mixed].contains(settings.scenario) || settings.region != nil
         sharing = hasAccounts ? SharingPlan(settings.region) : nil
         self.trace = trace
         archiveFaults = ArchiveFaults(random: RandomSource(seed: settings.seed &* 31 &+ 5))

@@ -1,6 +1,7 @@
 import Foundation
 import Testing
-import WiberSim
+
+@testable import WiberSim
 
 /// Checks that every machine reproduces the recorded trace hashes.
 ///
@@ -13,9 +14,13 @@ struct GoldenTraceTests {
     private static let file = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
         .appendingPathComponent("golden-traces.txt")
 
-    @Test func `a seed has the same trace hash on every machine`() throws {
+    @Test func `every scenario injects its faults, passes, and has its recorded trace`() throws {
         let actual = Scenario.allCases.map { scenario in
             let report = Simulation.run(seed: Self.seed, SimulationOptions(scenario))
+            #expect(report.violation == nil, "\(scenario): \(report.violation?.text ?? "")")
+            #expect(report.statistics.faults >= (scenario == .swarm ? 5 : 25), "\(scenario)")
+            let kinds = Set(report.faults.map(\.kind))
+            #expect(scenario.kinds.map { kinds.isSubset(of: $0) } ?? true, "\(scenario)")
             return "\(scenario.rawValue) \(Self.seed) \(String(report.traceHash, radix: 16))\n"
         }.joined()
         if ProcessInfo.processInfo.environment["WIBER_REWRITE"] != nil {

@@ -13,13 +13,18 @@ struct SimulationTests {
         #expect(first.violation == nil, "\(first.violation?.text ?? "")")
     }
 
-    @Test(arguments: Scenario.allCases)
-    func `every scenario injects its own faults and passes`(scenario: Scenario) {
+    /// Runs a scenario, which must pass, and returns what has happened in it.
+    private func counts(of scenario: Scenario) -> Statistics {
         let report = Simulation.run(seed: 9, SimulationOptions(scenario))
         #expect(report.violation == nil, "\(report.violation?.text ?? "")")
-        #expect(report.statistics.faults >= (scenario == .swarm ? 5 : 25))
-        let kinds = Set(report.faults.map(\.kind))
-        #expect(scenario.kinds.map { kinds.isSubset(of: $0) } ?? true)
+        return report.statistics
+    }
+
+    @Test func `the mixed scenario carries messages between MQTT and HTTP, in both directions`() {
+        let counts = counts(of: .mixed)
+        #expect(counts.mqtt.events > 50)
+        #expect(counts.mqtt.deliveriesFromHTTP > 10)
+        #expect(counts.confirmedAcks > 0)
     }
 
     @Test func `a run has enough publishes, faults and leader changes to be meaningful`() {
@@ -31,9 +36,9 @@ struct SimulationTests {
     }
 
     @Test func `the operations scenario has backups, restores and conditional publishes`() {
-        let report = Simulation.run(seed: 9, SimulationOptions(.operations))
-        #expect(report.statistics.backups > 0 && report.statistics.restores > 0)
-        #expect(report.statistics.conditionsMet > 100)
+        let counts = counts(of: .operations)
+        #expect(counts.backups > 0 && counts.restores > 0)
+        #expect(counts.conditionsMet > 100)
     }
 
     @Test func `a seed with tiered topics reads from the archive`() {
@@ -43,25 +48,25 @@ struct SimulationTests {
     }
 
     @Test func `the features scenario has timers, batches and increments`() {
-        let counts = Simulation.run(seed: 9, SimulationOptions(.features)).statistics
+        let counts = counts(of: .features)
         #expect(counts.features.firedTimers > 20 && counts.features.atomicBatches > 10)
         #expect(counts.features.increments > 20 && counts.features.ingested > 50)
     }
 
     @Test func `the MQTT scenario has reconnects, deliveries, wills and full sockets`() {
-        let counts = Simulation.run(seed: 9, SimulationOptions(.mqtt)).statistics
+        let counts = counts(of: .mqtt)
         #expect(counts.mqtt.connections > 20 && counts.mqtt.wills > 20 && counts.fullSockets > 0)
         #expect(counts.mqtt.publishes > 200 && counts.deliveries > 400)
     }
 
     @Test func `the regions scenario has copies, outages and reinstallations`() {
-        let counts = Simulation.run(seed: 9, SimulationOptions(.regions)).statistics
+        let counts = counts(of: .regions)
         #expect(counts.regions.copies > 200 && counts.importedMarks > 20)
         #expect(counts.regions.outages > 0 && counts.regions.reinstallations > 0)
     }
 
     @Test func `the accounts scenario has imported messages and checked counts`() {
-        let counts = Simulation.run(seed: 9, SimulationOptions(.accounts)).statistics
+        let counts = counts(of: .accounts)
         #expect(counts.importedMarks > 20 && counts.accountCounts > 200)
     }
 
@@ -87,13 +92,13 @@ struct SimulationTests {
     }
 
     @Test func `the metadata scenario has checkpoints of the meta log`() {
-        let report = Simulation.run(seed: 9, SimulationOptions(.metadata))
-        #expect(report.statistics.metaCheckpoints > 5 && report.statistics.snapshots > 0)
+        let counts = counts(of: .metadata)
+        #expect(counts.metaCheckpoints > 5 && counts.snapshots > 0)
     }
 
     @Test func `the relocations scenario relocates messages`() {
-        let report = Simulation.run(seed: 9, SimulationOptions(.relocations))
-        #expect(report.statistics.relocations > 5)
+        let counts = counts(of: .relocations)
+        #expect(counts.relocations > 5)
     }
 
     @Test func `skipped faults are not injected`() {

@@ -27,8 +27,9 @@ final class AppChecker {
         }
     }
 
-    private func log(of team: Team, _ world: World) -> [UInt64: [UInt8]] {
-        world.history.topics["\(team.name)/\(Team.main)"]?.texts ?? [:]
+    private func log(of team: Team?, _ world: World) -> [UInt64: [UInt8]] {
+        let topic = team.map { "\($0.name)/\(Team.main)" } ?? MQTTChecker.Channel.readings.rawValue
+        return world.history.topics[topic]?.texts ?? [:]
     }
 
     // MARK: Requests
@@ -119,6 +120,7 @@ final class AppChecker {
         guard last >= follower.position else { return }
         var passed = follower.position..<(isMessage ? last : last + 1)
         if event == "gap" {
+            require(follower.team != nil, "the readings have a gap, although none is deleted")
             world.statistics.features.gaps += 1
             let first = jsonField("from", in: data).flatMap { UInt64($0) } ?? 0
             let count = jsonField("deleted", in: data).flatMap { Int($0) } ?? 0
@@ -139,6 +141,7 @@ final class AppChecker {
         follower.position = last + 1
         guard isMessage else { return }
         world.statistics.features.events += 1
+        if follower.team == nil { world.statistics.mqtt.events += 1 }
         let payload = Array((jsonField("data", in: data) ?? "").utf8)
         require(
             log[last] == payload && wants(payload, follower),

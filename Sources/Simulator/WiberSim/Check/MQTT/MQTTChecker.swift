@@ -32,6 +32,8 @@ final class MQTTChecker {
         var latestBefore: Int
         /// Whether the publish is acknowledged, or the will's connection was accepted.
         var isAccepted = false
+        /// Whether an HTTP response has promised that the message is not stored.
+        var isRefused = false
         /// Whether the subscribers must get the message, which is not so if it may have been lost.
         var isRequired = true
         /// The devices that got it, and the topics that have committed it.
@@ -39,10 +41,13 @@ final class MQTTChecker {
         /// The devices that had a confirmed end of their subscription before it was sent.
         var barred: Set<String> = []
 
-        init(_ number: Int, of device: Device, on channel: Channel, qos: UInt8, padding: Int) {
-            (self.number, publisher, self.channel, self.qos) = (number, device.name, channel, qos)
+        init(_ number: Int, of publisher: String, on channel: Channel, qos: UInt8, padding: Int) {
+            self.number = number
+            self.publisher = publisher
+            self.channel = channel
+            self.qos = qos
             latestBefore = number
-            text = "\(device.name) \(number) " + String(repeating: ".", count: padding)
+            text = "\(publisher) \(number) " + String(repeating: ".", count: padding)
         }
 
         var topic: String { "\(channel.rawValue)/\(publisher)" }
@@ -109,7 +114,7 @@ final class MQTTChecker {
 
     /// Returns the will for a new connection.
     func willConnect(_ device: Device) -> Message {
-        let will = add(Message(messages.count, of: device, on: .status, qos: 1, padding: 0))
+        let will = add(Message(messages.count, of: device.name, on: .status, qos: 1, padding: 0))
         (will.isWill, will.latestBefore) = (true, .max)
         session(of: device).will = will
         return will
@@ -162,11 +167,30 @@ final class MQTTChecker {
         add(
             Message(
                 messages.count,
-                of: device,
+                of: device.name,
                 on: channel,
                 qos: device.profile.qos,
                 padding: padding
             )
+        )
+    }
+
+    /// Returns a reading for an HTTP client, which each subscribed device gets at most once.
+    func willPost() -> Message {
+        // The client never repeats a request, so the rules of QoS 2 against repeats apply.
+        let message = Message(messages.count, of: AppSensor.name, on: .readings, qos: 2, padding: 0)
+        message.isRequired = false
+        return add(message)
+    }
+
+    /// Checks the response to a reading; the status 504 leaves its outcome open.
+    func posted(_ message: Message, status: Int, _ world: World) {
+        guard status != 504 else { return }
+        message.isRefused = status != 200
+        world.checker.require(
+            message.holders.contains(Channel.readings.rawValue) != message.isRefused,
+            "log and clients",
+            "the log contradicts the status \(status) for \(message.label)"
         )
     }
 
@@ -221,6 +245,11 @@ final class MQTTChecker {
                 "\(topic) has a message that nobody sent"
             )
         }
+        world.checker.require(
+            !message.isRefused,
+            "refused request",
+            "\(topic) stores \(message.label) after a refusal"
+        )
         // A CONNECT that its device has given up on can still take the session, and leave its will.
         let newest = acknowledged[[topic, message.publisher]] ?? -1
         world.checker.require(
@@ -252,6 +281,7 @@ final class MQTTChecker {
         if message.channel.isRetained { session.retained[message.topic] = message }
         guard !isRetained else { return }
         world.statistics.deliveries += 1
+        if message.publisher == AppSensor.name { world.statistics.mqtt.deliveriesFromHTTP += 1 }
         world.checker.require(
             !message.barred.contains(name),
             "MQTT subscriptions",

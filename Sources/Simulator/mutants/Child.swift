@@ -24,12 +24,10 @@ struct Child {
     private var output: [UInt8] = []
 
     /// Starts the process, or returns `nil` if that fails.
-    ///
-    /// It runs the seed `first`, and then the seeds from 1 to `last`.
-    init?(_ mutant: Mutant?, _ testbed: MutantTrial.Testbed, first: UInt64, last: UInt64) {
+    init?(_ mutant: Mutant?, _ testbed: MutantTrial.Testbed, seeds: ClosedRange<UInt64>) {
         let name = mutant?.rawValue ?? MutantTrial.control
         let process = try? ChildProcess(
-            [MutantTrial.flag, name, testbed.name, "\(first)", "\(last)"],
+            [MutantTrial.flag, name, testbed.name, "\(seeds.lowerBound)", "\(seeds.upperBound)"],
             streams: [STDOUT_FILENO, STDERR_FILENO],
             environment: ChildProcess.withoutBacktraces
         )

@@ -62,8 +62,7 @@ enum MutantTrial {
 
     /// Runs the child.
     ///
-    /// `arguments` are the mutant's name, the testbed's name, the seed to try first, and the last of
-    /// the seeds from 1 to try after it.
+    /// `arguments` are the mutant's name, the testbed's name, the first seed and the last one.
     static func run(_ arguments: [String]) {
         guard arguments.count == 4, let testbed = Testbed(arguments[1]),
             let first = UInt64(arguments[2]), let last = UInt64(arguments[3])
@@ -71,10 +70,7 @@ enum MutantTrial {
         #if Mutants
         Mutant.active = Mutant(rawValue: arguments[0])
         #endif
-        guard !fails(first, in: testbed) else { return }
-        for seed in stride(from: 1, through: last, by: 1) where seed != first {
-            if fails(seed, in: testbed) { return }
-        }
+        _ = stride(from: first, through: last, by: 1).contains { fails($0, in: testbed) }
     }
 
     private static func fails(_ seed: UInt64, in testbed: Testbed) -> Bool {

@@ -48,9 +48,10 @@ enum Mutants {
 struct Options {
     /// The number of child processes that run in parallel.
     var jobs = 2
-    /// A mutant counts as undetected after this many seeds, or after `minutes`.
+    /// A mutant counts as undetected after this many seeds.
     var seeds: UInt64 = 5_000
-    var minutes = 10
+    /// The time for the whole search, in which the missed mutants take turns.
+    var minutes = 20
     var mutants: [Mutant] = []
 
     init?(_ arguments: [String]) {

@@ -398,6 +398,12 @@ final class ClusterLauncher: Sendable {
             ("\(program) kv put config theme dark", "store a key"),
             ("\(program) cluster status", "show nodes and topics"),
         ]
+        if let port = configuration.edge.ports[first.name]?.app, !isSecured {
+            let address = ServerAddress(host: first.host, port: port)
+            examples.append(
+                ("curl -d hi \(address)/v1/publish/\(topic)", "store a message over HTTP")
+            )
+        }
         // A smaller cluster does not survive the loss of a node.
         if configuration.nodes.count >= 3 {
             let command = "kill -9 $(cat \(dataDirectory)/\(first.name)/wiber.pid)"

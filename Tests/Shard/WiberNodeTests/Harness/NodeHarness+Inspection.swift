@@ -32,7 +32,8 @@ extension NodeHarness {
     }
 
     private func group(_ topic: String, _ nodeIndex: Int) -> (core: ShardCore, group: Group)? {
-        guard let core = machines[nodeIndex].core, let slot = core.slotOfName[Array(topic.utf8)]
+        guard let core = machines[nodeIndex].core,
+            let slot = core.groups.slotOfName[TopicName(qualified: topic)]
         else {
             return nil
         }

@@ -68,7 +68,7 @@ final class NodeHarness {
     var random: RandomSource
     private(set) var now = Instant(nanoseconds: 1_000_000_000)
     private(set) var machines: [Machine] = []
-    /// A hash of everything that the nodes did.
+    /// A hash of everything that the nodes did, for comparisons within one process.
     private(set) var trace: UInt64 = 0xcbf2_9ce4_8422_2325
     /// The latest log lines and effects of all nodes.
     private(set) var logLines: [String] = []
@@ -466,7 +466,7 @@ final class NodeHarness {
     }
 
     private func note(_ nodeIndex: Int, _ text: String, digest bytes: [UInt8] = []) {
-        for byte in text.utf8 { trace = (trace ^ UInt64(byte)) &* 0x100_0000_01b3 }
+        trace = (trace ^ UInt64(truncatingIfNeeded: text.hashValue)) &* 0x100_0000_01b3
         trace = (trace ^ now.nanoseconds ^ UInt64(nodeIndex) << 60) &* 0x100_0000_01b3
         trace = (trace ^ UInt64(CRC32C.checksum(bytes))) &* 0x100_0000_01b3
         guard bytes.isEmpty else { return }

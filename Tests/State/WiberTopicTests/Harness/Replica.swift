@@ -222,7 +222,8 @@ struct Replica {
         #expect(topic.tail == expected(through: lastIndex), comment)
         #expect(topic.committed == expected(through: applied), comment)
         let start = topic.windowStart(topic.committed.lastTime)
-        let remembered = rows.count {
+        // Without optimization, a closure that uses `self` copies the whole replica for each row.
+        let remembered = rows.count { [forgotten] in
             $0.digest != nil && $0.time >= start && $0.index > forgotten
         }
         checkRemovals(comment)
@@ -231,7 +232,9 @@ struct Replica {
 
     /// Checks the removals, except in files that were already deleted at the last restart.
     private func checkRemovals(_ comment: Comment) {
-        let committed = rows.filter { $0.sequence >= topic.firstSequence && $0.index <= applied }
+        let start = topic.firstSequence
+        let applied = applied
+        let committed = rows.filter { $0.sequence >= start && $0.index <= applied }
         for row in committed.suffix(40) where row.index > forgotten {
             let isGone = row.goneAt.map { $0 <= applied } ?? false
             #expect(topic.isRemoved(row.sequence) == isGone, comment)
@@ -247,7 +250,8 @@ struct Replica {
         guard let header = chunk(at: index)?.header else { return Tail() }
         var tail = Tail()
         let live = rows.filter {
-            $0.sequence >= header.firstSequence && $0.index <= index
+            [start = header.firstSequence] in
+            $0.sequence >= start && $0.index <= index
                 && !($0.goneAt.map { $0 <= index } ?? false)
         }
         tail.nextSequence = (rows.last { $0.index <= index }?.sequence ?? .zero).next

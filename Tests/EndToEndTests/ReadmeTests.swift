@@ -5,14 +5,39 @@ extension EndToEnd {
     @Suite("The README and the tutorial")
     struct ReadmeTests {
         /// Commands that build or test the project, which this test does not run itself.
-        private static let builders: Set<String> = ["./dev up", "./dev check"]
+        private static let builders: Set<String> = ["./dev up", "./dev check", "./dev check --all"]
 
         private static let tutorial = "docs/tutorial.md"
 
         @Test func `the commands of the README work as printed`() throws {
             let commands = Self.blocks("sh", of: try read("README.md")).flatMap { $0 }
             #expect(Set(commands).isSuperset(of: Self.builders))
-            try follow("README.md")
+            try follow("README.md") { folder, _ in
+                let history = try Command.run(
+                    [try Settings.binary(), "history", "notifications", "--json"],
+                    environment: Self.environment(in: folder)
+                )
+                // curl succeeds even if the node refuses its request.
+                #expect(history.output.contains("over HTTP"), "\(history.output)\(history.errors)")
+                #expect(history.output.contains("lamport"))
+            }
+        }
+
+        @Test func `each command in the table of goals exists`() throws {
+            let commands = try read("README.md").matches(of: /\| `(wiber [a-z ]+)[^`]*` \|/).map(
+                \.1
+            )
+            #expect(commands.count >= 8)
+            for command in commands {
+                let words = command.split(separator: " ").map(String.init).filter {
+                    $0 != "notifications"
+                }
+                let help = try Command.wiber(Array(words.dropFirst()) + ["--help"])
+                #expect(
+                    help.output.contains("USAGE: " + words.joined(separator: " ")),
+                    "\(command)"
+                )
+            }
         }
 
         @Test func `the commands and the worker of the tutorial work as printed`() throws {
@@ -103,15 +128,17 @@ extension EndToEnd {
             let folder = FileManager.default.temporaryDirectory
                 .appending(path: "wiber-readme-\(UUID().uuidString.prefix(8))")
             try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-            let free = try FreePorts.take(9)
+            let free = try FreePorts.take(12)
             var yaml = try read("examples/cluster.yaml")
             var ports: [(old: String, new: String)] = []
             for (index, port) in [9101, 9102, 9103].enumerated() {
                 let own = free[index * 3..<index * 3 + 3].map { "\($0)" }
                 yaml = yaml.replacing(
-                    "port: \(port) }",
-                    with: "port: \(own[0]), rpc_port: \(own[1]), http_port: \(own[2]) }"
+                    "port: \(port), app_port: \(port - 1_000) }",
+                    with: "port: \(own[0]), rpc_port: \(own[1]), http_port: \(own[2]),"
+                        + " app_port: \(free[9 + index]) }"
                 )
+                ports.append(("127.0.0.1:\(port - 1_000)", "127.0.0.1:\(free[9 + index])"))
                 ports.append(("127.0.0.1:\(port)", "127.0.0.1:\(own[0])"))
             }
             let configuration = folder.appending(path: "cluster.yaml")

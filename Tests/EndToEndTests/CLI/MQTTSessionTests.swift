@@ -75,13 +75,7 @@ private struct Plant {
                   permissions: { publish: orders }
             """
         let cluster = try Cluster(nodes: count, more: settings)
-        let taken = cluster.nodes.flatMap { [$0.port, $0.rpcPort, $0.httpPort] }
-        ports = Array(try FreePorts.take(4 * count).filter { !taken.contains($0) }.prefix(count))
-        var yaml = try String(contentsOf: cluster.configuration, encoding: .utf8)
-        for (node, port) in zip(cluster.nodes, ports) {
-            yaml.replace("id: \(node.id),", with: "id: \(node.id), mqtt_port: \(port),")
-        }
-        try Data(yaml.utf8).write(to: cluster.configuration)
+        ports = try cluster.addPorts("mqtt_port")["mqtt_port"] ?? []
         try cluster.startAll()
         self.cluster = cluster
     }

@@ -1,4 +1,5 @@
 import Foundation
+import TestSetup
 import Testing
 
 /// Nodes in a temporary folder on free ports.
@@ -59,6 +60,25 @@ final class Cluster {
     /// Rewrites the configuration file with `more` as its last lines.
     func configure(_ more: String) throws {
         try Data((yaml + more).utf8).write(to: configuration)
+    }
+
+    /// Gives each node a free port for each key, such as `mqtt_port`, and returns the ports by key.
+    func addPorts(_ keys: String...) throws -> [String: [Int]] {
+        let taken = nodes.flatMap { [$0.port, $0.rpcPort, $0.httpPort] }
+        var free = try FreePorts.take(taken.count + keys.count * nodes.count).filter {
+            !taken.contains($0)
+        }
+        var text = try String(contentsOf: configuration, encoding: .utf8)
+        var ports: [String: [Int]] = [:]
+        for key in keys {
+            for node in nodes {
+                let port = free.removeFirst()
+                text.replace("id: \(node.id),", with: "id: \(node.id), \(key): \(port),")
+                ports[key, default: []].append(port)
+            }
+        }
+        try Data(text.utf8).write(to: configuration)
+        return ports
     }
 
     deinit {
@@ -153,7 +173,7 @@ final class Cluster {
 ///
 /// They run serially, so that a benchmark has the machine to itself. `./dev check` gives each
 /// suite a process of its own (`scripts/run-tests`).
-@Suite("End to end", .serialized)
+@Suite("End to end", .serialized, .needsPrograms)
 enum EndToEnd {}
 
 /// The median, or 0 for an empty list.

@@ -393,7 +393,7 @@ targets += folder(
             ],
             settings: librarySettings + [staysOnActor]
         ),
-        tests("WiberClientTests", ["WiberClient", "Logging", "NIOCore", "NIOPosix"]),
+        tests("WiberClientTests", ["TestSetup", "WiberClient", "Logging", "NIOCore", "NIOPosix"]),
     ]
 )
 
@@ -519,6 +519,7 @@ targets += folder(
         tests(
             "WiberArchiveStoreTests",
             [
+                "TestSetup",
                 "WiberArchiveStore", "WiberBackup", "WiberBase", "WiberConfig", "NIOCore",
                 "NIOHTTP1", "NIOPosix",
             ]
@@ -688,6 +689,14 @@ targets += [
         path: "Tests/TestDisk",
         swiftSettings: settings + [optimizedInDebug]
     ),
+    // These make a plain `swift test` work.
+    .target(name: "CTestSetup", path: "Tests/CTestSetup"),
+    .target(
+        name: "TestSetup",
+        dependencies: ["CTestSetup"],
+        path: "Tests/TestSetup",
+        swiftSettings: settings
+    ),
     // The example is a package of its own, whose build would compile all libraries again.
     .executableTarget(
         name: "worker",
@@ -698,7 +707,7 @@ targets += [
     .testTarget(name: "TidyTests", swiftSettings: settings + [.unsafeFlags(["-O"])]),
     tests(
         "EndToEndTests",
-        ["WiberNATSProtocol", "Crypto"],
+        ["TestSetup", "WiberNATSProtocol", "Crypto"],
         exclude: ["Clients"]
     ),
 ]

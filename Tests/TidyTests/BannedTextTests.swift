@@ -43,7 +43,18 @@ struct BannedTextTests {
             instead: "a method of Caller (decision 107)"
         ),
         Ban(text: ".disabled(", folders: ["Tests"], instead: "a test that runs"),
-        Ban(text: ".enabled(if", folders: ["Tests"], instead: "a test that runs"),
+        Ban(
+            text: ".enabled(if",
+            folders: ["Tests"],
+            except: ["Programs.swift"],
+            instead: "a test that runs"
+        ),
+        Ban(
+            text: "Test.cancel(",
+            folders: ["Tests"],
+            except: ["Programs.swift"],
+            instead: "a test that runs"
+        ),
         Ban(text: "withKnownIssue", folders: ["Tests"], instead: "a fix"),
     ]
 

@@ -1,4 +1,5 @@
 import Foundation
+import TestSetup
 
 /// The length and strictness of a run.
 ///
@@ -29,11 +30,9 @@ enum Settings {
     /// Whether the benchmarks run at full size.
     static let isBench = number("WIBER_BENCH") == 1
 
-    /// The binary under test: `WIBER_BINARY`, or else the build of `./dev check`.
+    /// The binary under test, which `WIBER_BINARY` names.
     static func binary() throws -> String {
-        let path =
-            ProcessInfo.processInfo.environment["WIBER_BINARY"]
-            ?? projectRoot.appending(path: ".build/check/release/wiber").path
+        let path = try Programs.require()
         guard FileManager.default.isExecutableFile(atPath: path) else {
             throw BinaryMissing(path: path)
         }

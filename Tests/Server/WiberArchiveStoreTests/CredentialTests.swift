@@ -17,7 +17,7 @@ struct CredentialTests {
     init() throws { scratch = try Scratch() }
 
     @Test func `every kind of request is refused with a wrong secret`() throws {
-        let moto = try Moto.shared.get()
+        let moto = try Moto.running()
         let store = try moto.open(["AWS_ACCESS_KEY_ID": moto.id, "AWS_SECRET_ACCESS_KEY": "hidden"])
             .store
         let errors = [
@@ -31,7 +31,7 @@ struct CredentialTests {
     }
 
     @Test func `missing or incomplete credentials are reported`() throws {
-        let moto = try Moto.shared.get()
+        let moto = try Moto.running()
         #expect(failure { try moto.open([:]).store.list("") }.contains("there are no credentials"))
         #expect(failure { try moto.open(["AWS_ACCESS_KEY_ID": "a"]) }.contains("Set both"))
         #expect(
@@ -45,7 +45,7 @@ struct CredentialTests {
     }
 
     @Test func `a file gives the selected profile, and a change applies at once`() throws {
-        let moto = try Moto.shared.get()
+        let moto = try Moto.running()
         func text(_ secret: String) -> String {
             "# Keys\n[wiber]\naws_access_key_id = \(moto.id)\r\naws_secret_access_key=\(secret)\n"
                 + "[default]\naws_access_key_id = a\naws_secret_access_key = b\n"
@@ -68,7 +68,7 @@ struct CredentialTests {
     }
 
     @Test func `a web identity token is exchanged for the credentials of a role`() throws {
-        let moto = try Moto.shared.get()
+        let moto = try Moto.running()
         let file = try scratch.file("token", "hidden")
         let store = try moto.open(["AWS_WEB_IDENTITY_TOKEN_FILE": file, "AWS_ROLE_ARN": moto.role])
             .store

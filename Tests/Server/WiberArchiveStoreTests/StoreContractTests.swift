@@ -123,7 +123,7 @@ struct StoreContractTests {
         if kind == .bucket || kind == .encryptedBucket {
             text = (environment["WIBER_TEST_S3"] ?? "s3://wiber") + "/a prefix/\(UUID().uuidString)"
             if environment["WIBER_TEST_S3"] == nil {
-                let moto = try Moto.shared.get()
+                let moto = try Moto.running()
                 environment = moto.address.merging(moto.keys) { $1 }
             }
         }

@@ -1,5 +1,6 @@
 import Foundation
 import Logging
+import TestSetup
 import Testing
 import WiberClient
 
@@ -22,6 +23,7 @@ func withServers(
     options: WiberClient.Options = .quiet,
     _ body: @escaping @Sendable (Servers) async throws -> Void
 ) async throws {
+    try Programs.require()
     try await (nodes == 1 ? Slots.single : Slots.cluster).withSlot {
         let servers = try Servers(kind, count: nodes, more: configuration)
         defer { servers.remove() }
@@ -60,6 +62,7 @@ struct Servers {
             .appending(path: "wiber-run-\(getpid())-\(UUID().uuidString.prefix(8))")
         try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
         self.folder = folder
+        let wiber = try Programs.require()
         let ports = try (0..<count).map { _ in try (0..<3).map { _ in try Ports.take() } }
         nodes = try (0..<count).map { index in
             let name = "n\(index + 1)"
@@ -68,7 +71,7 @@ struct Servers {
             try Data((text + more).utf8).write(to: file)
             let arguments =
                 kind == .wiber
-                ? [Self.wiber, "serve", "--config", file.path, "--node", name, "--data", data]
+                ? [wiber, "serve", "--config", file.path, "--node", name, "--data", data]
                 : [Self.root.path + "/.venv/bin/nats-server", "-c", file.path, "-js", "-sd", data]
             let output = folder.appending(path: "\(name).log")
             return ServerProcess(
@@ -126,11 +129,6 @@ struct Servers {
     fileprivate func remove() {
         for node in nodes { node.kill() }
         try? FileManager.default.removeItem(at: folder)
-    }
-
-    static var wiber: String {
-        ProcessInfo.processInfo.environment["WIBER_BINARY"]
-            ?? root.path + "/.build/check/release/wiber"
     }
 
     static func yaml(_ ports: [[Int]]) -> String {

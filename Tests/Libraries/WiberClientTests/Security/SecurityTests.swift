@@ -1,4 +1,5 @@
 import Foundation
+import TestSetup
 import Testing
 import WiberClient
 
@@ -23,7 +24,7 @@ struct SecurityTests {
                 name: "generate",
                 port: 0,
                 arguments: [
-                    Servers.wiber, "tls", "generate", "--config", path + "/cluster.yaml",
+                    try Programs.require(), "tls", "generate", "--config", path + "/cluster.yaml",
                     "--out", path, "--client", "billing",
                 ],
                 output: URL(filePath: path + "/output")

@@ -1,11 +1,12 @@
 import Foundation
+import TestSetup
 import Testing
 import WiberArchiveStore
 import WiberConfig
 
 /// The S3 server of the end-to-end tests, which all tests here share and which ends with them.
 struct Moto: Decodable {
-    static let shared = Result { try start() }
+    private static let shared = Result { try start() }
 
     let port: String
     let id: String
@@ -17,6 +18,12 @@ struct Moto: Decodable {
     /// The variables with the server's address, without credentials.
     var address: [String: String] {
         ["AWS_ENDPOINT_URL": "http://127.0.0.1:\(port)", "AWS_EC2_METADATA_DISABLED": "true"]
+    }
+
+    /// Returns the server that all tests share.
+    static func running() throws -> Moto {
+        try Programs.require()
+        return try shared.get()
     }
 
     var keys: [String: String] { ["AWS_ACCESS_KEY_ID": id, "AWS_SECRET_ACCESS_KEY": secret] }

@@ -1,0 +1,1 @@
+// This target has no interface. It acts when the test program starts.

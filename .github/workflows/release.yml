@@ -38,7 +38,7 @@ jobs:
           - { architecture: amd64, runner: ubuntu-24.04 }
           - { architecture: arm64, runner: ubuntu-24.04-arm }
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 180
+    timeout-minutes: 240
     container:
       image: swift:6.3-bookworm
       # The tests create namespaces and mounts, and need a first process that reaps orphans.
@@ -53,8 +53,8 @@ jobs:
         run: apt-get update && DEBIAN_FRONTEND=noninteractive apt-get upgrade -y
       - name: Build the artifacts
         run: ./dev package
-      - name: Install and run the artifacts
-        run: WIBER_PACKAGES=$PWD/.build/package ./dev test 'PackageTests|PackageInstallTests'
+      - name: Run all tests on the artifacts
+        run: WIBER_BINARY=$PWD/.build/full/release/wiber WIBER_PACKAGES=$PWD/.build/package ./dev check --all
       - uses: actions/upload-artifact@v7
         with:
           name: package-${{ matrix.architecture }}

@@ -22,14 +22,18 @@ extension EndToEnd {
             try body(folder)
         }
 
-        @Test func `actionlint and shellcheck accept the workflow and the script`() throws {
+        @Test func `actionlint and shellcheck accept the workflows and the script`() throws {
             // actionlint skips the workflow's commands if shellcheck is missing, but this fails.
             let script = try run("/usr/bin/shellcheck", Self.script)
             #expect(script.isSuccess, "\(script.output)\(script.errors)")
             let linter = Settings.projectRoot.appending(
                 path: ".build/clients/programs/bin/actionlint"
             )
-            let workflow = try run(linter.path, ".github/workflows/release.yml")
+            let workflow = try run(
+                linter.path,
+                ".github/workflows/release.yml",
+                ".github/workflows/check.yml"
+            )
             #expect(workflow.isSuccess, "\(workflow.output)\(workflow.errors)")
         }
 

@@ -25,7 +25,7 @@ package enum ConsoleAssets {
     private static let missingBundle = """
         <h1>This build of Wiber has no console</h1>
         <p>Run <code>./dev up</code> or <code>./dev build</code> in the source directory.
-        These commands build the console and embed it in the binary.</p>
+        These commands build the console and embed it in the binary, or say what is missing.</p>
         <p>The HTTP API works without it. Try <a href="api/cluster">/api/cluster</a>.</p>
         """
 

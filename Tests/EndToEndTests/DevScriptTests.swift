@@ -1,0 +1,70 @@
+import Foundation
+import Testing
+
+extension EndToEnd {
+    @Suite("The scripts behind ./dev")
+    struct DevScriptTests {
+        /// A user without root, whose sudo needs a password, and a package that is missing.
+        private static let install = """
+            . scripts/packages.sh
+            is_root() { false; }
+            sudo() { [ "$1" != -n ] && echo "sudo $*"; }
+            install_missing $'/usr/bin/absent-program|absent\\n/elsewhere/bin/bash|bash'
+            """
+
+        private func run(_ script: String, onTerminal: Bool = false) throws -> Command {
+            let terminal = "import pty, sys; sys.exit(pty.spawn(sys.argv[1:]) != 0)"
+            let launcher = onTerminal ? ["python3", "-c", terminal] : []
+            return try Command.run(
+                launcher + ["bash", "-euc", script],
+                folder: Settings.projectRoot
+            )
+        }
+
+        @Test func `on a terminal, sudo asks for the password`() throws {
+            let command = try run(Self.install, onTerminal: true)
+            #expect(command.isSuccess)
+            #expect(command.output.contains("sudo -v"))
+            #expect(command.output.contains("--no-install-recommends absent"))
+        }
+
+        @Test func `without a terminal, the error has the command to run`() throws {
+            let command = try run(Self.install)
+            #expect(!command.isSuccess)
+            #expect(command.errors.contains("sudo apt-get install"))
+        }
+
+        @Test func `outside Debian, the error names only what is missing`() throws {
+            let command = try run(Self.install.replacing("is_root", with: "is_debian"))
+            #expect(!command.isSuccess)
+            #expect(command.errors.contains("absent-program (on Debian: absent)"))
+            #expect(!command.errors.contains("bash"))
+        }
+
+        @Test func `a suite without its programs says why it is skipped, and fails the check`()
+            throws
+        {
+            let tests = URL(filePath: "/proc/self/exe").resolvingSymlinksInPath().path
+            let command = try run(
+                "env -u WIBER_BINARY scripts/run-tests '\(tests)' --name skips --filter EndToEnd/UnprivilegedTests"
+            )
+            #expect(!command.isSuccess)
+            #expect(command.output.contains("skipped a test"))
+            #expect(command.output.contains("Run ./dev test NAME"))
+        }
+
+        @Test func `a package refuses a library in a version that was not tested`() throws {
+            let command = try run(
+                """
+                folder=$(mktemp -d) && trap 'rm -r "$folder"' EXIT
+                cp --parents scripts/libraries packaging/libraries.txt "$folder" && cd "$folder"
+                ln -s /bin/true swift
+                echo '{"pins":[{"identity":"yams","state":{"version":"99.0.0"}}]}' >Package.resolved
+                PATH=$PWD:$PATH scripts/libraries select build
+                """
+            )
+            #expect(!command.isSuccess)
+            #expect(command.errors.contains("yams 99.0.0"))
+        }
+    }
+}

@@ -1,0 +1,139 @@
+# shellcheck shell=bash disable=SC2034
+# The system packages that ./dev needs, and how it gets them. ./dev reads this file.
+
+# Debian packages, one `file|package` per line. A package is installed if its file is missing.
+needed='/usr/bin/git|git
+/usr/bin/ld|binutils
+/usr/bin/python3|python3
+/usr/include/stdlib.h|libc6-dev
+/usr/include/c++|g++
+/etc/ssl/certs/ca-certificates.crt|ca-certificates
+/usr/include/zstd.h|libzstd-dev
+/usr/include/crypt.h|libcrypt-dev
+/usr/include/sodium.h|libsodium-dev
+/usr/include/zlib.h|zlib1g-dev'
+needed_by_console='/usr/bin/esbuild|esbuild
+/usr/share/nodejs/react|node-react
+/usr/share/nodejs/react-dom|node-react-dom
+/usr/share/javascript/dygraphs|libjs-dygraphs'
+needed_by_lint='/usr/bin/tsc|node-typescript
+/usr/share/python-wheels|python3-venv'
+needed_as_root='/sbin/ip|iproute2
+/sbin/nft|nftables
+/sbin/mkfs.ext4|e2fsprogs
+/bin/mount|mount
+/sbin/losetup|mount
+/usr/bin/nsenter|util-linux
+/usr/bin/strace|strace
+/usr/bin/umoci|umoci
+/usr/sbin/adduser|adduser
+/bin/ps|procps'
+needed_to_package='/usr/bin/strip|binutils
+/usr/bin/dpkg-shlibdeps|dpkg-dev
+/usr/bin/xz|xz-utils
+/usr/bin/skopeo|skopeo
+/usr/share/doc/busybox|busybox
+/usr/share/python-wheels|python3-venv'
+needed_by_mosquitto='/usr/share/doc/libdlt2|libdlt2
+/usr/share/doc/libwrap0|libwrap0'
+needed_by_tests=$needed_to_package'
+/usr/bin/gcc|gcc
+/usr/bin/chromium|chromium
+/usr/share/fonts/opentype/inter|fonts-inter
+/usr/bin/openssl|openssl
+/usr/bin/curl|curl
+/usr/bin/wrk|wrk
+/usr/share/doc/libcbor0.8|libcbor0.8
+/usr/share/doc/libconfig9|libconfig9
+/usr/share/doc/libhoel1.4|libhoel1.4
+/usr/share/doc/libiddawc1.1|libiddawc1.1
+/usr/share/doc/liboath0|liboath0
+/usr/bin/shellcheck|shellcheck
+/usr/bin/mosquitto_pub|mosquitto-clients
+/usr/include/openssl/ssl.h|libssl-dev
+/usr/include/nats/nats.h|libnats-dev
+/usr/bin/go|golang-go
+/usr/share/gocode/src/github.com/nats-io/nats.go|golang-github-nats-io-go-nats-dev'
+
+# Installs what a build needs. `lint` adds the packages of the short check, and `tests` those of all tests.
+packages() {
+    command -v swift >/dev/null || {
+        echo "Cannot find 'swift' on the PATH. Install Swift 6.3 from https://www.swift.org/install" >&2
+        exit 1
+    }
+    local wanted=$needed
+    if is_debian; then
+        wanted+=$'\n'$needed_by_console
+        if [ $# -gt 0 ]; then wanted+=$'\n'$needed_by_lint; fi
+    else
+        # Debian's packages include the static libraries. Other systems often keep them apart.
+        wanted+=$'\nlibz.a|zlib1g-dev\nlibzstd.a|libzstd-dev\nlibcrypt.a|libcrypt-dev\nlibsodium.a|libsodium-dev'
+    fi
+    if [ "${1:-}" = tests ]; then wanted+=$'\n'$needed_by_tests$'\n'$needed_as_root; fi
+    install_missing "$wanted"
+}
+
+# Installs the missing packages of a list, or names them and exits.
+install_missing() {
+    local missing names
+    missing=$(missing_from "$1")
+    [ -n "$missing" ] || return 0
+    if ! is_debian; then
+        echo "./dev installs packages only on Debian and its derivatives. Install these, then try again:" >&2
+        describe "$missing" >&2
+        exit 1
+    fi
+    mapfile -t names < <(cut -d'|' -f2 <<<"$missing" | sort -u)
+    local install=(apt-get install -y --no-install-recommends "${names[@]}")
+    echo "Installing these Debian packages: ${names[*]}" >&2
+    if ! can_become_root; then
+        echo "That needs root. Run this, then try again:" >&2
+        echo "    sudo apt-get update && sudo ${install[*]}" >&2
+        exit 1
+    fi
+    as_root apt-get update
+    as_root env DEBIAN_FRONTEND=noninteractive "${install[@]}" </dev/null
+}
+
+# Prints the lines of a list whose files are missing.
+missing_from() {
+    local file package
+    while IFS='|' read -r file package; do
+        is_present "$file" >/dev/null 2>&1 || echo "$file|$package"
+    done <<<"$1"
+}
+
+describe() {
+    sed -E 's/^(\/usr\/include\/|.*\/)?(.*)\|(.*)/    \2 (on Debian: \3)/' <<<"$1"
+}
+
+is_present() {
+    if [ -e "$1" ]; then return; fi
+    if is_debian; then return 1; fi
+    # Other systems have other paths.
+    case $1 in
+        *bin/*) command -v "${1##*/}" ;;
+        /usr/include/c++) clang -E -x c++ - <<<'#include <memory>' ;;
+        *.h) clang -E - <<<"#include <${1#/usr/include/}>" ;;
+        *.a) [ -e "$(clang -print-file-name="$1")" ] ;;
+        /etc/ssl/*) [ -d /etc/ssl/certs ] ;;
+        *) false ;;
+    esac
+}
+
+is_debian() {
+    [ -e /etc/debian_version ]
+}
+
+is_root() {
+    [ "$(id -u)" = 0 ]
+}
+
+# On a terminal, sudo may ask for the password.
+can_become_root() {
+    is_root || sudo -n true 2>/dev/null || { [ -t 0 ] && command -v sudo >/dev/null && sudo -v; }
+}
+
+as_root() {
+    if is_root; then "$@"; else sudo "$@"; fi
+}

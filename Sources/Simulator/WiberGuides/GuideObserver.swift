@@ -176,14 +176,14 @@ final class GuideObserver {
         for index in subscribers.indices { subscribers[index].read(entry, at: world.now) }
     }
 
-    /// Reads a node's clocks, which are up to date only at the end of its turn.
+    /// Reads a node's clocks, which are up to date only after a turn or a receipt.
     func sampleClock(_ nodeIndex: Int) {
         guard let inspector = world.machines[nodeIndex].core?.inspector else { return }
         let (old, status) = (timeline.picture.clocks[nodeIndex], inspector.timeStatus)
         let error = inspector.clocks.time.rawValue &- MachineClock.epoch &- world.now
         let state = status.own.state
         let clock = GuideClock(
-            clusterError: Int64(bitPattern: error) / 1_000_000,
+            clusterError: Int64(bitPattern: error),
             hybrid: status.latest.hlc,
             lamport: status.latest.lamport,
             isOutlier: state == .unsynchronized ? old.isOutlier : state == .outlier
@@ -203,7 +203,7 @@ final class GuideObserver {
         timeline.add(to: .clocks, at: world.now) { json in
             json.field("node", GuideNode.name(nodeIndex))
             json.field("outlier", clock.isOutlier)
-            json.field("clusterError", signed: clock.clusterError)
+            json.field("clusterError", millisecondsOf: clock.clusterError)
             json.field("hlc", millisecondsOf: hybrid)
             json.field("lamport", clock.lamport)
         }

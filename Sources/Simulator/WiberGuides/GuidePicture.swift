@@ -35,7 +35,7 @@ struct GuidePicture {
 
 /// A reading of one node's clocks.
 struct GuideClock: Equatable {
-    /// How far the node's estimate of cluster time is ahead of true time, in whole milliseconds.
+    /// How far the node's estimate of cluster time is ahead of true time, in nanoseconds.
     var clusterError: Int64 = 0
     /// The highest values that the node has issued or seen.
     var hybrid = Timestamp.zero

@@ -90,14 +90,27 @@ final class GuideSimulation: WorldObserver {
 
     func advance(milliseconds: UInt64) {
         let end = world.now + milliseconds * 1_000_000
-        while world.step(until: end) {}
+        while step(until: end) {}
     }
 
     /// Runs until a condition holds, and returns whether it did within 15 simulated seconds.
     func run(until condition: () -> Bool) -> Bool {
         let end = world.now + 15_000_000_000
         while !condition() {
-            guard world.step(until: end) else { return false }
+            guard step(until: end) else { return false }
+        }
+        return true
+    }
+
+    /// Simulates the next event, and returns whether there was one before `end`.
+    private func step(until end: UInt64) -> Bool {
+        guard world.step(until: end) else { return false }
+        guard guide == .clocks else { return true }
+        // A heartbeat moves the receiver's clocks, but usually causes no turn.
+        for nodeIndex in nodeIndexes {
+            let heard = world.machines[nodeIndex].heard
+            guard nodeIndexes.contains(where: { heard[$0] == world.now }) else { continue }
+            observer.sampleClock(nodeIndex)
         }
         return true
     }

@@ -17,7 +17,8 @@ extension GuideScript {
             """
         ) { Set($0.nodes.map(\.skew)).count == 3 }
         let measured = try cause(.measured) { run.noteMeasurement(on: leader) }
-        let error = measured.picture.clocks.map(\.clusterError.magnitude).max() ?? 0
+        let errorMax = measured.picture.clocks.map(\.clusterError.magnitude).max() ?? 0
+        let error = (errorMax + 999_999) / 1_000_000
         try say(
             at: measured,
             "The nodes compare clocks",
@@ -93,7 +94,7 @@ extension GuideScript {
             hybrid clock follows cluster time.
             """,
             rule: .oneWrongClock
-        ) { $0.areStampsRising("AB") && $0.clocks[leader].clusterError.magnitude < 100 }
+        ) { $0.areStampsRising("AB") && $0.clocks[leader].clusterError.magnitude < 100_000_000 }
         let outlier = try wait(for: .outlier, on: leader, after: skewed)
         try say(
             at: outlier,

@@ -104,7 +104,7 @@ extension GuideRule {
     )
 
     static let lamport = GuideRule(
-        "Count every event",
+        "Count every stamp and send",
         """
         A node adds one to its Lamport clock for each message that it stamps or sends. The value \
         orders events, but says nothing about the time of day.
@@ -122,16 +122,16 @@ extension GuideRule {
     static let hybrid = GuideRule(
         "Near real time, and in order",
         """
-        The next value of a hybrid clock is cluster time, or just after the highest value seen if \
-        that is later.
+        A stamp or a send takes cluster time, or just after the highest value seen if that is \
+        later. Between events, the hybrid clock stands still.
         """
     )
 
     static let oneWrongClock = GuideRule(
         "One wrong clock is outvoted",
         """
-        Cluster time runs on a stopwatch that never jumps. It is corrected only when a majority of \
-        the system clocks disagrees with it.
+        Cluster time can step forward or back when the middle clock changes. One wrong clock \
+        cannot pull it beyond the good clocks, as far as the nodes can measure them.
         """
     )
 

@@ -91,8 +91,8 @@ struct GuideRule {
             .skewed,
             "A system clock can jump",
             """
-            An operator or a time server can set it at any moment. Timeouts therefore use a \
-            stopwatch that never jumps, and timestamps use cluster time.
+            An operator or a time server can set it at any moment. Timeouts therefore measure \
+            only elapsed time, and timestamps come from the hybrid clock.
             """
         ),
         rule(

@@ -47,29 +47,35 @@ extension GuideScript {
             rule: .lamport
         ) { $0.stamp(of: "A") != nil && counter > stamp }
         let copied = try wait(for: .replicated, of: "A", after: appended)
-        let before = appended.picture.clocks[copied.nodeIndex ?? leader].lamport
-        let after = copied.picture.clocks[copied.nodeIndex ?? leader].lamport
+        let follower = copied.nodeIndex ?? leader
+        let before = appended.picture.clocks[follower].lamport
+        let after = copied.picture.clocks[follower].lamport
         try say(
             at: copied,
             "Causes come before effects",
             """
-            \(copied.node) receives A together with the sender's counter, and raises its own to \
-            \(after). Whatever \(copied.node) does next gets a higher number than the \(stamp) of \
-            A, without any real clock.
+            \(copied.node) receives A with the sender's counter, and raises its own to \(after). \
+            The textbook rule would give \(after + 1), because it counts the receipt too. Wiber \
+            adds one only at the next stamp or send, which is still above the \(stamp) of A.
             """,
             rule: .catchUpClocks
-        ) { _ in before < stamp && after > stamp }
+        ) { _ in before < stamp && after > stamp && after <= counter }
+        let hybrid = run.timeline.time(of: copied.picture.clocks[follower].hybrid) / 1_000_000
+        let lag = clusterTime(of: follower, at: copied) - hybrid
         let stored = try wait(for: .acknowledged, of: "A", after: copied)
         try say(
             at: stored,
             "A hybrid clock also tells the time",
             """
-            A counter cannot say when something happened. The hybrid clock can: at each event, it \
-            moves up to cluster time, or past any later value that the node has seen. It gave A \
-            its timestamp, and all three hybrid clocks have now reached that.
+            A counter cannot say when something happened. The hybrid clock can: it moves up to \
+            cluster time when its node stamps or sends. A receipt only raises it to the sender's \
+            value, which left \(copied.node) \(lag) ms behind its cluster time in the previous \
+            step. All three have now reached the timestamp of A.
             """,
             rule: .hybrid
-        ) { picture in picture.clocks.allSatisfy { $0.hybrid >= picture.stamps[0].time } }
+        ) { picture in
+            lag > 0 && picture.clocks.allSatisfy { $0.hybrid >= picture.stamps[0].time }
+        }
         try tellClockJump(on: leader)
     }
 
@@ -85,16 +91,22 @@ extension GuideScript {
         ) { $0.nodes[leader].skew == -5_000_000_000 && $0.nodes(.leader) == [leader] }
         let sent = try publish("B", through: leader, pause: 5)
         let second = try wait(for: .stamped, on: leader, of: "B", after: sent)
+        let skews = second.picture.nodes.map(\.skew)
+        let middle = run.nodeIndexes.sorted { skews[$0] < skews[$1] }[1]
+        let loss = clusterTime(of: leader, at: skewed) - clusterTime(of: leader, at: second)
         try say(
             at: second,
-            "The timestamp is still right",
+            "Cluster time steps back, but timestamps do not",
             """
-            \(second.node) stamps B with a later time than A, although its system clock shows an \
-            earlier one. Its cluster time has stayed close to the other two clocks, and the \
-            hybrid clock follows cluster time.
+            The middle clock is now that of \(name(middle)), so \(second.node) has corrected its \
+            cluster time. It shows \(loss) ms less than in the previous step, not five seconds \
+            less. The hybrid clock has not gone back, and B gets a later timestamp than A.
             """,
             rule: .oneWrongClock
-        ) { $0.areStampsRising("AB") && $0.clocks[leader].clusterError.magnitude < 100_000_000 }
+        ) {
+            $0.areStampsRising("AB") && (1..<100).contains(loss)
+                && $0.clocks[leader].hybrid > skewed.picture.clocks[leader].hybrid
+        }
         let outlier = try wait(for: .outlier, on: leader, after: skewed)
         try say(
             at: outlier,
@@ -119,5 +131,10 @@ extension GuideScript {
             $0.areStampsRising("ABC") && $0.nodes(.leader) == [won.nodeIndex]
                 && won.nodeIndex != leader
         }
+    }
+
+    /// A node's cluster time as the table shows it, in whole milliseconds of the timeline.
+    private func clusterTime(of nodeIndex: Int, at event: GuideEvent) -> Int64 {
+        (event.time + event.picture.clocks[nodeIndex].clusterError) / 1_000_000
     }
 }

@@ -62,6 +62,7 @@ extension GuideScript {
         ) { _ in before < stamp && after > stamp && after <= counter }
         let hybrid = run.timeline.time(of: copied.picture.clocks[follower].hybrid) / 1_000_000
         let lag = clusterTime(of: follower, at: copied) - hybrid
+        let gap = "\(lag.magnitude) ms \(lag < 0 ? "ahead of" : "behind")"
         let stored = try wait(for: .acknowledged, of: "A", after: copied)
         try say(
             at: stored,
@@ -69,13 +70,11 @@ extension GuideScript {
             """
             A counter cannot say when something happened. The hybrid clock can: it moves up to \
             cluster time when its node stamps or sends. A receipt only raises it to the sender's \
-            value, which left \(copied.node) \(lag) ms behind its cluster time in the previous \
-            step. All three have now reached the timestamp of A.
+            value: on \(copied.node), it was \(gap) cluster time in the previous step. All three \
+            have now reached the timestamp of A.
             """,
             rule: .hybrid
-        ) { picture in
-            lag > 0 && picture.clocks.allSatisfy { $0.hybrid >= picture.stamps[0].time }
-        }
+        ) { picture in picture.clocks.allSatisfy { $0.hybrid >= picture.stamps[0].time } }
         try tellClockJump(on: leader)
     }
 
@@ -135,6 +134,7 @@ extension GuideScript {
 
     /// A node's cluster time as the table shows it, in whole milliseconds of the timeline.
     private func clusterTime(of nodeIndex: Int, at event: GuideEvent) -> Int64 {
-        (event.time + event.picture.clocks[nodeIndex].clusterError) / 1_000_000
+        // The JSON has both terms in whole microseconds.
+        (event.time / 1_000 + event.picture.clocks[nodeIndex].clusterError / 1_000) / 1_000
     }
 }

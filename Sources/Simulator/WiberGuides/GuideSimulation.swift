@@ -24,6 +24,7 @@ final class GuideSimulation: WorldObserver {
     /// The consumer's clients, in the consumers guide.
     let workers: GuideWorkers?
     private let consumer: ConsumerObserver?
+    private let spaceTime: SpaceTimeObserver?
     private let guide: Guide
     private let world: World
     private let observer: GuideObserver
@@ -46,6 +47,7 @@ final class GuideSimulation: WorldObserver {
         timeline = GuideTimeline(guide)
         consumer = guide == .consumers ? ConsumerObserver(world: world, timeline: timeline) : nil
         workers = guide == .consumers ? GuideWorkers(world, timeline, seed: seed) : nil
+        spaceTime = guide == .clocks ? SpaceTimeObserver(world: world, timeline: timeline) : nil
         observer = GuideObserver(guide, world: world, timeline: timeline)
         client = GuideClient(world: world, timeline: timeline)
         world.observer = self
@@ -104,14 +106,17 @@ final class GuideSimulation: WorldObserver {
 
     /// Simulates the next event, and returns whether there was one before `end`.
     private func step(until end: UInt64) -> Bool {
+        let earliest = timeline.nextTime(world.now)
+        let clocks = timeline.picture.clocks
         guard world.step(until: end) else { return false }
-        guard guide == .clocks else { return true }
+        guard let spaceTime else { return true }
         // A heartbeat moves the receiver's clocks, but usually causes no turn.
         for nodeIndex in nodeIndexes {
             let heard = world.machines[nodeIndex].heard
             guard nodeIndexes.contains(where: { heard[$0] == world.now }) else { continue }
             observer.sampleClock(nodeIndex)
         }
+        spaceTime.stepEnded(at: max(earliest, timeline.time(world.now)), startingFrom: clocks)
         return true
     }
 
@@ -140,6 +145,7 @@ final class GuideSimulation: WorldObserver {
         observer.sampleClock(nodeIndex)
         observer.inspect(at: nodeIndex)
         consumer?.inspect(at: nodeIndex)
+        spaceTime?.turnEnded(nodeIndex)
         for effect in effects {
             if case .write(let connection, let bytes) = effect {
                 client.written(bytes, by: nodeIndex, on: connection)
@@ -151,6 +157,7 @@ final class GuideSimulation: WorldObserver {
 
     func sent(_ bytes: [UInt8], from: Int, to: Int, arriving arrival: UInt64) {
         guard timeline.hasBegun, guide != .consumers, let group = observer.group else { return }
+        spaceTime?.sent(bytes, group: group, from: from, to: to, arriving: arrival)
         for traffic in GuideTraffic.decode(bytes, group: group, to: GuideNode.name(to)) {
             let flight = world.now...arrival
             timeline.addMessage(traffic.kind, traffic.label, from: from, to: to, during: flight)

@@ -9,6 +9,7 @@ final class GuideTimeline {
     /// A list in the JSON, other than the events.
     enum Track: String, CaseIterable {
         case states, messages, cuts, clocks, stamps, stored, deliveries, watermarks, consumer
+        case points
     }
 
     private typealias Record = (inout JSONWriter) -> Void
@@ -39,8 +40,12 @@ final class GuideTimeline {
 
     /// Adds a record after all events so far, even those of the same instant.
     func add(to track: Track, at now: UInt64, _ fields: @escaping (inout JSONWriter) -> Void) {
+        add(to: track, time: nextTime(now), fields)
+    }
+
+    /// Adds a record at a time of the timeline, which must not precede the track's last record.
+    func add(to track: Track, time: Int64, _ fields: @escaping (inout JSONWriter) -> Void) {
         guard hasBegun else { return }
-        let time = nextTime(now)
         records[track, default: []].append { json in
             json.field("t", millisecondsOf: time)
             fields(&json)
@@ -95,7 +100,7 @@ final class GuideTimeline {
     }
 
     /// Events are at least 1 µs apart, so that the viewer can stop between any two of them.
-    private func nextTime(_ now: UInt64) -> Int64 { max(time(now), latest + 1_000) }
+    func nextTime(_ now: UInt64) -> Int64 { max(time(now), latest + 1_000) }
 
     private static func write(_ event: GuideEvent, into json: inout JSONWriter) {
         json.field("t", millisecondsOf: event.time)

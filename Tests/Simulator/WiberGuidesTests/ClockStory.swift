@@ -31,10 +31,21 @@ struct ClockStory: Decodable {
         let kind: String
     }
 
+    struct Point: Decodable {
+        let t: Double
+        let kind: String
+        let node: String
+        let lamport: Int
+        let label: String?
+        let to: String?
+        let flight: Int?
+    }
+
     let end: Double
     let events: [Event]
     let clocks: [Reading]
     let messages: [Message]
+    let points: [Point]
 
     static func load() throws -> ClockStory {
         try JSONDecoder().decode(Self.self, from: Data(GuideScript.json(of: .clocks)))

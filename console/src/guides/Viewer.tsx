@@ -5,6 +5,7 @@ import { EventOrder } from "./EventOrder";
 import { Logs } from "./Logs";
 import { Player, usePlayer } from "./player";
 import { Ring } from "./Ring";
+import { SpaceTime } from "./SpaceTime";
 import { countUntil, GuideEvent, nodesAt, Timeline } from "./timeline";
 import { Transport } from "./Transport";
 
@@ -38,6 +39,7 @@ export function Viewer({ timeline, lead, advance, selected, onSelect }: Props) {
     <div className={`guide-viewer ${timeline.guide.id}`}>
       {lead(player, stops)}
       <Rule event={event} timeline={timeline} />
+      {timeline.guide.id === "clocks" && <SpaceTime timeline={timeline} t={t} />}
       {timeline.consumerSettings ? (
         <Consumer timeline={timeline} settings={timeline.consumerSettings} t={t} nodes={nodes} feed={feed} />
       ) : (

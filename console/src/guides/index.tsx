@@ -1,6 +1,7 @@
 import "./guides.css";
 import "./stage.css";
 import "./consumer.css";
+import "./spacetime.css";
 import { Sandbox } from "./Sandbox";
 import { isExported, loadGuides, useLoaded } from "./source";
 import { Failure, Loading, Notice } from "./Status";

@@ -37,6 +37,19 @@ export interface Message {
   label?: string;
 }
 
+/** An event on a node's line in the space-time diagram, with the node's Lamport value after it. */
+export interface Point {
+  t: number;
+  kind: "stamp" | "send" | "receive";
+  node: string;
+  lamport: number;
+  /** Heartbeats and the frames of other Raft groups have none. */
+  label?: string;
+  to?: string;
+  /** The number that the sends of one write share with their receipt. */
+  flight?: number;
+}
+
 export interface Rule {
   name: string;
   why: string;
@@ -91,6 +104,7 @@ export interface Tracks {
   cuts: { t: number; links: string[][] }[];
   clocks: { t: number; node: string; outlier: boolean; clusterError: number; hlc: number | null; lamport: number }[];
   stamps: { t: number; text: string; timestamp: number; lamport: number }[];
+  points: Point[];
   stored: { t: number; sequence: number; text: string; eventTime: number | null }[];
   deliveries: { t: number; window: number; sequence: number; late: boolean }[];
   watermarks: { t: number; window: number; value: number }[];
@@ -106,7 +120,7 @@ export interface Timeline extends Tracks {
   sandbox?: string;
 }
 
-/** A long sandbox run forgets the heartbeats and clock readings that are older than this. */
+/** A long sandbox run forgets the heartbeats, clock readings and points that are older than this. */
 const routineKeptMs = 30_000;
 
 export function extend(timeline: Timeline, more: Tracks): Timeline {
@@ -121,6 +135,7 @@ export function extend(timeline: Timeline, more: Tracks): Timeline {
     cuts: join(timeline.cuts, more.cuts),
     clocks: timeline.clocks.filter(({ t }) => t > oldest).concat(more.clocks),
     stamps: join(timeline.stamps, more.stamps),
+    points: timeline.points.filter(({ t }) => t > oldest).concat(more.points),
     stored: join(timeline.stored, more.stored),
     deliveries: join(timeline.deliveries, more.deliveries),
     watermarks: join(timeline.watermarks, more.watermarks),

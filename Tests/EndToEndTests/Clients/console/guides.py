@@ -147,6 +147,8 @@ def test_the_export_works_without_a_server(browser):
         expect(page.get_by_role("link", name="Sandbox")).to_have_count(0)
         walk_story(page, index, "consumers")
         assert_consumer_has_finished(page)
+        walk_story(page, index, "clocks")
+        expect(page.locator(".guide-point.stamp .name")).to_have_text(["A", "B", "C"])
         walk_story(page, index, "event-time")
         move_slider(page)
         page.get_by_role("link", name="Sandbox", exact=True).click()

@@ -3,7 +3,7 @@ public import WiberBase
 /// The time on which a majority of the voters agree (docs/time.md, decision 23).
 ///
 /// 1. The estimate advances by the monotonic clock, and moves only when a majority of the voters
-/// shows that it is wrong. A minority of wrong clocks therefore cannot move it.
+/// shows that it is wrong. A minority of wrong clocks therefore cannot move it beyond the good ones.
 ///
 /// 2. Expiry uses a time that a majority of the voters has reached (docs/invariants.md, "Log
 /// time").

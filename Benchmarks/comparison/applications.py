@@ -13,9 +13,10 @@ import time
 from functools import partial
 from pathlib import Path
 
-from report import number, table
-from servers import PATIENCE, ROOT, Connection, Failure, run
-from workloads import Bench
+from comparison.report import number, table
+from comparison.servers import PATIENCE, Failure, Requester, run
+from comparison.workloads import Bench
+from wibertests.rig.paths import ROOT
 
 CONNECTIONS, SIZE, SECONDS = 64, 256, 3
 SCRIPT = f"""
@@ -78,10 +79,10 @@ def streams(bench):
             stream.sendall(f"GET /v1/topics/{target.names[0]}/events HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
             selector.register(stream, selectors.EVENT_READ)
         await_all(selector, b"position")
-        publisher = held.enter_context(Connection(target.port))
+        publisher = held.enter_context(Requester(target.port))
         for _ in range(5):
             start = time.monotonic()
-            publisher.send(f"PUB {target.prefix}.000 {SIZE}", "!" * SIZE)
+            publisher.publish(f"{target.prefix}.000", "!" * SIZE)
             await_all(selector, b"!")
             times.append(time.monotonic() - start)
         each = (int(memory.read_text().split()[1]) - before) * resource.getpagesize() / count

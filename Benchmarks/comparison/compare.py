@@ -22,10 +22,11 @@ import sys
 import time
 from pathlib import Path
 
-import report
-from rows import ROWS, SIZES
-from servers import NATS, ROOT, WIBER, run
-from workloads import Bench
+from comparison import report
+from comparison.rows import ROWS, SIZES
+from comparison.servers import run
+from comparison.workloads import Bench
+from wibertests.rig.paths import BINARY, NATS_SERVER, ROOT
 
 
 def parse_options():
@@ -51,8 +52,8 @@ def parse_options():
         parser.error(f"none of these rows runs with --nodes {options.nodes}")
     if options.rounds < 1 or options.scale <= 0:
         parser.error("--rounds and --scale must be positive")
-    if not options.render and not os.access(WIBER, os.X_OK):
-        parser.error(f"there is no binary at {WIBER}. Run ./dev build, or set WIBER_BINARY")
+    if not options.render and not os.access(BINARY, os.X_OK):
+        parser.error(f"there is no binary at {BINARY}. Run ./dev build, or set WIBER_BINARY")
     return options
 
 
@@ -61,7 +62,7 @@ def describe_setup(options):
     file_system = run("df", "--output=fstype", options.directory).split()[-1]
     return (
         f"Measured on {len(os.sched_getaffinity(0))} cores ({model[1] if model else os.uname().machine})"
-        f" and {file_system}, beside nats-server {run(NATS, '--version').split()[-1]}."
+        f" and {file_system}, beside nats-server {run(NATS_SERVER, '--version').split()[-1]}."
         f" Rounds: {options.rounds}."
     )
 

@@ -11,12 +11,14 @@ import queue
 import socket
 import statistics
 import sys
-import tempfile
 import threading
 import time
 from pathlib import Path
 
-from servers import NATS, ROOT, WIBER, Cluster, Connection, Failure, free_port, retry
+from comparison.servers import Failure, Requester, Testbed, new_folder, retry
+from wibertests.rig.nodes import NATSServer
+from wibertests.rig.paths import BINARY, NATS_SERVER, ROOT
+from wibertests.rig.ports import free_port
 
 # The setting of the copy, and the retention policy of its origin.
 KINDS = (("mirror", "limits"), ("sources", "limits"), ("sources", "workqueue"))
@@ -61,18 +63,14 @@ class Link:
             sink.sendall(data)
 
 
-class Site(Cluster):
+class Site(Testbed):
     """One server with a domain, which reads a nats-server configuration file."""
 
     def __init__(self, server, domain, leaves, directory):
-        self.folder, self.processes = Path(tempfile.mkdtemp(prefix=f"{server}-", dir=directory)), []
-        self.nodes, self.is_secure, self.user, self.port = 1, False, None, free_port()
-        settings = {"server_name": domain, "listen": f"127.0.0.1:{self.port}", "leafnodes": leaves}
-        settings["jetstream"] = {"store_dir": "data", "domain": domain}
-        (self.folder / "site.conf").write_text(json.dumps(settings, indent=1))
-        (self.folder / "nats-server").symlink_to(WIBER if server == "wiber" else NATS)
-        self.spawn(self.folder / "nats-server", "-c", "site.conf")
-        retry(self.probe)
+        settings = {"server_name": domain, "listen": "127.0.0.1:<port>", "leafnodes": leaves}
+        text = json.dumps(settings | {"jetstream": {"store_dir": "data", "domain": domain}}, indent=1)
+        binary = BINARY if server == "wiber" else NATS_SERVER
+        super().__init__([NATSServer(domain, text, binary, is_complete=True, **new_folder(server, directory))])
 
     def create(self, name, **settings):
         self.ask([(f"$JS.API.STREAM.CREATE.{name}", {"name": name} | settings)])
@@ -85,10 +83,10 @@ class Site(Cluster):
         retry(check)
 
     def fill(self, name, count):
-        with Connection(self.port) as connection:
+        with Requester(self.port) as connection:
             for _ in range(count // 1_000):
-                lines = [f"PUB {name} 128", "x" * 128] * 999
-                connection.send(*lines, f"PUB {name} {connection.inbox} 128", "x" * 128)
+                connection.send(f"PUB {name} 128\r\n{'x' * 128}\r\n" * 999)
+                connection.publish(name, "x" * 128, connection.inbox)
                 connection.reply()
 
 

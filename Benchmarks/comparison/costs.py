@@ -11,8 +11,9 @@ import statistics
 import time
 from pathlib import Path
 
-from report import number, table
-from servers import PATIENCE, ROOT, Cluster, Connection, preloading, run
+from comparison.report import number, table
+from comparison.servers import PATIENCE, Requester, preloading, run, start_servers
+from wibertests.rig.paths import ROOT
 
 # The functions whose calls are counted, by a regular expression for their symbols.
 COUNTED = {
@@ -39,8 +40,7 @@ def parse_options():
 
 def publish_one_by_one(connection, subject, numbers):
     for count in numbers:
-        headers = f"NATS/1.0\r\nNats-Msg-Id: {count:036}\r\n\r\n"
-        connection.send(f"HPUB {subject} {connection.inbox} {len(headers)} {len(headers) + 256}", headers + "x" * 256)
+        connection.publish(subject, "x" * 256, connection.inbox, {"Nats-Msg-Id": f"{count:036}"})
         connection.reply()
 
 
@@ -61,9 +61,9 @@ def read_profile(path):
 def commit(options):
     count, profile = max(5, round(300 * options.scale)), options.directory / "callgrind.out"
     wrapper = preloading("slow_clock", options.directory) + ["valgrind", "--tool=callgrind", "--instr-atstart=no"]
-    with Cluster("wiber", 1, options.directory, wrapper=wrapper + [f"--callgrind-out-file={profile}"]) as cluster:
+    with start_servers("wiber", 1, options.directory, wrapper=wrapper + [f"--callgrind-out-file={profile}"]) as cluster:
         subject, process = cluster.add_streams(1)[0] + ".000", cluster.processes[0].pid
-        with Connection(cluster.port, 4 * PATIENCE) as connection:
+        with Requester(cluster.port, 4 * PATIENCE) as connection:
             run("callgrind_control", "--instr=on", process)
             publish_one_by_one(connection, subject, range(count))
             run("callgrind_control", "--zero", process)
@@ -82,7 +82,7 @@ def idle(options):
     for topics in 0, round(5_000 * options.scale):
         shares = []
         for server in "wiber", "nats":
-            with Cluster(server, 1, options.directory) as cluster:
+            with start_servers(server, 1, options.directory) as cluster:
                 cluster.add_streams(topics)
                 time.sleep(5 * options.scale)
                 # Each sleeping topic is visited about once in this time.
@@ -95,7 +95,7 @@ def start(options):
     times = {"wiber": [], "nats": []}
     for _ in range(max(1, round(9 * options.scale))):
         for server, samples in times.items():
-            with Cluster(server, 1, options.directory) as cluster:
+            with start_servers(server, 1, options.directory) as cluster:
                 samples.append(cluster.cpu_seconds() * 1_000)
     cells = [number(statistics.median(samples), " ms") for samples in times.values()]
     return table(["CPU time", "Wiber", "nats-server"], [["From the start to the first stream", *cells]])

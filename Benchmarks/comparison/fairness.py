@@ -1,8 +1,8 @@
 """Measure how long a small tenant waits beside a flood, and what turns among keys cost.
 
-A topic gets a backlog of a million messages. Four workers then drain it, while 50 small tenants publish a message each within
-a second. Each load runs with a consumer whose keys take turns, with a plain one, and with nats-server. The tables are
-printed in Markdown.
+A topic gets a backlog of a million messages. Four workers then drain it, while 50 small tenants publish a message each
+within a second. Each load runs with a consumer whose keys take turns, with a plain one, and with nats-server. The
+tables are printed in Markdown.
 """
 
 import argparse
@@ -12,10 +12,11 @@ import time
 from collections import namedtuple
 from pathlib import Path
 
-from report import number, table
-from rows import SIZES
-from servers import PATIENCE, ROOT, Failure
-from workloads import Bench
+from comparison.report import number, table
+from comparison.rows import SIZES
+from comparison.servers import PATIENCE, Failure
+from comparison.workloads import Bench
+from wibertests.rig.paths import ROOT
 
 BACKLOG = 1_000_000
 # `flood` is the share of the backlog that one key has. The rest follows it, and is spread over `keys` keys.

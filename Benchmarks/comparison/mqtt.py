@@ -14,11 +14,13 @@ import resource
 import statistics
 import subprocess
 import sys
-import tempfile
 import time
 from pathlib import Path
 
-from servers import ROOT, Cluster, Failure, free_port, retry, run
+from comparison.servers import Failure, Testbed, new_folder, retry, run, start_servers
+from wibertests.rig.nodes import Node, spawn
+from wibertests.rig.paths import ROOT
+from wibertests.rig.ports import free_port
 
 SERVERS = ("wiber", "nats", "mosquitto")
 # The number of publishers, and the unacknowledged messages of each.
@@ -29,17 +31,15 @@ OPENING, OPENING_SECONDS = 50, 60
 FLEET_WINDOWS = (1, 20, 1_000)
 
 
-class Mosquitto(Cluster):
-    """One broker, which queues without a limit and has as many messages in flight as the other servers."""
-
-    def __init__(self, directory):
-        self.folder, self.processes = Path(tempfile.mkdtemp(prefix="mosquitto-", dir=directory)), []
-        self.mqtt_ports = {"n1": free_port()}
-        settings = {"listener": f"{self.mqtt_ports['n1']} 127.0.0.1", "allow_anonymous": "true"}
-        settings |= {"user": getpass.getuser(), "persistence": "true", "set_tcp_nodelay": "true"}
-        settings |= {"max_queued_messages": 0, "max_inflight_messages": 1_024, "connection_messages": "false"}
-        (self.folder / "mosquitto.conf").write_text("".join(f"{name} {value}\n" for name, value in settings.items()))
-        self.spawn(ROOT / ".build/clients/mosquitto", "-c", "mosquitto.conf")
+def start_mosquitto(directory):
+    """Starts one broker, which queues without a limit and has as many messages in flight as the other servers."""
+    command = [ROOT / ".build/clients/mosquitto", "-c", "mosquitto.conf"]
+    node = Node("n1", command, {"mqtt_port": free_port()}, **new_folder("mosquitto", directory))
+    settings = {"listener": f"{node.mqtt} 127.0.0.1", "allow_anonymous": "true"}
+    settings |= {"user": getpass.getuser(), "persistence": "true", "set_tcp_nodelay": "true"}
+    settings |= {"max_queued_messages": 0, "max_inflight_messages": 1_024, "connection_messages": "false"}
+    (node.folder / "mosquitto.conf").write_text("".join(f"{name} {value}\n" for name, value in settings.items()))
+    return Testbed([node])
 
 
 def parse_options():
@@ -61,12 +61,12 @@ def parse_options():
 
 def start(server, nodes, options):
     if server == "mosquitto":
-        return Mosquitto(options.directory)
-    return Cluster(server, nodes, options.directory, has_mqtt=True)
+        return start_mosquitto(options.directory)
+    return start_servers(server, nodes, options.directory, has_mqtt=True)
 
 
 def measure_rate(cluster, publishers, window, seconds, options):
-    output = run(options.generator, "rate", publishers, window, seconds, *cluster.mqtt_ports.values())
+    output = run(options.generator, "rate", publishers, window, seconds, *cluster.mqtt_ports)
     return json.loads(output)["rate"]
 
 
@@ -89,8 +89,8 @@ def read_result(generator):
 @contextlib.contextmanager
 def open_sessions(cluster, count, options):
     """Yields the generator, the number of sessions that it has opened, and the seconds that this took."""
-    words = [options.generator, "sessions", count, OPENING, OPENING_SECONDS, *cluster.mqtt_ports.values()]
-    with subprocess.Popen(list(map(str, words)), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as generator:
+    words = [options.generator, "sessions", count, OPENING, OPENING_SECONDS, *cluster.mqtt_ports]
+    with spawn(*words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as generator:
         opened, seconds = read_result(generator)
         # Let the server finish the work that follows a subscription.
         time.sleep(options.seconds)

@@ -11,8 +11,10 @@ import subprocess
 import time
 from pathlib import Path
 
-from servers import PASSWORD, PATIENCE, ROOT, Cluster, Connection, Failure
-from workloads import Bench
+from comparison.servers import PASSWORD, PATIENCE, Failure, Requester, start_servers
+from comparison.workloads import Bench
+from wibertests.rig.nodes import spawn
+from wibertests.rig.paths import ROOT
 
 PAYLOAD = "x" * 128
 # The pause between two operations of the quiet account, in seconds.
@@ -48,16 +50,16 @@ def percentiles(operation, seconds):
 def measure_quiet(cluster, subject, seconds):
     """Returns the latencies of request-reply, with the responder on the last node, and of publishes."""
     last_port = list(cluster.ports.values())[-1]
-    with Connection(cluster.port, user="quiet") as client, Connection(last_port, user="quiet") as responder:
+    with Requester(cluster.port, user="quiet") as client, Requester(last_port, user="quiet") as responder:
 
         def request():
-            client.send(f"PUB {responder.inbox} {client.inbox} 2", "{}")
+            client.publish(responder.inbox, "{}", client.inbox)
             responder.reply()
-            responder.send(f"PUB {client.inbox} 2", "{}")
+            responder.publish(client.inbox, "{}")
             client.reply()
 
         def publish():
-            client.send(f"PUB {subject} {client.inbox} {len(PAYLOAD)}", PAYLOAD)
+            client.publish(subject, PAYLOAD, client.inbox)
             client.reply()
 
         # The other nodes must learn of both subscriptions.
@@ -72,7 +74,7 @@ def measure_beside(user, cluster, subject, generator, options):
     load = {"port": cluster.port, "subject": prefix, "user": user, "password": PASSWORD}
     load |= {"connections": options.connections, "window": options.window, "seconds": 2 * options.seconds + 0.7}
     words = [f"{name}={value}" for name, value in load.items()]
-    with subprocess.Popen([generator, *words], stdout=subprocess.PIPE) as flood:
+    with spawn(generator, *words, stdout=subprocess.PIPE) as flood:
         try:
             latencies = measure_quiet(cluster, subject, options.seconds)
             output, _ = flood.communicate(timeout=2 * PATIENCE)
@@ -89,7 +91,7 @@ def measure(server, nodes, generator, options):
     accounts = {"quiet": {}, "unlimited": {}}
     if server == "wiber":
         accounts = {"quiet": {}, "limited": {"limits": {"max_messages_per_second": options.limit}}} | accounts
-    with Cluster(server, nodes, options.directory, accounts=accounts) as cluster:
+    with start_servers(server, nodes, options.directory, accounts=accounts) as cluster:
         subject = cluster.add_streams(1)[0] + ".000"
         yield "none", 0, measure_quiet(cluster, subject, options.seconds)
         for user in list(accounts)[1:]:

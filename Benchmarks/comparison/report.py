@@ -6,7 +6,7 @@ import re
 import statistics
 import textwrap
 
-from rows import ROWS, SECTIONS, SIZES
+from comparison.rows import ROWS, SECTIONS, SIZES
 
 # The unit of each figure, and what it adds to the row's title. All other figures are latencies.
 FIGURES = {
@@ -147,7 +147,8 @@ def chart(results):
         mark(x, bottom + 14, 16, style)
         text(x + 8, bottom + 26, words)
     return "\n".join([
-        f'<svg xmlns="http://www.w3.org/2000/svg" width="890" height="{bottom + 44}" viewBox="0 0 890 {bottom + 44}"',
+        f'<svg xmlns="http://www.w3.org/2000/svg" width="890" height="{bottom + 44}"'
+            f' viewBox="0 0 890 {bottom + 44}"',
         'font-family="Helvetica, Arial, sans-serif" font-size="13" fill="#1f2328">',
         '<rect width="100%" height="100%" fill="#fff"/>', *shapes, "</svg>\n",
     ])

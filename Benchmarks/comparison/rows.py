@@ -3,8 +3,8 @@
 from collections import namedtuple
 from functools import partial
 
-import workloads
-from workloads import add_connections, add_consumers, add_topics, consume, core, idle, stored
+from comparison import workloads
+from comparison.workloads import add_connections, add_consumers, add_topics, consume, core, idle, stored
 
 SIZES = {1: "One node", 3: "Three nodes"}
 

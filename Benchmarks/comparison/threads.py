@@ -21,9 +21,12 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
-from report import number, table
-from servers import PASSWORD, PATIENCE, ROOT, Connection, Failure, retry
-from workloads import Bench
+from comparison.report import number, table
+from comparison.servers import PASSWORD, PATIENCE, Failure, Requester, retry
+from comparison.workloads import Bench
+from wibertests.rig.checks import expect
+from wibertests.rig.nodes import spawn
+from wibertests.rig.paths import ROOT
 
 LOOP = "wiber-shard"
 THREADS = {LOOP: "Event loop", "wiber-io-1": "I/O thread", "wiber-log": "Log thread", "wiber-flush": "Flush thread"}
@@ -47,11 +50,10 @@ def fan_out(bench):
     """Publishes 40 core messages a second to 500 subscribers, and counts the deliveries."""
     cluster, count = bench.cluster("wiber"), bench.scaled(80)
     with contextlib.ExitStack() as held, selectors.DefaultSelector() as selector:
-        clients = [Connection(cluster.port, is_secure=cluster.is_secure) for _ in range(bench.scaled(500) + 1)]
+        clients = [Requester(cluster.port, is_secure=cluster.is_secure) for _ in range(bench.scaled(500) + 1)]
         publisher, *subscribers = map(held.enter_context, clients)
         for subscriber in subscribers:
-            subscriber.send("SUB news 2", "PING")
-            subscriber.read_until(b"PONG")
+            expect(subscriber.perform("SUB news 2"), "PONG")
             subscriber.socket.setblocking(False)
             selector.register(subscriber.socket, selectors.EVENT_READ)
 
@@ -59,7 +61,7 @@ def fan_out(bench):
             start = time.monotonic()
             for index in range(count):
                 time.sleep(max(0, start + index / 40 - time.monotonic()))
-                publisher.send("PUB news 128", "x" * 127 + "!")
+                publisher.publish("news", "x" * 127 + "!")
                 missing = len(subscribers)
                 while missing:
                     if not (events := selector.select(PATIENCE)):
@@ -114,10 +116,10 @@ def reconnect(bench):
     load = {"port": target.port, "subject": target.prefix, "tls": 1, "user": "shop", "password": PASSWORD}
     load |= {"window": 5_000, "rate": 500, "seconds": 15 * bench.scale}
     command = [bench.generator, *(f"{name}={value}" for name, value in load.items())]
-    with subprocess.Popen(command, stdout=subprocess.PIPE) as steady, contextlib.ExitStack() as held:
+    with spawn(*command, stdout=subprocess.PIPE) as steady, contextlib.ExitStack() as held:
         # The publisher gets a head start, so that its own handshake is not part of the flood.
         time.sleep(2 * bench.scale)
-        start, connect = time.monotonic(), partial(Connection, target.port, is_secure=True)
+        start, connect = time.monotonic(), partial(Requester, target.port, is_secure=True)
         with ThreadPoolExecutor(32) as pool:
             # During a flood, the node lets the oldest handshakes time out.
             for client in pool.map(retry, [connect] * bench.scaled(10_000)):
@@ -125,7 +127,7 @@ def reconnect(bench):
         seconds = time.monotonic() - start
         p99 = json.loads(steady.communicate()[0])["p99"] / 1_000
         login = {"Authorization": "Basic " + base64.b64encode(f"admin:{PASSWORD}".encode()).decode()}
-        address = f"http://127.0.0.1:{target.cluster.http_ports['n1']}/metrics"
+        address = target.cluster.nodes[0].http_url + "/metrics"
         with urllib.request.urlopen(urllib.request.Request(address, headers=login)) as page:
             turn = float(re.search(rb"^wiber_longest_turn_seconds (\S+)", page.read(), re.MULTILINE)[1])
     return [number(seconds, " s"), number(p99, " ms"), number(turn * 1_000, " ms")]

@@ -11,10 +11,11 @@ import statistics
 from collections import namedtuple
 from pathlib import Path
 
-from report import number, table
-from rows import SIZES
-from servers import ROOT, preloading
-from workloads import Bench
+from comparison.report import number, table
+from comparison.rows import SIZES
+from comparison.servers import preloading
+from comparison.workloads import Bench
+from wibertests.rig.paths import ROOT
 
 SERVERS = ("nats", "wiber", "nats-sync")
 # `goals` has the ratios to nats-server with its defaults, on one node and on three.

@@ -13,7 +13,8 @@ from collections import namedtuple
 from functools import partial
 from pathlib import Path
 
-from servers import PASSWORD, PATIENCE, WIBER, Cluster, Connection, Failure, run
+from comparison.servers import PASSWORD, PATIENCE, Failure, Requester, run, start_servers
+from wibertests.rig.paths import BINARY
 
 SERVERS = ("nats", "wiber")
 
@@ -41,7 +42,7 @@ class Bench:
 
     def cluster(self, server):
         if server not in self.clusters:
-            self.clusters[server] = Cluster(server, self.nodes, self.directory, **self.settings)
+            self.clusters[server] = start_servers(server, self.nodes, self.directory, **self.settings)
             # Warm up, so that no row pays for the first log files or for growing the heap.
             self.store(server, seconds=0.5, window=100, size=4_096)
         return self.clusters[server]
@@ -106,7 +107,7 @@ class Bench:
 
     def wiber_bench(self, command, messages, port):
         line = f"bench {command} --messages {self.scaled(messages)} --server nats://127.0.0.1:{port} --output json"
-        result = json.loads(run(WIBER, *line.split()))["results"][-1]
+        result = json.loads(run(BINARY, *line.split()))["results"][-1]
         latencies = {name: value * 1_000 for name, value in result.get("latency_ms", {}).items()}
         return {"messages": result["messages"], "rate": result["per_second"]} | latencies
 
@@ -220,7 +221,7 @@ def idle(add, seconds, bench):
     count = bench.scaled(1_000)
     # Creating 1,000 Raft groups on nats-server would take a large part of the whole run.
     for server in SERVERS if bench.nodes == 1 else ["wiber"]:
-        with Cluster(server, bench.nodes, bench.directory) as cluster, contextlib.ExitStack() as held:
+        with start_servers(server, bench.nodes, bench.directory) as cluster, contextlib.ExitStack() as held:
             before = cluster.resident_bytes()
             add(cluster, count, held)
             time.sleep(seconds * bench.scale)
@@ -239,4 +240,4 @@ def add_consumers(cluster, count, _):
 
 def add_connections(cluster, count, held):
     for _ in range(count):
-        held.enter_context(Connection(cluster.port))
+        held.enter_context(Requester(cluster.port))

@@ -1,4 +1,4 @@
-"""The conversations of account_differential.py, among the accounts of accounts.conf."""
+"""The conversations of differential.py, among the accounts of accounts.conf."""
 
 import json
 import re

@@ -1,6 +1,6 @@
 """Holds the same conversations among accounts with Wiber and nats-server, and compares the replies.
 
-    account_differential.py WIBER NATS-SERVER [--only REGEX] [--show]
+    python -m wibertests.accounts.differential WIBER NATS-SERVER [--only REGEX] [--show]
 
 Each server is given as PORT:PID:FILE. FILE is its own copy of accounts.conf, which a conversation
 may change. If replies differ, the conversation is printed, and the exit status is 1.
@@ -16,8 +16,8 @@ import signal
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-import account_conversations
-from jetstream_differential import DELIBERATE, REFERENCE_ATTEMPTS, Conversation
+from wibertests.accounts import conversations
+from wibertests.jetstream.differential import DELIBERATE, REFERENCE_ATTEMPTS, Conversation
 
 # The fields of Nats-Request-Info whose values depend on the clock or on chance.
 VARYING = ("id", "server", "start")
@@ -62,7 +62,7 @@ class Member(Conversation):
         return self.read(sid, len(self.unread[sid]))
 
 
-class Server:
+class Side:
     """One of the two servers."""
 
     def __init__(self, text):
@@ -91,7 +91,7 @@ class Server:
         except Exception as error:
             self.lines.append(f"failed on port {self.port}: {error!r}")
         for member in self.members:
-            member.socket.close()
+            member.connection.close()
         text = re.sub(r"_R_\.\w+\.\w+", "<reply>", "\n".join(self.lines))
         text = re.sub(r"(?<=Nats-Request-Info: )\{.*?\}", request_info, text)
         for pattern in DELIBERATE.values():
@@ -110,7 +110,7 @@ def compare(conversation, arguments, pool):
     running = pool.submit(arguments.wiber.transcript, conversation)
     theirs, ours = arguments.nats.transcript(conversation), running.result()
     for _ in range(REFERENCE_ATTEMPTS - 1):
-        if theirs != ours and conversation is not account_conversations.reload:
+        if theirs != ours and conversation is not conversations.reload:
             theirs = arguments.nats.transcript(conversation)
     if arguments.show:
         print(f"{conversation.__name__}:", *theirs, sep="\n  ")
@@ -122,13 +122,13 @@ def compare(conversation, arguments, pool):
 
 def main():
     parser = argparse.ArgumentParser()
-    parser.add_argument("wiber", type=Server, metavar="PORT:PID:FILE")
-    parser.add_argument("nats", type=Server, metavar="PORT:PID:FILE")
+    parser.add_argument("wiber", type=Side, metavar="PORT:PID:FILE")
+    parser.add_argument("nats", type=Side, metavar="PORT:PID:FILE")
     parser.add_argument("--only", default="", help="a pattern for the names of conversations")
     parser.add_argument("--show", action="store_true", help="print nats-server's transcripts")
     arguments = parser.parse_args()
     Conversation.stores[arguments.nats.port] = arguments.nats.file.parent / "store"
-    chosen = [c for c in account_conversations.ALL if re.search(arguments.only, c.__name__)]
+    chosen = [c for c in conversations.ALL if re.search(arguments.only, c.__name__)]
     with ThreadPoolExecutor(1) as pool:
         bad = sum(not compare(conversation, arguments, pool) for conversation in chosen)
     print(f"{len(chosen)} conversations, {bad} different")

@@ -1,6 +1,6 @@
 """Checks the application port through failures, and together with other features.
 
-Usage: cluster.py CHECK, with the `wiber` executable in WIBER_BINARY.
+Usage: python -m wibertests.apps.cluster CHECK
 """
 
 import contextlib
@@ -14,11 +14,11 @@ import signal
 import socket
 import time
 
-from rig import Client, Cluster, Events, expect, main, until
-
-from mqtt_peers import Device  # isort: skip
-from resets import is_reset  # isort: skip
-from tokens import Client as NATSClient  # isort: skip
+from wibertests.apps.support import Events, start_cluster
+from wibertests.mqtt.peers import Device
+from wibertests.rig.checks import expect, run_check, until
+from wibertests.rig.connection import Connection, is_reset
+from wibertests.rig.web import HTTPClient
 
 NEXT = "POST /v1/topics/jobs/consumers/workers/next"
 EVENTS = "/v1/topics/jobs/events"
@@ -30,7 +30,7 @@ def persist(nodes, line, body=None, **fields):
 
     def attempt():
         with contextlib.suppress(OSError, http.client.HTTPException):
-            reply = Client(next(ports)).send(line, body, **fields)
+            reply = HTTPClient(next(ports)).send(line, body, **fields)
             assert reply.status < 300 or "Retry-After" in reply.headers, (reply.status, reply.body)
             return reply.status < 300 and reply
 
@@ -38,19 +38,19 @@ def persist(nodes, line, body=None, **fields):
 
 
 def check_failover():
-    cluster = Cluster("topics: [{ name: jobs, replicas: 3 }]\nlame_duck: { duration: 30s, grace: 5s }\n", nodes=5)
-    cluster.api("POST /api/topics/jobs/consumers", {"name": "workers", "ack_wait": 3_600 * 10**9})
+    cluster = start_cluster("topics: [{ name: jobs, replicas: 3 }]\nlame_duck: { duration: 30s, grace: 5s }\n", nodes=5)
+    cluster.api("POST", "/api/topics/jobs/consumers", {"name": "workers", "ack_wait": 3_600 * 10**9})
     leader = cluster.leader("jobs")
     others = [node for node in cluster.nodes if node is not leader]
     streams = {node: Events(node.app, EVENTS) for node in cluster.nodes}
     persist(others, "POST /v1/publish/jobs", "0", Idempotency_Key="0")
     expect([stream.take()["data"] for stream in streams.values()], ["0"] * 5)
-    held = Client(leader.app).ok(NEXT).headers["Wiber-Receipt"]
+    held = HTTPClient(leader.app).ok(NEXT).headers["Wiber-Receipt"]
     # Two of these nodes have no replica.
-    workers = [Client(node.app) for node in others]
+    workers = [HTTPClient(node.app) for node in others]
     for worker in workers:
         worker.begin(NEXT + "?wait=40s")
-    until(lambda: cluster.api("GET /api/topics/jobs/consumers/workers")["num_waiting"] == 4, "the pulls")
+    until(lambda: cluster.api("GET", "/api/topics/jobs/consumers/workers")["num_waiting"] == 4, "the pulls")
     leader.kill()
     for number in range(1, 5):
         persist(others, "POST /v1/publish/jobs", str(number), Idempotency_Key=str(number))
@@ -65,21 +65,21 @@ def check_failover():
 
 
 def check_minority():
-    cluster = Cluster("topics: [{ name: jobs, replicas: 3 }]\n", nodes=3)
-    cluster.api("POST /api/topics/jobs/consumers", {"name": "workers"})
-    cluster.api("POST /api/kv", {"name": "kv"})
+    cluster = start_cluster("topics: [{ name: jobs, replicas: 3 }]\n", nodes=3)
+    cluster.api("POST", "/api/topics/jobs/consumers", {"name": "workers"})
+    cluster.api("POST", "/api/kv", {"name": "kv"})
     node = cluster.leader("jobs")
     persist([node], "PUT /v1/buckets/kv/keys/k", "old")
     stream, others = Events(node.app, EVENTS), [other for other in cluster.nodes if other is not node]
     for other in others:
         other.process.send_signal(signal.SIGSTOP)
     lines = ["POST /v1/publish/jobs", "GET /v1/buckets/kv/keys/k", "POST /v1/publish/unknown"]
-    clients = [Client(node.app) for _ in lines]
+    clients = [HTTPClient(node.app) for _ in lines]
     for client, line in zip(clients, lines):
         client.begin(line)
     # The stream must not pass for one of a quiet topic.
     expect(stream.take("end")["status"], 503)
-    clients += [Client(node.app), Client(node.app)]
+    clients += [HTTPClient(node.app), HTTPClient(node.app)]
     clients[-2].begin(NEXT + "?wait=1s")
     clients[-1].begin(f"GET {EVENTS}")
     expect(Events(node.app, EVENTS, Accept="text/event-stream").take("end")["status"], 503)
@@ -94,10 +94,10 @@ def check_minority():
 
 
 def check_neighbors():
-    cluster = Cluster("topics: [{ name: jobs, subjects: ['jobs.>'] }]\n", keys=["mqtt_port"])
+    cluster = start_cluster("topics: [{ name: jobs, subjects: ['jobs.>'] }]\n", keys=["mqtt_port"])
     node, metadata = cluster.first, {"wiber.priorities": "true"}
-    cluster.api("POST /api/topics/jobs/consumers", {"name": "workers", "metadata": metadata})
-    client, stream, device, observer = Client(node.app), Events(node.app, EVENTS), Device(node), NATSClient(node)
+    cluster.api("POST", "/api/topics/jobs/consumers", {"name": "workers", "metadata": metadata})
+    client, stream, device, observer = HTTPClient(node.app), Events(node.app, EVENTS), Device(node), Connection(node.port)
     observer.send("SUB > 1\r\nSUB _W_.> 2\r\nPING\r\n")
     expect([observer.next(), observer.next(), device.subscribe("jobs/http")], ["PONG", "PONG", 1])
     device.client.publish("jobs/mqtt", "from a device", qos=1)
@@ -117,14 +117,14 @@ def check_imports():
     api.append("$JS.API.CONSUMER.MSG.NEXT.jobs.once")
     exports += f", {{ service: '{api[-1]}' }}"
     imports = ", ".join(f"{{ service: {{ account: a, subject: '{subject}' }} }}" for subject in api)
-    cluster = Cluster(
+    cluster = start_cluster(
         f"accounts: [{{ name: a, exports: [{exports}] }}, {{ name: b, imports: [{imports}] }}]\n"
         "topics: [{ name: jobs, account: a }]\n"
         "authorization: { users: [{ user: ops, token: ops, role: admin }, { user: b, token: b, account: b }] }\n",
         admin="ops",
     )
-    cluster.api("POST /api/topics/jobs/consumers?account=a", {"name": "workers"})
-    client = Client(cluster.first.app, "b")
+    cluster.api("POST", "/api/topics/jobs/consumers?account=a", {"name": "workers"})
+    client = HTTPClient(cluster.first.app, "b")
     expect(client.ok("POST /v1/publish/jobs.new", "x").json["sequence"], 1)
     client.refused("POST /v1/publish/jobs.new", 403, "forbidden", "x", Wiber_Delay="1s")
     client.refused("POST /v1/publish/bare", 502, "not_stored", "x")
@@ -133,15 +133,15 @@ def check_imports():
     client.ok(f"POST /v1/receipts/{receipt}/ack", status=204)
     client.refused(f"POST /v1/receipts/{receipt}/extend", 410, "stale_receipt")
     assert "`response: stream`" in client.refused(NEXT.replace("workers", "once"), 409, "conflict").json["detail"]
-    expect(cluster.api("GET /api/topics/jobs/consumers/workers?account=a")["num_ack_pending"], 0)
+    expect(cluster.api("GET", "/api/topics/jobs/consumers/workers?account=a")["num_ack_pending"], 0)
 
 
 def check_leaf():
-    hub = Cluster("topics: [{ name: jobs }]\njetstream: { domain: hub }\n", keys=["leafnode_port"], name="hub")
-    url = f"nats-leaf://127.0.0.1:{hub.first.ports['leafnode_port']}"
+    hub = start_cluster("topics: [{ name: jobs }]\njetstream: { domain: hub }\n", keys=["leafnode_port"], name="hub")
+    url = f"nats-leaf://127.0.0.1:{hub.first.leaf}"
     settings = f"topics: [{{ name: local }}]\njetstream: {{ domain: edge }}\nleafnodes: {{ hubs: [{{ urls: ['{url}'] }}] }}\n"
-    edge = Cluster(settings, name="edge")
-    client = Client(edge.first.app)
+    edge = start_cluster(settings, name="edge")
+    client = HTTPClient(edge.first.app)
     client.ok("POST /v1/publish/local", "first")
     hub.run("topic", "add", "copy", "--source", "local", "--domain", "edge")
     stream = Events(hub.first.app, "/v1/topics/copy/events?from=first")
@@ -151,17 +151,17 @@ def check_leaf():
     # The port serves the topics of its own cluster, and says so.
     for line in ("POST /v1/publish/jobs", NEXT, f"GET {EVENTS}"):
         assert "this cluster" in client.refused(line, 404, "no_topic").json["detail"]
-    expect(hub.api("GET /api/topics/jobs")["messages"], 0)
+    expect(hub.api("GET", "/api/topics/jobs")["messages"], 0)
 
 
 def check_tiering():
     pathlib.Path("archive").mkdir()
     topics = "topics: [{ name: jobs, retention: { local_max_bytes: 1MiB } }]\n"
-    cluster = Cluster("archive: { directory: archive }\n" + topics)
-    client = Client(cluster.first.app)
+    cluster = start_cluster("archive: { directory: archive }\n" + topics)
+    client = HTTPClient(cluster.first.app)
     for _ in range(150):
         client.ok("POST /v1/publish/jobs", b"x" * 1_000_000)
-    until(lambda: cluster.api("GET /api/topics/jobs")["tiering"]["archived_sequence"] > 1, "the archive")
+    until(lambda: cluster.api("GET", "/api/topics/jobs")["tiering"]["archived_sequence"] > 1, "the archive")
     stream = Events(cluster.first.app, EVENTS + "?from=first")
     expect([stream.take()["sequence"] for _ in range(150)], list(range(1, 151)))
 
@@ -178,8 +178,8 @@ def open_stream(node, query):
 
 def check_readers():
     resource.setrlimit(resource.RLIMIT_NOFILE, [resource.getrlimit(resource.RLIMIT_NOFILE)[1]] * 2)
-    cluster = Cluster("topics: [{ name: jobs }]\n")
-    node, client = cluster.first, Client(cluster.first.app)
+    cluster = start_cluster("topics: [{ name: jobs }]\n")
+    node, client = cluster.first, HTTPClient(cluster.first.app)
     before = resident_bytes(node)
     idle = [open_stream(node, f"subject=jobs.user.{number}.>") for number in range(3_000)]
     until(lambda: node.metric("wiber_app_event_streams") == len(idle), "the streams")
@@ -207,7 +207,7 @@ def check_readers():
 
 
 def check_unread():
-    cluster = Cluster("topics: [{ name: jobs }]\nio_threads: 2\nclient_memory: 64MiB\n")
+    cluster = start_cluster("topics: [{ name: jobs }]\nio_threads: 2\nclient_memory: 64MiB\n")
     node = cluster.first
     unread = [open_stream(node, "from=first") for _ in range(200)]
     until(lambda: node.metric("wiber_app_event_streams") == len(unread), "the streams")
@@ -219,11 +219,12 @@ def check_unread():
         if "io-" in (task / "comm").read_text():
             os.setpriority(os.PRIO_PROCESS, int(task.name), 10)
     # JSON needs six bytes for each of these.
-    Client(node.app).ok("POST /v1/publish/jobs", b"\1" * 1_000_000)
+    HTTPClient(node.app).ok("POST /v1/publish/jobs", b"\1" * 1_000_000)
     until(lambda: node.metric("wiber_app_event_streams") < 20, "the end of the streams")
     peak = int(re.search(r"VmHWM:\s*(\d+)", (tasks[0] / "status").read_text())[1]) << 10
     assert peak - before < 256 << 20, peak - before
     assert is_reset(unread[0])
 
 
-main(globals())
+if __name__ == "__main__":
+    run_check(globals())

@@ -1,6 +1,6 @@
 """Checks `wiber apply` and `wiber export`, and the settings that all interfaces share.
 
-Usage: declarations.py CHECK, with the `wiber` executable in WIBER_BINARY.
+Usage: python -m wibertests.apps.declarations CHECK
 """
 
 import asyncio
@@ -11,7 +11,11 @@ import re
 import subprocess
 
 import nats
-from rig import BINARY, ROOT, Client, Cluster, expect, main, until
+
+from wibertests.apps.support import start_cluster
+from wibertests.rig.checks import expect, run_check, until
+from wibertests.rig.paths import BINARY, ROOT
+from wibertests.rig.web import HTTPClient
 
 
 def with_nats(cluster, action):
@@ -64,7 +68,7 @@ CONSUMERS = {
 
 
 def check_export():
-    old, new = Cluster(name="old"), Cluster(name="new")
+    old, new = start_cluster(name="old"), start_cluster(name="new")
     for name, settings in STREAMS.items():
         request(old, f"STREAM.CREATE.{name}", {"name": name} | settings)
     for (topic, name), settings in CONSUMERS.items():
@@ -93,13 +97,13 @@ def check_export():
 
 
 def check_changes():
-    cluster = Cluster(nodes=3)
+    cluster = start_cluster(nodes=3)
     first = """topics:
       - { name: a, replicas: 1, consumers: [{ name: c, backoff: [1s, 2s], metadata: { x: y } }, { name: d }] }
       - { name: old, subjects: [b.*] }
       - { name: copy, sources: [{ name: a }] }"""
     assert apply(cluster, first, "--dry-run").endswith("Dry run: 5 changes to make. 0 unchanged.\n")
-    expect(cluster.api("GET /api/topics"), [])
+    expect(cluster.api("GET", "/api/topics"), [])
     apply(cluster, first)
     for text in ("one", "two"):
         cluster.run("pub", "a", text)
@@ -108,7 +112,7 @@ def check_changes():
       - { name: copy, sources: [{ name: a }, { name: b }] }"""
     before = cluster.run("export")
     assert "add --shrink" in apply(cluster, second, status=1)
-    expect([cluster.run("export"), cluster.api("GET /api/topics/a")["messages"]], [before, 2])
+    expect([cluster.run("export"), cluster.api("GET", "/api/topics/a")["messages"]], [before, 2])
     assert "? topic old is not in the file" in apply(cluster, second, "--shrink")
     assert "No changes. 3 unchanged. Kept 2" in apply(cluster, second)
 
@@ -116,34 +120,35 @@ def check_changes():
     second += "\n      - { name: b }"
     assert "Cannot place 5" in apply(cluster, second.replace("- { name: b }", "- { name: b, replicas: 5 }"), "--prune", status=1)
     assert "0 of 1 change made, and 1 in part" in apply(cluster, second, status=1)
-    until(lambda: "moving_to" not in cluster.api("GET /api/topics/a"), "the new replicas")
+    until(lambda: "moving_to" not in cluster.api("GET", "/api/topics/a"), "the new replicas")
     report = json.loads(apply(cluster, second, "--prune", "--json"))
     expect([(step["target"], step["result"]) for step in report["changes"]],
            [("consumer a/d", "done"), ("topic b", "done"), ("topic old", "done")])
     expect(apply(cluster, second, "--prune"), "No changes. 4 unchanged.\n")
     cluster.run("pub", "b", "three")
-    until(lambda: cluster.api("GET /api/topics/copy")["origins"][1]["sequence"] == 1, "the new source")
+    until(lambda: cluster.api("GET", "/api/topics/copy")["origins"][1]["sequence"] == 1, "the new source")
     assert "wanted.yaml:1:" in apply(cluster, "topics: [{ name: a, max_age: 1h }]", status=1)
 
 
 def check_interest():
-    cluster = Cluster("topics: [{ name: q, retention: { policy: work-queue } }, { name: kept }]\n")
+    cluster = start_cluster("topics: [{ name: q, retention: { policy: work-queue } }, { name: kept }]\n")
     for topic in ("q", "kept") * 5:
-        Client(cluster.first.app).ok(f"POST /v1/publish/{topic}")
+        HTTPClient(cluster.first.app).ok(f"POST /v1/publish/{topic}")
     interest = "retention: { policy: interest }, consumers: [{ name: w }]"
     entries = [f"{{ name: kept, {interest} }}", f"{{ name: copy, sources: [{{ name: q }}], {interest} }}"]
     apply(cluster, f"topics: [{', '.join(entries + [f'{{ name: t{number} }}' for number in range(10)])}]", "--shrink")
-    until(lambda: cluster.api("GET /api/topics/copy")["last_sequence"] == 5, "the copy")
+    until(lambda: cluster.api("GET", "/api/topics/copy")["last_sequence"] == 5, "the copy")
     for topic in ("kept", "copy"):
-        pulled = Client(cluster.first.app).ok(f"POST /v1/topics/{topic}/consumers/w/pull?wait=1s").json["messages"]
-        expect([len(pulled), cluster.api(f"GET /api/topics/{topic}")["retention"]["policy"]], [5, "interest"])
+        pulled = HTTPClient(cluster.first.app).ok(f"POST /v1/topics/{topic}/consumers/w/pull?wait=1s").json["messages"]
+        expect([len(pulled), cluster.api("GET", f"/api/topics/{topic}")["retention"]["policy"]], [5, "interest"])
 
 
 def check_accounts():
     users = "[{ user: ops, token: ops, role: admin }, { user: a, token: a, role: operator, account: a },"
-    users += " { user: r, token: r, role: operator, account: a, permissions: { publish: '$JS.API.>', subscribe: _INBOX.> } }]"
+    users += " { user: r, token: r, role: operator, account: a,"
+    users += " permissions: { publish: '$JS.API.>', subscribe: _INBOX.> } }]"
     accounts = "accounts: [{ name: a, jetstream: { max_ack_pending: 10 } }, { name: b }, { name: c }]"
-    cluster = Cluster(f"{accounts}\ntopics: [{{ name: t, account: c }}]\nauthorization: {{ users: {users} }}\n", admin="ops")
+    cluster = start_cluster(f"{accounts}\ntopics: [{{ name: t, account: c }}]\nauthorization: {{ users: {users} }}\n", admin="ops")
     file = "topics: [{ name: t }, { name: t, account: a, consumers: [{ name: w }] }, { name: t, account: b }]"
     assert "+ topic t in account b" in apply(cluster, file, "--token", "ops", "--prune")
     everything = cluster.run("export", "--all-accounts", "--token", "ops")
@@ -155,19 +160,19 @@ def check_accounts():
     cluster.run("export", "--all-accounts", "--token", "a", status=1)
     # A user cannot have a topic send its messages to a subject that the user may not publish to.
     leak = {"republish": {"source": "t.>", "destination": "_INBOX.leak.>"}}
-    Client(cluster.first.http, "r").ok("PATCH /api/topics/t", leak, status=403)
+    HTTPClient(cluster.first.http, "r").ok("PATCH /api/topics/t", leak, status=403)
     expect(cluster.run("export", "--all-accounts", "--token", "ops"), everything)
 
 
 def check_features():
-    cluster = Cluster("topics: [{ name: clicks, counter: true }, { name: cron }, { name: ledger }]\n")
-    client = Client(cluster.first.app)
+    cluster = start_cluster("topics: [{ name: clicks, counter: true }, { name: cron }, { name: ledger }]\n")
+    client = HTTPClient(cluster.first.app)
     values = [client.ok("POST /v1/publish/clicks", Nats_Incr="+2").json["value"] for _ in range(2)]
     expect(values, ["2", "4"])
     cluster.run("topic", "edit", "cron", "--schedules")
     client.ok("POST /v1/publish/cron.plan", "tick", Nats_Schedule="@every 1s", Nats_Schedule_Target="cron.run")
-    until(lambda: cluster.api("GET /api/topics/cron")["messages"] > 1, "the schedule")
-    cluster.api("PATCH /api/topics/ledger", {"atomic_batches": True})
+    until(lambda: cluster.api("GET", "/api/topics/cron")["messages"] > 1, "the schedule")
+    cluster.api("PATCH", "/api/topics/ledger", {"atomic_batches": True})
     headers = {"Nats-Batch-Id": "a", "Nats-Batch-Sequence": "1", "Nats-Batch-Commit": "1"}
     expect(json.loads(with_nats(cluster, lambda nc: nc.request("ledger", b"x", 60, headers=headers)).data)["count"], 1)
     assert "cannot be turned off" in cluster.run("topic", "edit", "cron", "--no-schedules", status=1)
@@ -178,7 +183,7 @@ def check_features():
 
 def check_terraform():
     """Terraform and NACK send all settings with each update, and compare the metadata that they read with their own."""
-    cluster = Cluster()
+    cluster = start_cluster()
     whole = {
         "name": "s", "subjects": ["s"], "retention": "limits", "max_consumers": -1, "max_msgs_per_subject": -1,
         "max_msgs": -1, "max_bytes": -1, "max_age": 0, "max_msg_size": -1, "storage": "file", "discard": "old",
@@ -192,7 +197,7 @@ def check_terraform():
 
     def replay(action, metadata, milliseconds):
         request(cluster, f"STREAM.{action}.s", whole | {"metadata": metadata})
-        expect([read(), cluster.api("GET /api/topics/s").get("default_ttl_ms")], [metadata, milliseconds])
+        expect([read(), cluster.api("GET", "/api/topics/s").get("default_ttl_ms")], [metadata, milliseconds])
 
     replay("CREATE", {"team": "a", "wiber.default_ttl": "90m", "wiber.dedup": "id"}, 5_400_000)
     request(cluster, "STREAM.CREATE.s", whole | {"metadata": {"team": "a", "wiber.default_ttl": "1h30m"}})
@@ -206,7 +211,7 @@ def check_terraform():
 
 
 def check_guide():
-    cluster = Cluster()
+    cluster = start_cluster()
     environment = os.environ | {
         "PATH": f"{pathlib.Path(BINARY).parent}:{os.environ['PATH']}",
         "WIBER_SERVER": f"nats://127.0.0.1:{cluster.first.port}",
@@ -218,4 +223,5 @@ def check_guide():
         expect(subprocess.check_output(["bash", "-ec", script], env=environment, text=True), wanted)
 
 
-main(globals())
+if __name__ == "__main__":
+    run_check(globals())

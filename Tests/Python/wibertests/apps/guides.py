@@ -1,6 +1,6 @@
 """Follows the two guides to the application port as they are printed, on free ports.
 
-Usage: guides.py CHECK, with the `wiber` executable in WIBER_BINARY.
+Usage: python -m wibertests.apps.guides CHECK
 """
 
 import contextlib
@@ -10,14 +10,16 @@ import re
 import signal
 import socket
 import subprocess
-import sys
 
-from rig import BINARY, ROOT, Client, expect, free_ports, main, spawn, until
+from playwright.sync_api import expect as expect_page
 
-from console import harness  # isort: skip
-
-sys.path.append(str(ROOT / "examples/browser"))
-from provider import sign_in
+from wibertests.apps.support import example_provider
+from wibertests.rig.browser import Browser, button
+from wibertests.rig.checks import expect, run_check, until
+from wibertests.rig.nodes import spawn
+from wibertests.rig.paths import BINARY, ROOT
+from wibertests.rig.ports import free_ports
+from wibertests.rig.web import HTTPClient
 
 PRINTED = [8000, 9400, *(base + node for base in (9_100, 10_100, 13_100, 14_100) for node in (1, 2, 3))]
 PORTS = dict(zip(PRINTED, free_ports(len(PRINTED))))
@@ -34,7 +36,7 @@ def is_open(port):
 
 
 def is_ready(port):
-    return is_open(port) and Client(PORTS[port]).send("GET /healthz").status == 200
+    return is_open(port) and HTTPClient(PORTS[port]).send("GET /healthz").status == 200
 
 
 class Guide:
@@ -100,16 +102,16 @@ def check_browser():
     guide = Guide("follow-a-topic-in-a-browser.md", "browser")
     guide.start_servers()
     until(lambda: is_open(8000) and "is ready" in pathlib.Path("server-0.log").read_text(), "the servers")
-    with harness.Browser() as browser:
+    with Browser() as browser:
         pages = {user: browser._chromium.new_context().new_page() for user in ("alice", "bob")}
         for user, page in pages.items():
             page.goto(f"http://127.0.0.1:{PORTS[8000]}/")
-            harness.button(page, "Sign in").click()
-            sign_in(page, user)
-            harness.expect(page.get_by_role("status")).to_contain_text("Following")
+            button(page, "Sign in").click()
+            example_provider().sign_in(page, user)
+            expect_page(page.get_by_role("status")).to_contain_text("Following")
         guide.run_next()
-        harness.expect(pages["alice"].get_by_role("listitem")).to_have_count(2)
-        harness.expect(pages["bob"].get_by_role("listitem")).to_have_text([re.compile("orders.bob")])
+        expect_page(pages["alice"].get_by_role("listitem")).to_have_count(2)
+        expect_page(pages["bob"].get_by_role("listitem")).to_have_text([re.compile("orders.bob")])
 
         token = pages["alice"].evaluate("sessionStorage.getItem('token')")
         pages["alice"].evaluate(PLAIN_SOURCE, [PORTS[14101], token])
@@ -120,7 +122,7 @@ def check_browser():
                 kill_leader(token)
             until(lambda: publish(text, token), "the publish")
         rows = [re.compile(f"{text}$") for text in ["boots", "hat", "scarf", *texts]]
-        harness.expect(pages["alice"].get_by_role("listitem")).to_have_text(rows)
+        expect_page(pages["alice"].get_by_role("listitem")).to_have_text(rows)
         until(lambda: len(pages["alice"].evaluate("seen")) > len(texts), "the browser to reconnect")
         expect(pages["alice"].evaluate("seen"), ["scarf", *texts])
     assert not guide.steps
@@ -129,14 +131,15 @@ def check_browser():
 def publish(text, token):
     for port in (14101, 14102, 14103):
         with contextlib.suppress(OSError):
-            if Client(PORTS[port], token).send("POST /v1/publish/orders.eve", text, Idempotency_Key=text).status == 200:
+            if HTTPClient(PORTS[port], token).send("POST /v1/publish/orders.eve", text, Idempotency_Key=text).status == 200:
                 return True
 
 
 def kill_leader(token):
     until(lambda: all(map(is_ready, (13101, 13102, 13103))), "the launcher to restart the node")
-    leader = until(lambda: Client(PORTS[13102], token).ok("GET /api/topics/orders").json["leader"], "a leader")
+    leader = until(lambda: HTTPClient(PORTS[13102], token).ok("GET /api/topics/orders").json["leader"], "a leader")
     os.kill(int(pathlib.Path("wiber-data", leader, "wiber.pid").read_text()), signal.SIGKILL)
 
 
-main(globals())
+if __name__ == "__main__":
+    run_check(globals())

@@ -1,6 +1,6 @@
 """Checks logins with the tokens of identity providers, and the ways into the console.
 
-Usage: identity.py CHECK, with the `wiber` executable in WIBER_BINARY.
+Usage: python -m wibertests.apps.identity CHECK
 """
 
 import concurrent.futures
@@ -10,19 +10,20 @@ import pathlib
 import re
 import ssl
 import subprocess
-import sys
 import time
 import urllib.parse
 
-from issuer import Issuer, Key, encode
-from rig import BINARY, ROOT, STACK, Client, Cluster, Events, expect, free_ports, main, until
+from playwright.sync_api import expect as expect_page
 
-from console import harness  # isort: skip
-from mqtt_peers import Device  # isort: skip
-from tokens import Client as NATSClient  # isort: skip
-
-sys.path.append(str(ROOT / "examples/browser"))
-from provider import Provider, sign_in
+from wibertests.apps.issuer import Issuer, Key, encode
+from wibertests.apps.support import Events, example_provider, start_cluster
+from wibertests.mqtt.peers import Device
+from wibertests.rig.browser import DESKTOP, Browser, button
+from wibertests.rig.checks import DEADLINE_SECONDS, STACK, expect, run_check, until
+from wibertests.rig.connection import Connection
+from wibertests.rig.paths import BINARY
+from wibertests.rig.ports import free_ports
+from wibertests.rig.web import HTTPClient
 
 PUBLISH = "POST /v1/publish/t"
 
@@ -38,13 +39,13 @@ authorization:
 
 
 def start_provider(redirects=("http://127.0.0.1/",)):
-    provider = Provider(pathlib.Path("provider").resolve(), free_ports(1)[0], list(redirects))
+    provider = example_provider().Provider(pathlib.Path("provider").resolve(), free_ports(1)[0], list(redirects))
     STACK.callback(provider.stop)
     return provider.start()
 
 
 def status(cluster, token):
-    return Client(cluster.first.app, token).send(PUBLISH).status
+    return HTTPClient(cluster.first.app, token).send(PUBLISH).status
 
 
 def check_protocols():
@@ -52,20 +53,21 @@ def check_protocols():
     own = "'t.{{name()}}.>'"
     rules = f"""[
       {{ claims: {{ groups: staff }}, account: shop, role: operator }},
-      {{ claims: {{ groups: guests }}, permissions: {{ publish: [{own}, 'd.{{{{client-id()}}}}'], subscribe: {own} }} }}]"""
+      {{ claims: {{ groups: guests }},
+        permissions: {{ publish: [{own}, 'd.{{{{client-id()}}}}'], subscribe: {own} }} }}]"""
     text = settings(provider.issuer, rules, "name_claim: preferred_username")
-    cluster = Cluster(text, keys=["mqtt_port", "websocket_port"], admin="ops")
+    cluster = start_cluster(text, keys=["mqtt_port", "websocket_port"], admin="ops")
     node, alice, bob = cluster.first, provider.token("alice"), provider.token("bob")
 
     cluster.run("pub", "t", "from a command", "--token", alice)
     assert "t" in cluster.run("topic", "ls", "--token", alice)
-    expect(Client(node.http, alice).ok("GET /api/login").json["account"], "shop")
+    expect(HTTPClient(node.http, alice).ok("GET /api/login").json["account"], "shop")
     expect(Events(node.app, f"/v1/topics/t/events?from=first&access_token={alice}").take()["data"], "from a command")
-    Client(node.http, bob).ok("GET /api/topics", status=403)
+    HTTPClient(node.http, bob).ok("GET /api/topics", status=403)
     expect([status(cluster, bob), status(cluster, provider.service_token())], [403, 401])
     stream = Events(node.app, "/v1/topics/t/events?subject=t.bob.>", bob)
     for options in ({"auth_token": bob}, {"user": "any", "pass": bob}):
-        client = NATSClient(node, **options)
+        client = Connection(node.port, **options)
         expect(client.next(), "PONG")
         client.publish("t.alice.x")
         assert "Permissions Violation" in client.next()
@@ -90,7 +92,7 @@ def check_rules():
       { claims: { email: boss@example.com } }, { claims: { phone_number: "+1*" } }, { claims: { links.email: a@b.c } },
       { claims: { orgs.id: acme, orgs.role: owner } },
       { claims: { orgs.id: acme, orgs.teams.id: ops, orgs.teams.role: lead, sites.id: eu } }]"""
-    cluster = Cluster(settings(issuer.url, rules), admin="ops")
+    cluster = start_cluster(settings(issuer.url, rules), admin="ops")
     guest, owner, lead = {"id": "acme", "role": "guest"}, {"id": "own", "role": "owner"}, {"id": "ops", "role": "lead"}
     sites = [{"id": "us"}, {"id": "eu"}]
     accepted = [
@@ -119,7 +121,7 @@ def check_rules():
 def check_mistakes():
     key, weak = Key("rsa"), Key("weak", bits=1_024)
     issuer = Issuer([key, Key("ec", "ES256"), Key("ed", "EdDSA"), weak])
-    cluster = Cluster(settings(issuer.url), keys=["leafnode_port"], admin="ops")
+    cluster = start_cluster(settings(issuer.url), keys=["leafnode_port"], admin="ops")
     stranger, now, good = Key("rsa"), int(time.time()), issuer.token()
     head, _, signature = good.split(".")
     forged = {
@@ -145,29 +147,29 @@ def check_mistakes():
         "the name of a configured user": issuer.token(sub="ops"),
     }
     for name, token in forged.items():
-        results = [status(cluster, token), Client(cluster.first.http, token).send("GET /api/topics").status]
-        results.append(NATSClient(cluster.first, auth_token=token).next())
+        results = [status(cluster, token), HTTPClient(cluster.first.http, token).send("GET /api/topics").status]
+        results.append(Connection(cluster.first.port, auth_token=token).next())
         assert results == [401, 401, "Authorization Violation"], (name, results)
     valid = [issuer.token(key) for key in issuer.keys[:3]] + [issuer.token(header={"alg": "PS256"})]
     valid += [issuer.token(header={"kid": None}), issuer.token(aud=["billing", "wiber"], exp=1e300, filler="x" * 20_000)]
     expect([status(cluster, token) for token in valid], [200] * len(valid))
-    Client(cluster.first.http, valid[-1]).ok("GET /api/topics", status=403)
+    HTTPClient(cluster.first.http, valid[-1]).ok("GET /api/topics", status=403)
     assert signature not in cluster.first.log.read_text()
 
     # An expired token ends its connections.
     brief = issuer.token(exp=int(time.time()) + 5)
-    client, stream = NATSClient(cluster.first, auth_token=brief), Events(cluster.first.app, "/v1/topics/t/events", brief)
+    client, stream = Connection(cluster.first.port, auth_token=brief), Events(cluster.first.app, "/v1/topics/t/events", brief)
     expect([client.next(), client.next(), stream.take("end")["status"]], ["PONG", "User Authentication Expired", 401])
 
-    url = f"nats-leaf://127.0.0.1:{cluster.first.ports['leafnode_port']}"
-    Cluster(f"leafnodes: {{ hubs: [{{ urls: ['{url}'], token: '{good}' }}] }}\n", name="edge")
+    url = f"nats-leaf://127.0.0.1:{cluster.first.leaf}"
+    start_cluster(f"leafnodes: {{ hubs: [{{ urls: ['{url}'], token: '{good}' }}] }}\n", name="edge")
     until(lambda: "a leaf node cannot log in" in cluster.first.log.read_text(), "the leaf to be refused")
 
 
 def check_rotation():
     old, new, unknown = Key("old"), Key("new", "ES256"), Key("unknown", "EdDSA")
     issuer = Issuer([old])
-    cluster = Cluster(settings(issuer.url), admin="ops")
+    cluster = start_cluster(settings(issuer.url), admin="ops")
     expect(status(cluster, issuer.token()), 200)
     issuer.keys = [new]
     expect([status(cluster, issuer.token(new)), status(cluster, issuer.token(old))], [200, 401])
@@ -183,11 +185,11 @@ def check_rotation():
     cluster.first.restart()
     expect(status(cluster, issuer.token(new)), 200)
     # The client should try again, because the key may be a new one.
-    reply = Client(cluster.first.app, issuer.token(unknown)).send(PUBLISH)
+    reply = HTTPClient(cluster.first.app, issuer.token(unknown)).send(PUBLISH)
     assert reply.status == 503 and reply.headers["Retry-After"] and "identity provider" in reply.json["detail"], reply.body
     assert "cannot fetch the keys" in cluster.run("doctor", "--token", "ops", status=2)
     issuer.is_down = False
-    until(lambda: not cluster.api("GET /api/doctor")["findings"], "the doctor to be content")
+    until(lambda: not cluster.api("GET", "/api/doctor")["findings"], "the doctor to be content")
 
 
 def check_kubernetes():
@@ -204,12 +206,12 @@ def check_kubernetes():
         place = {"kubernetes.io": {"namespace": namespace, "serviceaccount": {"name": "worker"}}}
         return issuer.token(aud=["wiber"], sub=f"system:serviceaccount:{namespace}:worker", **place)
 
-    cluster = Cluster(settings(issuer.url, rules, "token_file: token"), admin="ops")
+    cluster = start_cluster(settings(issuer.url, rules, "token_file: token"), admin="ops")
     assert status(cluster, token("shop")) != 200
     assert "`ca_file`" in " ".join(cluster.run("doctor", "--token", "ops", status=3).split())
     cluster.reload(settings(issuer.url, rules, "token_file: token, ca_file: api.pem"))
     expect([status(cluster, token("shop")), status(cluster, token("other"))], [200, 401])
-    expect(cluster.api("GET /api/topics/t?account=shop")["messages"], 1)
+    expect(cluster.api("GET", "/api/topics/t?account=shop")["messages"], 1)
     pathlib.Path("keys.json").write_text(json.dumps({"keys": [issuer.keys[0].jwk]}))
     issuer.is_down = True
     cluster.reload(settings(issuer.url, rules, "jwks_file: keys.json"))
@@ -218,48 +220,48 @@ def check_kubernetes():
 
 def open_page(browser, url):
     """Opens a window that may visit other origins."""
-    page = browser._chromium.new_context(viewport=harness.DESKTOP).new_page()
-    page.set_default_timeout(harness.DEADLINE_SECONDS * 1_000)
+    page = browser._chromium.new_context(viewport=DESKTOP).new_page()
+    page.set_default_timeout(DEADLINE_SECONDS * 1_000)
     page.goto(url)
     return page
 
 
 def check_console():
-    cluster = Cluster("authorization: { users: [] }\n")
+    cluster = start_cluster("authorization: { users: [] }\n")
     # The two hosts are different sites, as in production.
     console = f"http://localhost:{cluster.first.http}"
     provider = start_provider([console + "/api/login/callback"])
     rules = "[{ claims: { groups: staff }, account: shop, role: operator }, {}]"
-    with harness.Browser() as browser:
+    with Browser() as browser:
         for client in ("client_id: wiber-console", "client_id: wiber-private, client_secret: private-secret"):
             more = f"name_claim: preferred_username, console: {{ {client}, label: Example }}"
             cluster.reload(settings(provider.issuer, rules, more))
             page = open_page(browser, console + "/#/consumers")
             page.get_by_role("link", name="Sign in with Example").click()
-            sign_in(page, "alice")
-            harness.expect(page.get_by_text("alice (operator)")).to_be_visible()
+            example_provider().sign_in(page, "alice")
+            expect_page(page.get_by_text("alice (operator)")).to_be_visible()
             expect(page.url, console + "/#/consumers")
-        harness.button(page, "Log out").click()
+        button(page, "Log out").click()
         page.get_by_role("link", name="Sign in with Example").click()
-        sign_in(page, "bob")
-        harness.expect(page.get_by_text("have no role in Wiber")).to_be_visible()
+        example_provider().sign_in(page, "bob")
+        expect_page(page.get_by_text("have no role in Wiber")).to_be_visible()
 
 
 def check_redirects():
     issuer = Issuer([Key("rsa")])
-    cluster = Cluster(settings(issuer.url, "[{ role: reader }]", "console: { client_id: console }"))
+    cluster = start_cluster(settings(issuer.url, "[{ role: reader }]", "console: { client_id: console }"))
     port, evil = cluster.first.http, "https://evil.example/"
 
     def begin():
         query = "&".join(f"{name}={evil}" for name in ("redirect_uri", "return_to", "next", "state"))
-        reply = Client(port).ok(f"GET /api/login/start?provider=0&{query}", status=303, X_Forwarded_Host="evil.example")
+        reply = HTTPClient(port).ok(f"GET /api/login/start?provider=0&{query}", status=303, X_Forwarded_Host="evil.example")
         assert reply.headers["Location"].startswith(issuer.url + "/authorize?") and "evil" not in reply.headers["Location"]
         sent = dict(urllib.parse.parse_qsl(reply.headers["Location"].split("?")[1]))
         return sent, reply.headers["Set-Cookie"].split(";")[0]
 
     def finish(state, cookie, more="", **claims):
         issuer.id_token = issuer.token(**({"aud": "console", "nonce": sent["nonce"]} | claims))
-        reply = Client(port).ok(f"GET /api/login/callback?code=c&state={state}{more}", status=303, Cookie=cookie)
+        reply = HTTPClient(port).ok(f"GET /api/login/callback?code=c&state={state}{more}", status=303, Cookie=cookie)
         assert ("Set-Cookie" in reply.headers) == (reply.headers["Location"] == "../../"), reply.headers
         return reply.headers["Location"].removeprefix("../../").removeprefix("?login_error=")
 
@@ -275,24 +277,25 @@ def check_redirects():
     expect(encode(hashlib.sha256(issuer.form["code_verifier"][0].encode()).digest()), sent["code_challenge"])
     # An ID token is for the console's sign-in, and is no access token.
     expect(status(cluster, issuer.id_token), 401)
-    Client(port).ok("GET /api/login/start", status=403, Host="evil.example")
+    HTTPClient(port).ok("GET /api/login/start", status=403, Host="evil.example")
 
 
 def check_link():
     keys = {name: subprocess.check_output([BINARY, "nkey", "generate", name], text=True).strip() for name in ("ada", "app")}
     users = f"[{{ user: ada, nkey: {keys['ada']}, role: reader }}, {{ user: app, nkey: {keys['app']} }}]"
-    cluster = Cluster(f"authorization: {{ users: {users} }}\n")
+    cluster = start_cluster(f"authorization: {{ users: {users} }}\n")
     assert "has no role" in cluster.run("console", "--nkey", "app", status=1)
     url = re.search(r"http\S+", cluster.run("console", "--nkey", "ada"))[0]
-    with harness.Browser() as browser:
+    with Browser() as browser:
         page = browser.open(url)
-        harness.expect(page.get_by_text("ada (reader)")).to_be_visible()
+        expect_page(page.get_by_text("ada (reader)")).to_be_visible()
         assert "login" not in page.url, page.url
-        harness.expect(browser.open(url).get_by_text("The link is used or has expired")).to_be_visible()
+        expect_page(browser.open(url).get_by_text("The link is used or has expired")).to_be_visible()
     link = json.loads(cluster.run("console", "--nkey", "ada", "--json"))["url"].split("=")[1]
-    Client(cluster.first.http, link).ok("GET /api/topics", status=401)
-    session = Client(cluster.first.http).ok("POST /api/login", {"link": link}).json["session"]
-    Client(cluster.first.http, session).ok("POST /api/login/link", {}, status=403)
+    HTTPClient(cluster.first.http, link).ok("GET /api/topics", status=401)
+    session = HTTPClient(cluster.first.http).ok("POST /api/login", {"link": link}).json["session"]
+    HTTPClient(cluster.first.http, session).ok("POST /api/login/link", {}, status=403)
 
 
-main(globals())
+if __name__ == "__main__":
+    run_check(globals())

@@ -11,7 +11,9 @@ import urllib.parse
 
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, padding, rsa, utils
-from rig import STACK, free_ports
+
+from wibertests.rig.checks import STACK
+from wibertests.rig.ports import free_ports
 
 
 def encode(data):

@@ -1,6 +1,6 @@
 """Checks the routes of the application port on one node.
 
-Usage: port.py CHECK, with the `wiber` executable in WIBER_BINARY.
+Usage: python -m wibertests.apps.port CHECK
 """
 
 import asyncio
@@ -12,7 +12,10 @@ import subprocess
 import sys
 
 import nats
-from rig import Client, Cluster, Events, expect, main, until
+
+from wibertests.apps.support import Events, start_cluster
+from wibertests.rig.checks import expect, run_check, until
+from wibertests.rig.web import HTTPClient
 
 NEXT = "POST /v1/topics/jobs/consumers/workers/next"
 PULL = "POST /v1/topics/jobs/consumers/workers/pull"
@@ -23,12 +26,12 @@ def receipt(reply, verb):
 
 
 def check_publish():
-    cluster = Cluster("max_payload: 64KiB\ntopics: [{ name: orders }]\nmappings: { old: orders.mapped }\n")
-    client, new = Client(cluster.first.app), "POST /v1/publish/orders.new"
+    cluster = start_cluster("max_payload: 64KiB\ntopics: [{ name: orders }]\nmappings: { old: orders.mapped }\n")
+    client, new = HTTPClient(cluster.first.app), "POST /v1/publish/orders.new"
     fields = {"Idempotency_Key": '"a"', "Content_Type": "image/png", "Wiber_Header_Shop": "7", "Cookie": "secret"}
     for is_duplicate in (False, True):
         expect(client.ok(new, b"\xff\0", **fields).json, {"topic": "orders", "sequence": 1, "duplicate": is_duplicate})
-    stored = cluster.api("GET /api/topics/orders/history")["messages"][0]
+    stored = cluster.api("GET", "/api/topics/orders/history")["messages"][0]
     expect(base64.b64decode(stored["data_base64"]), b"\xff\0")
     expect(stored["headers"], {"Nats-Msg-Id": ["a"], "Content-Type": ["image/png"], "Shop": ["7"]})
     client.refused(new, 412, "conflict", "x", Nats_Expected_Last_Sequence="5")
@@ -36,7 +39,7 @@ def check_publish():
     client.ok(new, "x", Nats_Expected_Last_Sequence="1")
     client.ok("POST /v1/publish/old", "x")
     assert client.ok(new, "later", Wiber_Delay="100ms").json["delayed"]
-    until(lambda: cluster.api("GET /api/topics/orders")["messages"] == 4, "the delayed message")
+    until(lambda: cluster.api("GET", "/api/topics/orders")["messages"] == 4, "the delayed message")
     client.refused(new, 400, "rejected", "x", Wiber_Delay="soon")
     client.refused(new, 400, "bad_request", "x", Wiber_Dealy="1s")
     client.refused("POST /v1/publish/orders.*", 400, "bad_request", "x")
@@ -47,22 +50,22 @@ def check_publish():
     cluster.run("topic", "add", "small", "--quota-messages", "1")
     client.ok("POST /v1/publish/small", "x")
     expect(client.refused("POST /v1/publish/small", 507, "quota", "x").headers["Retry-After"], "10")
-    expect(cluster.api("GET /api/topics/orders")["messages"], 4)
+    expect(cluster.api("GET", "/api/topics/orders")["messages"], 4)
 
 
 def check_queue():
-    cluster = Cluster("topics: [{ name: jobs }]\n")
-    cluster.api("POST /api/topics/jobs/consumers", {"name": "workers", "ack_wait": 3_600 * 10**9})
-    client, worker = Client(cluster.first.app), Client(cluster.first.app)
+    cluster = start_cluster("topics: [{ name: jobs }]\n")
+    cluster.api("POST", "/api/topics/jobs/consumers", {"name": "workers", "ack_wait": 3_600 * 10**9})
+    client, worker = HTTPClient(cluster.first.app), HTTPClient(cluster.first.app)
     worker.ok(NEXT + "?wait=0", status=204)
     worker.refused(NEXT.replace("workers", "none"), 404, "no_consumer")
     worker.refused(NEXT.replace("jobs", "none"), 404, "no_topic")
 
     def waiting():
-        return cluster.api("GET /api/topics/jobs/consumers/workers")["num_waiting"]
+        return cluster.api("GET", "/api/topics/jobs/consumers/workers")["num_waiting"]
 
     # The job of a worker that has left must not wait for the ack wait.
-    gone = Client(cluster.first.app)
+    gone = HTTPClient(cluster.first.app)
     gone.begin(NEXT + "?wait=2m")
     until(lambda: waiting() == 1, "the first pull")
     gone.connection.sock.sendall(b"\r\n")
@@ -93,13 +96,13 @@ def check_queue():
     batch = worker.ok(PULL + "?max=2&wait=2m").json["messages"] + worker.ok(PULL + "?wait=2m").json["messages"]
     expect([message["data"] for message in batch], ["0", "1", "2"])
     client.ok(f"POST /v1/receipts/{batch[0]['receipt']}/terminate?reason=bad+input", status=204)
-    expect(cluster.api("GET /api/topics/jobs/consumers/workers")["num_ack_pending"], 2)
+    expect(cluster.api("GET", "/api/topics/jobs/consumers/workers")["num_ack_pending"], 2)
     expect(worker.ok(PULL + "?wait=0").json, {"messages": []})
 
 
 def check_keys():
-    cluster = Cluster()
-    client, url = Client(cluster.first.app), f"nats://127.0.0.1:{cluster.first.port}"
+    cluster = start_cluster()
+    client, url = HTTPClient(cluster.first.app), f"nats://127.0.0.1:{cluster.first.port}"
 
     async def use(bucket, action):
         connection = await nats.connect(url)
@@ -141,9 +144,9 @@ def check_keys():
 
 
 def check_events():
-    cluster = Cluster("topics: [{ name: orders }]\n")
+    cluster = start_cluster("topics: [{ name: orders }]\n")
     port, path = cluster.first.app, "/v1/topics/orders/events"
-    client = Client(port)
+    client = HTTPClient(port)
 
     def publish(*subjects):
         for subject in subjects:
@@ -160,14 +163,14 @@ def check_events():
     expect(Events(port, path + "?from=4").take()["sequence"], 4)
 
     for sequence in (1, 2, 4):
-        cluster.api(f"DELETE /api/topics/orders/messages/{sequence}")
+        cluster.api("DELETE", f"/api/topics/orders/messages/{sequence}")
     for resumed in (Events(port, path + "?from=new", Last_Event_ID=start), Events(port, f"{path}?last_event_id={start}")):
         expect(resumed.take("gap"), {"from": 2, "to": 2, "deleted": 1})
         expect(resumed.take()["sequence"], 3)
         expect(resumed.take("gap"), {"from": 4, "to": 4, "deleted": 1})
     expect(Events(port, path + "?from=first").take()["sequence"], 3)
 
-    cluster.api("DELETE /api/topics/orders")
+    cluster.api("DELETE", "/api/topics/orders")
     expect(everything.take("end")["code"], "no_topic")
     expect(everything.next(), None)
     client.refused(f"GET {path}", 404, "no_topic")
@@ -177,7 +180,7 @@ def check_events():
     again.take("reset")
     expect(again.take()["subject"], "orders.new")
     # A stream only looks at a work queue.
-    expect(cluster.api("GET /api/topics/orders/consumers")["consumers"], [])
+    expect(cluster.api("GET", "/api/topics/orders/consumers")["consumers"], [])
     client.refused(f"GET {path}", 400, "bad_request", Last_Event_ID="7")
 
     # A stream keeps a topic in use, while one whose data was put back from a copy is waited for.
@@ -195,20 +198,20 @@ def converse(port, data):
 
 
 def check_wire():
-    cluster = Cluster("topics: [{ name: t }]\napp: { allowed_origins: ['https://a.example'] }\n")
+    cluster = start_cluster("topics: [{ name: t }]\napp: { allowed_origins: ['https://a.example'] }\n")
     port, start = cluster.first.app, b"POST /v1/publish/t HTTP/1.1\r\nHost: localhost\r\n"
     plain, last = start + b"Content-Length: 1\r\n\r\nx", start + b"Connection: close\r\n\r\n"
     chunked = start + b"Expect: 100-continue\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n1\r\nb\r\n0\r\n\r\n"
     output = converse(port, plain * 50 + chunked + last)
     expect([output.count(b"HTTP/1.1 200"), output.count(b"HTTP/1.1 100")], [52, 1])
-    expect(cluster.api("GET /api/topics/t/history?from=51&limit=1")["messages"][0]["data"], "ab")
+    expect(cluster.api("GET", "/api/topics/t/history?from=51&limit=1")["messages"][0]["data"], "ab")
     smuggled = start + b"Content-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n" + plain
     for data, status in [(smuggled, 400), (b"\x16\x03\x01", 400), (start + b"A: " + bytes(b"a" * 40_000), 431)]:
         output = converse(port, data)
         assert output.startswith(b"HTTP/1.1 %d" % status) and output.count(b"HTTP/1.1") == 1, output
     assert converse(port, b"POST /v1/publish/t HTTP/1.0\r\n\r\n").endswith(b'"sequence":53,"duplicate":false}')
 
-    client, own = Client(port), "https://a.example"
+    client, own = HTTPClient(port), "https://a.example"
     check = client.ok("OPTIONS /v1/publish/t", status=204, Origin=own, Access_Control_Request_Headers="authorization")
     expect(check.headers["Access-Control-Allow-Headers"], "authorization")
     expect(client.ok("POST /v1/publish/none", status=404, Origin=own).headers["Access-Control-Allow-Origin"], own)
@@ -216,11 +219,11 @@ def check_wire():
         refusal = client.refused("POST /v1/publish/t", 403, "bad_origin", "x", Origin=origin)
         assert "Access-Control-Allow-Origin" not in refusal.headers
     client.refused("GET /v1/topics/t/events", 403, "bad_host", Host="rebound.example")
-    Client(port, "any").refused("GET /v1/topics/t/events", 403, "bad_host", Host="rebound.example")
+    HTTPClient(port, "any").refused("GET /v1/topics/t/events", 403, "bad_host", Host="rebound.example")
     expect(client.refused("GET /v1/publish/t", 405, "bad_method").headers["Allow"], "POST, OPTIONS")
     # The management API is not on this port.
     client.refused("DELETE /api/topics/t", 404, "no_route")
-    expect(cluster.api("GET /api/topics/t")["messages"], 53)
+    expect(cluster.api("GET", "/api/topics/t")["messages"], 53)
 
 
 USERS = """
@@ -244,15 +247,15 @@ authorization:
 
 
 def check_access():
-    cluster = Cluster(USERS.replace("VIEWS", "jobs.open"), admin="ops")
+    cluster = start_cluster(USERS.replace("VIEWS", "jobs.open"), admin="ops")
     port, path, owners = cluster.first.app, "/v1/topics/jobs/events", {"a": ("a", "pw"), "b": "b"}
     for account in owners:
-        cluster.api(f"POST /api/topics/jobs/consumers?account={account}", {"name": "workers"})
-        cluster.api(f"POST /api/kv?account={account}", {"name": "kv"})
-    cluster.api("POST /api/topics/jobs/consumers?account=a", {"name": "open", "filter_subject": "jobs.open"})
+        cluster.api("POST", f"/api/topics/jobs/consumers?account={account}", {"name": "workers"})
+        cluster.api("POST", f"/api/kv?account={account}", {"name": "kv"})
+    cluster.api("POST", "/api/topics/jobs/consumers?account=a", {"name": "open", "filter_subject": "jobs.open"})
 
     # A proxy sends the requests of all users on one connection.
-    proxy = Client(port)
+    proxy = HTTPClient(port)
 
     def acting(login):
         proxy.login = login
@@ -269,7 +272,7 @@ def check_access():
     acting("b").refused("POST /v1/publish/own", 404, "no_topic")
     proxy.refused("GET /v1/topics/own/events", 404, "no_topic")
     proxy.send(receipt(jobs["a"], "ack"))
-    expect(cluster.api("GET /api/topics/jobs/consumers/workers?account=a")["num_ack_pending"], 1)
+    expect(cluster.api("GET", "/api/topics/jobs/consumers/workers?account=a")["num_ack_pending"], 1)
     proxy.ok("OPTIONS /v1/publish/jobs", status=204, Authorization="")
     assert proxy.connection.sock is connection
     for login in (None, "wrong", ("a", "wrong")):
@@ -295,7 +298,7 @@ def check_access():
     expect(viewer.take("end")["status"], 403)
 
     streams = []
-    while (reply := Client(port, "b").send("GET /v1/buckets/kv/keys/k")).status == 200 and len(streams) < 8:
+    while (reply := HTTPClient(port, "b").send("GET /v1/buckets/kv/keys/k")).status == 200 and len(streams) < 8:
         streams.append(Events(port, path, "b", Accept="text/event-stream"))
     expect((reply.status, reply.headers["Retry-After"]), (429, "1"))
     # A browser would give up after that status.
@@ -306,11 +309,11 @@ def check_certificates():
     files = "ca_file: certs/ca.pem, cert_file: certs/n1.pem, key_file: certs/n1.key"
     users = "[{ user: alice, certificate: CN=alice, permissions: { publish: t.alice } }, { user: b, token: b }]"
     settings = f"tls: {{ app: {{ {files} }}, timeout: 30s }}\nauthorization: {{ users: {users} }}\n"
-    cluster = Cluster(settings + "topics: [{ name: t }]\nio_threads: 2\n")
+    cluster = start_cluster(settings + "topics: [{ name: t }]\nio_threads: 2\n")
     tls = ssl.create_default_context(cafile="certs/ca.pem")
-    Client(cluster.first.app, tls=tls).refused("POST /v1/publish/t", 401, "unauthorized")
+    HTTPClient(cluster.first.app, tls=tls).refused("POST /v1/publish/t", 401, "unauthorized")
     tls.load_cert_chain("certs/alice.pem", "certs/alice.key")
-    client, events = Client(cluster.first.app, tls=tls), Events(cluster.first.app, "/v1/topics/t/events", "b", tls)
+    client, events = HTTPClient(cluster.first.app, tls=tls), Events(cluster.first.app, "/v1/topics/t/events", "b", tls)
     for login, subject, status in [(None, "alice", 200), ("b", "b", 200), (None, "b", 403), (None, "alice", 200)]:
         client.login = login
         client.ok(f"POST /v1/publish/t.{subject}", bytes(300_000), status)
@@ -318,10 +321,10 @@ def check_certificates():
 
 
 def check_schema():
-    cluster = Cluster("topics: [{ name: jobs }]\nauthorization: { users: [{ user: u, token: u, role: admin }] }\n", admin="u")
-    cluster.api("POST /api/topics/jobs/consumers", {"name": "workers", "ack_wait": 10**8})
-    cluster.api("POST /api/kv", {"name": "kv"})
-    client = Client(cluster.first.app, "u")
+    cluster = start_cluster("topics: [{ name: jobs }]\nauthorization: { users: [{ user: u, token: u, role: admin }] }\n", admin="u")
+    cluster.api("POST", "/api/topics/jobs/consumers", {"name": "workers", "ack_wait": 10**8})
+    cluster.api("POST", "/api/kv", {"name": "kv"})
+    client = HTTPClient(cluster.first.app, "u")
     client.ok("POST /v1/publish/jobs", "x")
     client.ok("PUT /v1/buckets/kv/keys/k", "x")
     names = {"topic": "jobs", "consumer": "workers", "bucket": "kv", "key": "k", "subject": "jobs.a"}
@@ -337,4 +340,5 @@ def check_schema():
         subprocess.run(command, check=True)
 
 
-main(globals())
+if __name__ == "__main__":
+    run_check(globals())

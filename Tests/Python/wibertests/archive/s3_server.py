@@ -1,6 +1,6 @@
 """An S3 and STS server for tests: moto, with its checks of signatures and permissions turned on.
 
-Usage: s3_server.py FILE
+Usage: python -m wibertests.archive.s3_server FILE
 
 The server has the bucket `wiber`, and a user and a role with only the documented permissions. Once
 it listens, it writes its port and the user's credentials to FILE as JSON. It ends with its parent.

@@ -1,7 +1,10 @@
 """Tests the console for an overseer of a cluster with accounts, and for a tenant."""
 
-from harness import PHONE, Browser, Cluster, assert_no_horizontal_overflow, wiber
 from playwright.sync_api import expect
+
+from wibertests.console.support import wiber
+from wibertests.rig.browser import PHONE, Browser, assert_no_horizontal_overflow
+from wibertests.rig.nodes import LaunchedCluster
 
 CONFIG = """
 auth_timeout: 30s
@@ -55,7 +58,7 @@ def test_a_tenant_sees_only_its_account(cluster, browser):
 
 
 if __name__ == "__main__":
-    with Cluster(1, CONFIG) as shared, Browser() as chromium:
+    with LaunchedCluster(CONFIG, nodes=1) as shared, Browser() as chromium:
         wiber(shared, "pub", "orders", "order 1", "--token", "sam")
         wiber(shared, "pub", "invoices", "invoice 1", "--token", "bea")
         for test in (test_an_overseer_switches_accounts, test_a_tenant_sees_only_its_account):

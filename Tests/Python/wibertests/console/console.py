@@ -5,14 +5,16 @@ The steps share one cluster and build on each other, so they run in the order of
 
 import base64
 import re
-import socket
 import tempfile
 import time
 
-from harness import (
-    PHONE, Browser, Cluster, assert_no_horizontal_overflow, button, figure, until, wiber,
-)
 from playwright.sync_api import expect
+
+from wibertests.console.support import wiber
+from wibertests.rig.browser import PHONE, Browser, assert_no_horizontal_overflow, button, figure
+from wibertests.rig.checks import until
+from wibertests.rig.connection import Connection
+from wibertests.rig.nodes import LaunchedCluster
 
 HOSTILE = "<img/src=x/onerror=alert(1)><script>alert(2)</script>"
 PAGES = {
@@ -96,13 +98,10 @@ class Steps:
     def node(self, name):
         return self.page.get_by_role("region", name=f"Node {name}")
 
-    def connect(self, node, commands):
-        client = socket.socket()
-        client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
-        client.connect(("127.0.0.1", self.cluster.ports[node]))
-        client.sendall(commands.encode() + b"PING\r\n")
-        with client.makefile("rb") as lines:
-            assert b"PONG\r\n" in lines
+    def connect(self, node, commands, **options):
+        client = Connection(self.cluster[node].port, buffer_size=4096, **options).ready()
+        client.send(commands + "PING\r\n")
+        assert "PONG" in iter(client.next, "closed")
         return client
 
     def test_a_new_cluster_is_healthy_and_empty(self):
@@ -120,7 +119,7 @@ class Steps:
         expect(self.page.get_by_text("No messages", exact=True)).to_be_visible()
 
     def test_a_published_message_appears_in_the_tail_of_another_node(self):
-        other = self.browser.open(self.cluster.http["n2"] + "/#/topics/orders/tail")
+        other = self.browser.open(self.cluster["n2"].http_url + "/#/topics/orders/tail")
         expect(other.get_by_text("Waiting for messages")).to_be_visible()
         fields = {"Subject": "orders.eu", "Payload": '{"id":9007199254740993}'}
         fields |= {"Message ID": "order-1", "Headers": "Region: eu"}
@@ -142,7 +141,7 @@ class Steps:
         expect(other.get_by_text("skipped 49 messages")).to_be_visible()
         expect(message_rows(other)).to_have_count(200)
 
-        other.goto(self.cluster.http["n2"] + "/#/cluster")
+        other.goto(self.cluster["n2"].http_url + "/#/cluster")
         expect(other.get_by_role("region", name="Node n3")).to_contain_text("Alive")
         expect(button(other, "Kill")).to_have_count(0)
         other.context.close()
@@ -178,10 +177,9 @@ class Steps:
         expect(page.locator("main :is(img, script, b)")).to_have_count(0)
 
     def test_a_client_that_does_not_read_is_marked_as_slow(self):
-        hello = 'CONNECT {"verbose":false,"name":"%s"}\r\n'
-        with self.connect("n1", hello % HOSTILE + "SUB flood 1\r\n"):
+        with self.connect("n1", "SUB flood 1\r\n", name=HOSTILE):
             flood = f"PUB flood 500000\r\n{'x' * 500_000}\r\n" * 16
-            self.connect("n1", hello % "flooder" + flood).close()
+            self.connect("n1", flood, name="flooder").close()
             self.visit("connections")
             self.page.get_by_role("button", name=re.compile("^n1")).click()
             expect(self.page.get_by_role("row").filter(has_text=HOSTILE)).to_contain_text("Slow")
@@ -199,7 +197,7 @@ class Steps:
 
     def test_a_tiered_topic_shows_its_archive(self):
         with tempfile.TemporaryDirectory() as archive:
-            with Cluster(nodes=1, config=f"archive: {{ directory: {archive} }}") as cluster:
+            with LaunchedCluster(nodes=1, settings=f"archive: {{ directory: {archive} }}") as cluster:
                 page = self.browser.open(cluster.console + "/#/topics")
                 fields = {"Name": "events", "Local maximum size": "1GiB"}
                 submit(fill_dialog(page, "Create topic", fields), "Create")
@@ -229,7 +227,7 @@ class Steps:
         row = page.get_by_role("row").filter(has_text="billing")
         expect(row.locator("td.numeric")).to_have_text(["3", "0", "0", "0"])
         pull = "SUB inbox 1\r\nPUB $JS.API.CONSUMER.MSG.NEXT.orders.billing inbox 1\r\n3\r\n"
-        with self.connect("n2", 'CONNECT {"verbose":false}\r\n' + pull):
+        with self.connect("n2", pull):
             expect(row.locator("td.numeric")).to_have_text(["1", "2", "0", "1"])
             expect(row).to_contain_text("Waiting for acks")
             consumer = self.cluster.api("GET", "/api/topics/orders/consumers/billing")
@@ -378,7 +376,7 @@ class Steps:
         self.visit("cluster")
         self.page.get_by_label("Search topics").fill("orders")
         old = self.leader()
-        others = re.compile("^(%s)$" % "|".join(set(self.cluster.nodes) - {old}))
+        others = re.compile(f"^({'|'.join(set(self.cluster.names) - {old})})$")
         button(self.node(old), "Kill").click()
         expect(self.node(old)).to_contain_text("Stopped")
         row = self.page.get_by_role("row").filter(has_text="orders")
@@ -424,14 +422,14 @@ class Steps:
         expect(node).to_contain_text("Alive")
 
     def test_the_page_works_while_all_nodes_are_down(self):
-        for name, action in zip(self.cluster.nodes, ["Stop", "Kill", "Kill"]):
+        for name, action in zip(self.cluster.names, ["Stop", "Kill", "Kill"]):
             button(self.node(name), action).click()
             expect(self.node(name)).to_contain_text("Stopped")
         self.page.reload()
         expect(self.page.get_by_text("All nodes are down.")).to_be_visible()
         button(self.page.get_by_role("region", name="Logs"), "n1").click()
         expect(self.page.get_by_role("log")).to_contain_text("shutting down")
-        for name in self.cluster.nodes:
+        for name in self.cluster.names:
             button(self.node(name), "Start").click()
         expect(self.page.get_by_role("link", name="Healthy")).to_be_visible()
 
@@ -466,7 +464,7 @@ class Steps:
 
     def test_a_read_only_console_offers_no_changes(self):
         config = "http: { console: read_only }\ntopics: [{ name: orders }]\n"
-        with Cluster(nodes=1, config=config) as cluster:
+        with LaunchedCluster(nodes=1, settings=config) as cluster:
             page = self.browser.open(cluster.console)
             expect(page.get_by_text("Read-only")).to_be_visible()
             changes = re.compile("Add|Create|Publish(?! rate)|Edit|Purge|Delete|Transfer|Balance|Stop|Kill")
@@ -484,7 +482,7 @@ class Steps:
 
 
 def main():
-    with Cluster() as cluster, Browser() as browser:
+    with LaunchedCluster() as cluster, Browser() as browser:
         steps = Steps(cluster, browser)
         for name in [name for name in vars(Steps) if name.startswith("test_")]:
             start = time.monotonic()

@@ -3,12 +3,14 @@
 import http.client
 import os
 import pathlib
-import socket
 
-from harness import (
-    DEADLINE_SECONDS, PHONE, Browser, Cluster, assert_no_horizontal_overflow, button, until, wiber,
-)
 from playwright.sync_api import expect
+
+from wibertests.console.support import expect_audit, wiber
+from wibertests.rig.browser import PHONE, Browser, assert_no_horizontal_overflow, button
+from wibertests.rig.checks import DEADLINE_SECONDS, until
+from wibertests.rig.connection import Connection
+from wibertests.rig.nodes import LaunchedCluster
 
 CONFIG = """
 accounts:
@@ -49,7 +51,7 @@ def test_objects(cluster, page):
     button(dialog, "Delete").click()
     expect(row.get_by_text("Deleted", exact=True)).to_be_visible()
     for method in ("PUT", "GET", "DELETE"):
-        cluster.expect_audit(method, path)
+        expect_audit(cluster, method, path)
 
 
 def test_payloads(cluster, page):
@@ -57,7 +59,7 @@ def test_payloads(cluster, page):
     wiber(cluster, "kv", "put", "config", "logo", data=BINARY)
     page.goto(cluster.console + "/#/buckets/config/keys/logo")
     assert download(page, page.get_by_role("region", name="Revision 1")) == ("logo.bin", BINARY)
-    cluster.expect_audit("GET", "/api/kv/config/logo/value")
+    expect_audit(cluster, "GET", "/api/kv/config/logo/value")
 
     cluster.api("POST", "/api/topics", {"name": "scans"})
     for _ in range(2):
@@ -69,13 +71,13 @@ def test_payloads(cluster, page):
     expect(rows).to_have_count(2)
     rows.first.click()
     assert download(page, page) == ("scans-2.bin", payload)
-    cluster.expect_audit("GET", "/api/topics/scans/messages/2/payload")
+    expect_audit(cluster, "GET", "/api/topics/scans/messages/2/payload")
     button(page, "Delete message").click()
     page.get_by_label("Also erase").check()
     with page.expect_request(lambda sent: sent.url.endswith("/messages/2?erase=true")):
         button(page, "Delete and erase").click()
     expect(rows).to_have_count(1)
-    cluster.expect_audit("DELETE", "/api/topics/scans/messages/2")
+    expect_audit(cluster, "DELETE", "/api/topics/scans/messages/2")
     assert cluster.api("GET", "/api/topics/scans")["messages"] == 1
 
     button(page, "Publish message").click()
@@ -108,25 +110,22 @@ def test_subjects(cluster, page):
     form.get_by_role("textbox", name="Headers").fill("Language: en")
     button(form, "Send request").click()
     expect(form.get_by_text("No responders")).to_be_visible()
-    address = ("127.0.0.1", cluster.ports["n1"])
-    with socket.create_connection(address, 3 * DEADLINE_SECONDS) as service:
-        with service.makefile("rb") as lines:
-            service.sendall(b'CONNECT {"headers":true}\r\nSUB greet 1\r\nPING\r\n')
-            next(line for line in lines if line.startswith(b"PONG"))
-            button(form, "Send request").click()
-            inbox = next(line for line in lines if line.startswith(b"HMSG")).split()[3]
-            assert [next(lines), next(lines)][1] == b"Language: en\r\n"
-            service.sendall(b"PUB %s 5\r\nhello\r\n" % inbox)
-            expect(form.get_by_role("region", name="Reply")).to_contain_text("hello")
+    with Connection(cluster.first.port, patience=3 * DEADLINE_SECONDS).ready() as service:
+        assert service.perform("SUB greet 1") == "PONG"
+        button(form, "Send request").click()
+        message = service.next()
+        assert message.headers.split("\r\n")[1] == "Language: en"
+        service.publish(message.reply, "hello")
+        expect(form.get_by_role("region", name="Reply")).to_contain_text("hello")
     expect(form.get_by_text("The reply arrived after")).to_be_visible()
     page.set_viewport_size(PHONE)
     assert_no_horizontal_overflow(page)
 
     button(feed, "Stop").click()
     until(lambda: "news.>" not in str(cluster.api("GET", "/subsz?subs=1")), "the unsubscription")
-    cluster.expect_audit("GET", "/api/subscribe/news.>")
-    cluster.expect_audit("POST", "/api/publish/news.eu")
-    cluster.expect_audit("POST", "/api/request/greet")
+    expect_audit(cluster, "GET", "/api/subscribe/news.>")
+    expect_audit(cluster, "POST", "/api/publish/news.eu")
+    expect_audit(cluster, "POST", "/api/request/greet")
 
 
 def test_access(page):
@@ -140,7 +139,7 @@ def test_access(page):
 
 
 if __name__ == "__main__":
-    with Cluster(1, CONFIG) as shared, Browser() as chromium:
+    with LaunchedCluster(CONFIG, nodes=1) as shared, Browser() as chromium:
         window = chromium.open(shared.console)
         for test in (test_objects, test_payloads, test_subjects):
             test(shared, window)

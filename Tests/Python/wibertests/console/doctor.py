@@ -1,12 +1,16 @@
 """Tests "Needs attention", `wiber doctor`, and the disks and budgets of the nodes."""
 
 import json
-import os
 import re
 import subprocess
 
-from harness import PHONE, Browser, Cluster, assert_no_horizontal_overflow, until, wiber
 from playwright.sync_api import expect
+
+from wibertests.console.support import wiber
+from wibertests.rig.browser import PHONE, Browser, assert_no_horizontal_overflow
+from wibertests.rig.checks import until
+from wibertests.rig.nodes import LaunchedCluster
+from wibertests.rig.paths import BINARY
 
 CONFIG = """
 auth_timeout: 30s
@@ -27,8 +31,8 @@ LETTERS = "1 dead letter waits in shop/failed"
 
 def doctor(cluster, token, node="n1"):
     """Returns the exit status of `wiber doctor`, and the titles of its problems."""
-    command = [os.environ["WIBER_BINARY"], "doctor", "--json", "--token", token]
-    command += ["--server", f"nats://127.0.0.1:{cluster.ports[node]}"]
+    command = [BINARY, "doctor", "--json", "--token", token]
+    command += ["--server", f"nats://127.0.0.1:{cluster[node].port}"]
     result = subprocess.run(command, stdout=subprocess.PIPE, check=False)
     findings = json.loads(result.stdout).get("findings", [])
     # A notice can concern the machine that runs the test, such as its disk.
@@ -59,7 +63,7 @@ def cause_faults(cluster):
 
 def test_each_user_gets_its_findings_from_every_node(cluster):
     everything = (2, [MIRROR, STUCK, LETTERS])
-    for node in cluster.nodes:
+    for node in cluster.names:
         until(lambda: doctor(cluster, "ops", node) == everything, f"the findings of {node}")
     for token, expected in (("sam", everything), ("ray", (2, [MIRROR])), ("bea", (0, []))):
         until(lambda: doctor(cluster, token) == expected, f"the findings for {token}")
@@ -77,7 +81,7 @@ def test_the_overview_links_to_each_cause(page, findings):
 
 def test_each_node_shows_its_disk_and_budgets(cluster, page):
     page.get_by_role("link", name="Cluster", exact=True).click()
-    for name in cluster.nodes:
+    for name in cluster.names:
         node = page.get_by_role("region", name=f"Node {name}")
         expect(node).to_contain_text(re.compile(r"free of [\d.,]+ \w+B"))
     node.get_by_text("Budgets").click()
@@ -102,7 +106,7 @@ def test_the_findings_end_with_their_causes(cluster, page, findings):
 
 
 if __name__ == "__main__":
-    with Cluster(3, CONFIG) as shared, Browser() as chromium:
+    with LaunchedCluster(CONFIG, nodes=3) as shared, Browser() as chromium:
         cause_faults(shared)
         overview = log_in(chromium, shared, "ops")
         test_each_user_gets_its_findings_from_every_node(shared)

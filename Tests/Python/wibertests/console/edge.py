@@ -2,8 +2,12 @@
 
 import socket
 
-from harness import DEADLINE_SECONDS, PHONE, Browser, Cluster, assert_no_horizontal_overflow, wiber
 from playwright.sync_api import expect
+
+from wibertests.console.support import wiber
+from wibertests.rig.browser import PHONE, Browser, assert_no_horizontal_overflow
+from wibertests.rig.checks import DEADLINE_SECONDS
+from wibertests.rig.nodes import LaunchedCluster
 
 HOSTILE = "<img/src=x/onerror=alert(1)>"
 
@@ -20,7 +24,7 @@ def exchange(client, kind, body, reply):
 
 
 def connect(hub, client_id, is_persistent):
-    address = ("127.0.0.1", hub.more_ports["n1"]["mqtt_port"])
+    address = ("127.0.0.1", hub.first.mqtt)
     client = socket.create_connection(address, 3 * DEADLINE_SECONDS)
     flags = bytes([4, 0 if is_persistent else 2, 0, 0])
     exchange(client, 0x10, text("MQTT") + flags + text(client_id), b"\x20\x02\0\0")
@@ -58,8 +62,8 @@ def test_sessions_are_listed_and_removed(hub, page):
 def test_both_ends_show_a_leaf_connection(hub, page, browser):
     links = page.get_by_role("region", name="Leaf nodes and hubs")
     expect(links.get_by_text("No leaf node or hub is connected")).to_be_visible()
-    url = f"nats-leaf://127.0.0.1:{hub.more_ports['n1']['leafnode_port']}"
-    with Cluster(1, f"leafnodes: {{ remotes: [{{ urls: ['{url}'] }}] }}\n", name="plant") as leaf:
+    url = f"nats-leaf://127.0.0.1:{hub.first.leaf}"
+    with LaunchedCluster(f"leafnodes: {{ remotes: [{{ urls: ['{url}'] }}] }}\n", nodes=1, name="plant") as leaf:
         expect(links.get_by_role("cell", name="Leaf", exact=True)).to_be_visible()
         assert_no_horizontal_overflow(page)
         assert b" leaf " in wiber(hub, "leaf", "ls")
@@ -71,7 +75,7 @@ def test_both_ends_show_a_leaf_connection(hub, page, browser):
 
 
 if __name__ == "__main__":
-    with Cluster(1, port_keys=("mqtt_port", "leafnode_port")) as shared, Browser() as chromium:
+    with LaunchedCluster(nodes=1, keys=("mqtt_port", "leafnode_port")) as shared, Browser() as chromium:
         window = chromium.open(shared.console + "/#/edge")
         test_sessions_are_listed_and_removed(shared, window)
         test_both_ends_show_a_leaf_connection(shared, window, chromium)

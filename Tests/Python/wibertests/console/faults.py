@@ -8,8 +8,13 @@ import contextlib
 import socket
 import threading
 
-from harness import Browser, Cluster, button, until, wiber
 from playwright.sync_api import expect
+
+from wibertests.console.support import wiber
+from wibertests.rig.browser import Browser, button
+from wibertests.rig.checks import until
+from wibertests.rig.connection import Connection
+from wibertests.rig.nodes import LaunchedCluster
 
 MIRROR = "Mirror archive has stopped copying from news"
 STUCK = "Consumer invoices of bills is stuck"
@@ -20,25 +25,20 @@ SLOW = "Consumer resize of photos is slow"
 def worker(cluster, topic, consumer, seconds):
     """Runs a worker that needs `seconds` for a message, and fails on the payload `poison`."""
     stopped = threading.Event()
-    client = socket.create_connection(("127.0.0.1", cluster.ports["n2"]))
+    client = Connection(cluster["n2"].port, no_responders=False).ready()
     inbox = f"_INBOX.{consumer}"
-    pull = f'PUB $JS.API.CONSUMER.MSG.NEXT.{topic}.{consumer} {inbox} 22\r\n{{"expires":1000000000}}\r\n'
+
+    def pull():
+        client.publish(f"$JS.API.CONSUMER.MSG.NEXT.{topic}.{consumer}", {"expires": 10**9}, inbox)
+        return client.next()
 
     def work():
-        client.sendall(f'CONNECT {{"verbose":false,"headers":true}}\r\nSUB {inbox} 1\r\n{pull}'.encode())
-        with client.makefile("rb") as stream:
-            while words := stream.readline().decode().split():
-                if words[0] == "PING":
-                    client.sendall(b"PONG\r\n")
-                if not words[0].endswith("MSG"):
-                    continue
-                payload = stream.read(int(words[-1]) + 2)
-                if stopped.wait(seconds):
-                    return
-                if words[3].startswith("$JS.ACK."):
-                    verdict = "-NAK" if b"poison" in payload else "+ACK"
-                    client.sendall(f"PUB {words[3]} 4\r\n{verdict}\r\n".encode())
-                client.sendall(pull.encode())
+        client.send(f"SUB {inbox} 1\r\n")
+        for message in iter(pull, "closed"):
+            if stopped.wait(seconds):
+                return
+            if message.reply.startswith("$JS.ACK."):
+                client.publish(message.reply, "-NAK" if b"poison" in message.payload else "+ACK")
 
     thread = threading.Thread(target=work, daemon=True)
     thread.start()
@@ -47,7 +47,7 @@ def worker(cluster, topic, consumer, seconds):
             yield
         finally:
             stopped.set()
-            client.shutdown(socket.SHUT_RD)
+            client.socket.shutdown(socket.SHUT_RD)
             thread.join()
 
 
@@ -94,7 +94,7 @@ def test_the_stuck_consumer_is_fixed(cluster, page):
 
 
 if __name__ == "__main__":
-    with Cluster() as shared, three_faults(shared), Browser() as chromium:
+    with LaunchedCluster() as shared, three_faults(shared), Browser() as chromium:
         window = chromium.open(shared.console)
         test_one_click_shows_each_cause(window)
         test_the_stuck_consumer_is_fixed(shared, window)

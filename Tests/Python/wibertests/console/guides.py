@@ -1,4 +1,4 @@
-"""Drives the guides of `wiber guide` in a real Chromium. See harness.py for the environment."""
+"""Drives the guides of `wiber guide` in a real Chromium. See rig/browser.py for the environment."""
 
 import contextlib
 import os
@@ -9,18 +9,22 @@ import subprocess
 import tempfile
 import urllib.error
 
-from harness import PHONE, Browser, assert_no_horizontal_overflow, request, until
 from playwright.sync_api import expect
+
+from wibertests.rig.browser import PHONE, Browser, assert_no_horizontal_overflow
+from wibertests.rig.checks import until
+from wibertests.rig.nodes import spawn
+from wibertests.rig.paths import BINARY
+from wibertests.rig.web import request
 
 GUIDES = ["election", "replication", "storage", "topics", "consumers", "failures", "clocks", "event-time"]
 SANDBOXES_MAX = 4
-WIBER = os.environ["WIBER_BINARY"]
 
 
 @contextlib.contextmanager
 def guide_server():
     """Yields the process and its URL."""
-    with subprocess.Popen([WIBER, "guide"], stdout=subprocess.PIPE, text=True) as server:
+    with spawn(BINARY, "guide", stdout=subprocess.PIPE, text=True) as server:
         try:
             yield server, re.search(r"http://[\d.]+:\d+", server.stdout.readline())[0]
         finally:
@@ -139,7 +143,7 @@ def test_sandboxes_are_limited_and_end_with_the_server(server, url):
 
 def test_the_export_works_without_a_server(browser):
     with tempfile.TemporaryDirectory(prefix="wiber-guides-") as directory:
-        subprocess.run([WIBER, "guide", "--export", directory], check=True)
+        subprocess.run([BINARY, "guide", "--export", directory], check=True)
         index = pathlib.Path(directory, "index.html").as_uri()
         page = browser.open(index, reduced_motion="reduce")
         expect(page.get_by_role("link", name="Start the story")).to_have_count(len(GUIDES))

@@ -1,10 +1,13 @@
 """Tests that the charts show what happened before the page opened."""
 
 import re
-import socket
 
-from harness import DEADLINE_SECONDS, PHONE, Browser, Cluster, assert_no_horizontal_overflow, until
 from playwright.sync_api import expect
+
+from wibertests.rig.browser import PHONE, Browser, assert_no_horizontal_overflow
+from wibertests.rig.checks import until
+from wibertests.rig.connection import Connection
+from wibertests.rig.nodes import LaunchedCluster
 
 TOPIC = "/api/topics/orders"
 CONSUMER = TOPIC + "/consumers/billing"
@@ -18,13 +21,9 @@ def values(cluster, path, name):
 def acknowledge_one(cluster):
     """Publishes a message, and acknowledges the consumer's next one."""
     cluster.api("POST", TOPIC + "/messages", {"data": "x"})
-    with socket.create_connection(("127.0.0.1", cluster.ports["n1"]), DEADLINE_SECONDS) as client:
-        client.sendall(b'CONNECT {"verbose":false}\r\nSUB inbox 1\r\n')
-        client.sendall(b"PUB $JS.API.CONSUMER.MSG.NEXT.orders.billing inbox 1\r\n1\r\n")
-        with client.makefile("rb") as lines:
-            subject = next(line for line in lines if line.startswith(b"MSG")).split()[3]
-            client.sendall(b"PUB " + subject + b" inbox 0\r\n\r\n")
-            next(line for line in lines if line.startswith(b"MSG"))
+    with Connection(cluster.first.port, headers=False, no_responders=False).ready() as client:
+        client.send_request("$JS.API.CONSUMER.MSG.NEXT.orders.billing", "1")
+        client.request(client.next().reply)
 
 
 def record_activity(cluster):
@@ -72,7 +71,7 @@ def test_a_topic_and_a_consumer_have_charts(cluster, page):
 
 
 def main():
-    with Cluster(nodes=1, config="topics:\n  - name: orders\n") as cluster, Browser() as browser:
+    with LaunchedCluster(nodes=1, settings="topics:\n  - name: orders\n") as cluster, Browser() as browser:
         record_activity(cluster)
         page = browser.open(cluster.console)
         test_the_overview_has_earlier_publishes(page)

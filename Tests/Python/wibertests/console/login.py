@@ -2,14 +2,15 @@
 
 import http.client
 import json
-import os
 import re
 import signal
 import ssl
-import subprocess
 
-from harness import DEADLINE_SECONDS, PHONE, Browser, Cluster, assert_no_horizontal_overflow, until
 from playwright.sync_api import expect
+
+from wibertests.rig.browser import PHONE, Browser, assert_no_horizontal_overflow
+from wibertests.rig.checks import DEADLINE_SECONDS, until
+from wibertests.rig.nodes import LaunchedCluster
 
 CONFIG = """
 topics:
@@ -29,34 +30,20 @@ authorization:
 """
 
 
-class SecuredCluster(Cluster):
-    def __init__(self, nodes=3, verify="false"):
-        super().__init__(nodes, CONFIG.replace("VERIFY", verify))
+class SecuredCluster(LaunchedCluster):
+    """Reaches the nodes through HTTPS, with a client certificate."""
 
-    def _write_config(self, path, ports):
-        self._config = self._config.replace("certs/", f"{path.parent}/certs/")
-        super()._write_config(path, ports)
-        self.root = path.parent
-        self.http = {node: url.replace("http:", "https:") for node, url in self.http.items()}
-        self.generate("certs")
-
-    def generate(self, folder):
-        command = [os.environ["WIBER_BINARY"], "tls", "generate", "--config", "cluster.yaml"]
-        command += ["--out", folder, "--client", "billing"]
-        subprocess.run(command, cwd=self.root, check=True, stdout=subprocess.DEVNULL)
-
-    def reload(self):
-        self._process.send_signal(signal.SIGHUP)
+    certified_user = "billing"
 
     def is_healthy(self):
-        return all(self.status(node, "/healthz") == 200 for node in self.nodes)
+        return all(self.status(node, "/healthz") == 200 for node in self.names)
 
     def send(self, node, path, body=None, identity="certs/billing"):
         """Sends a request with a client certificate, and returns the status, headers and body."""
-        context = ssl.create_default_context(cafile=self.root / "certs/ca.pem")
+        context = ssl.create_default_context(cafile=self.folder / "certs/ca.pem")
         if identity:
-            context.load_cert_chain(self.root / f"{identity}.pem", self.root / f"{identity}.key")
-        address = self.http[node].removeprefix("https://")
+            context.load_cert_chain(self.folder / f"{identity}.pem", self.folder / f"{identity}.key")
+        address = f"127.0.0.1:{self[node].http}"
         client = http.client.HTTPSConnection(address, context=context, timeout=DEADLINE_SECONDS)
         headers = {"Content-Type": "application/json"}
         client.request("POST" if body else "GET", path, body and json.dumps(body), headers)
@@ -76,7 +63,7 @@ def test_certificates_identify_users(cluster):
     assert cluster.status("n1", "/varz", identity="certs/n2") == 401
     message = {"data": "x" * 100_000}
     until(lambda: cluster.status("n1", "/api/topics/orders/messages", message) == 200, "a publish")
-    for node in cluster.nodes:
+    for node in cluster.names:
         until(lambda: cluster.status(node, "/api/nodes/n2/stats") == 200, "another node's stats")
         until(lambda: b"xxx" in cluster.send(node, "/api/topics/orders/history")[2], "the history")
         until(lambda: serves_backup(cluster, node), "a backup, or a redirect to HTTPS")
@@ -95,7 +82,7 @@ def log_in(page, **fields):
 
 def test_the_console_follows_the_login(cluster, browser):
     # The launcher serves no console of its own, which would have no login.
-    assert cluster.console == cluster.http["n1"]
+    assert cluster.console == f"https://127.0.0.1:{cluster.first.http}"
     page = browser.open(cluster.console + "/#/cluster", ignore_https_errors=True)
     log_in(page, User="alice", Password="wrong")
     expect(page.get_by_text("The credentials are wrong")).to_be_visible()
@@ -106,7 +93,7 @@ def test_the_console_follows_the_login(cluster, browser):
 
     other = page.context.new_page()
     other.set_viewport_size(PHONE)
-    other.goto(cluster.http["n2"] + "/#/topics")
+    other.goto(f"https://127.0.0.1:{cluster['n2'].http}/#/topics")
     other.get_by_role("button", name="Token").click()
     log_in(other, Token="only-looking")
     expect(other.get_by_text("viewer (reader)")).to_be_attached()
@@ -121,25 +108,25 @@ def test_the_console_follows_the_login(cluster, browser):
 
     page.reload()
     expect(page.get_by_text("alice (admin)")).to_be_visible()
-    file = cluster.root / "cluster.yaml"
+    file = cluster.file
     file.write_text(file.read_text().replace("wonderland", "looking-glass"))
-    cluster.reload()
+    cluster.launcher.process.send_signal(signal.SIGHUP)
     expect(page.get_by_role("heading", name="Log in")).to_be_visible()
 
 
 def test_verify_refuses_strangers_and_certificates_reload(cluster):
     assert cluster.status("n1", "/healthz", identity=None) is None
     until(lambda: cluster.status("n1", "/api/nodes/n1/stats") == 200, "a node's own request")
-    (cluster.root / "certs").rename(cluster.root / "old")
-    cluster.generate("certs")
-    cluster.reload()
+    (cluster.folder / "certs").rename(cluster.folder / "old")
+    cluster.generate_certificates()
+    cluster.launcher.process.send_signal(signal.SIGHUP)
     until(lambda: cluster.status("n1", "/api/nodes/n1/stats") == 200, "the new certificates")
     assert cluster.status("n1", "/varz", identity="old/billing") is None
 
 
 if __name__ == "__main__":
-    with SecuredCluster() as secured, Browser() as chromium:
+    with SecuredCluster(CONFIG.replace("VERIFY", "false")) as secured, Browser() as chromium:
         test_certificates_identify_users(secured)
         test_the_console_follows_the_login(secured, chromium)
-    with SecuredCluster(nodes=1, verify="true") as secured:
+    with SecuredCluster(CONFIG.replace("VERIFY", "true"), nodes=1) as secured:
         test_verify_refuses_strangers_and_certificates_reload(secured)

@@ -1,4 +1,4 @@
-"""Takes the pictures of the README and the docs. Usage: screenshots.py DIRECTORY
+"""Takes the pictures of the README and the docs. Usage: python -m wibertests.console.screenshots DIRECTORY
 
 console.png shows the overview of a cluster with traffic, and guide.png the replication guide.
 consumers.png shows consumers in several states, and keys.png the keys of a bucket.
@@ -10,14 +10,17 @@ import json
 import math
 import pathlib
 import random
-import socket
 import sys
 import threading
 import time
 
-import faults
-from harness import Browser, Cluster, wiber
 from playwright.sync_api import expect
+
+from wibertests.console import faults
+from wibertests.console.support import wiber
+from wibertests.rig.browser import Browser
+from wibertests.rig.connection import Connection
+from wibertests.rig.nodes import LaunchedCluster
 
 TOPICS = """topics:
   - { name: orders, description: Customer orders, retention: { max_age: 30d } }
@@ -36,12 +39,12 @@ class Traffic:
     """Publishes at a varying rate through all nodes, and subscribes, until the block ends."""
 
     def __init__(self, cluster):
-        self._ports = itertools.cycle(cluster.ports.values())
+        self._ports = itertools.cycle(node.port for node in cluster.nodes)
         self._stopped = threading.Event()
 
     def __enter__(self):
         for name, subject in SUBSCRIPTIONS.items():
-            self._connect(name).sendall(f"SUB {subject} 1\r\n".encode())
+            self._connect(name).send(f"SUB {subject} 1\r\n")
         clients = {topic: self._connect(f"{topic}-service") for topic in MESSAGES_PER_SECOND}
         self._publisher = threading.Thread(target=self._publish, args=[clients])
         self._publisher.start()
@@ -52,16 +55,15 @@ class Traffic:
         self._publisher.join()
 
     def _connect(self, name):
-        client = socket.create_connection(("127.0.0.1", next(self._ports)))
-        hello = json.dumps({"name": name, "lang": "python3", "verbose": False})
-        client.sendall(f"CONNECT {hello}\r\nSUB _INBOX.{name} 0\r\n".encode())
+        client = Connection(next(self._ports), name=name, lang="python3").ready()
+        client.send(f"SUB _INBOX.{name} 0\r\n")
         threading.Thread(target=self._discard, args=[client], daemon=True).start()
         return client
 
     @staticmethod
     def _discard(client):
         with contextlib.suppress(OSError):
-            while client.recv(1 << 16):
+            while client.socket.recv(1 << 16):
                 pass
 
     def _publish(self, clients):
@@ -71,7 +73,7 @@ class Traffic:
             load = 1 + 0.25 * math.sin((now - start) / 7) + 0.1 * math.sin((now - start) / 2.3)
             for topic, client in clients.items():
                 count = int(MESSAGES_PER_SECOND[topic] * load * (now - previous) + random.random())
-                client.sendall("".join(self._message(topic) for _ in range(count)).encode())
+                client.send("".join(self._message(topic) for _ in range(count)))
             previous = now
 
     @staticmethod
@@ -93,11 +95,11 @@ def show_consumers(cluster, browser, path):
     ]:
         cluster.api("POST", f"/api/topics/{topic}/consumers", settings)
     cluster.api("POST", "/api/topics/payments/consumers/fraud-check/pause", {})
-    with socket.create_connection(("127.0.0.1", cluster.ports["n1"])) as client:
-        client.sendall(b"CONNECT {}\r\nSUB inbox 1\r\n")
+    with Connection(cluster.first.port).ready() as client:
+        client.send("SUB inbox 1\r\n")
         for name in ["billing", "billing", "billing", "shipping"]:
             pull = f"PUB $JS.API.CONSUMER.MSG.NEXT.orders.{name} inbox 3\r\n100\r\n"
-            client.sendall(pull.encode())
+            client.send(pull)
         viewport = {"width": 1280, "height": 700}
         page = browser.open(cluster.console + "/#/consumers", viewport=viewport)
         expect(page.get_by_text("Waiting for acks").last).to_be_visible()
@@ -141,7 +143,7 @@ def show_keys(cluster, browser, path):
 
 def main(directory):
     directory.mkdir(parents=True, exist_ok=True)
-    with Cluster(config=TOPICS) as cluster, Browser() as browser:
+    with LaunchedCluster(settings=TOPICS) as cluster, Browser() as browser:
         with Traffic(cluster):
             page = browser.open(cluster.console)
             page.wait_for_timeout(CHART_SECONDS * 1000)

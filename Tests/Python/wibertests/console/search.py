@@ -4,10 +4,12 @@ import re
 import socket
 import urllib.parse
 
-from harness import (
-    DESKTOP, PHONE, Browser, Cluster, assert_no_horizontal_overflow, button, until, wiber,
-)
 from playwright.sync_api import expect
+
+from wibertests.console.support import audit_records, wiber
+from wibertests.rig.browser import DESKTOP, PHONE, Browser, assert_no_horizontal_overflow, button
+from wibertests.rig.checks import until
+from wibertests.rig.nodes import LaunchedCluster
 
 CONFIG = """
 auth_timeout: 60s
@@ -29,7 +31,7 @@ def fill(cluster):
     run(cluster, "topic", "add", "orders")
     run(cluster, "kv", "add", "config")
     lines = ["AUTH ops"] + [f"PUB orders.eu Order {n} is paid" for n in range(1, COUNT + 1)]
-    with socket.create_connection(("127.0.0.1", cluster.ports["n1"]), 60) as client:
+    with socket.create_connection(("127.0.0.1", cluster["n1"].port), 60) as client:
         client.sendall(("\r\n".join(lines) + "\r\n").encode())
         assert f"OK {COUNT}\r\n".encode() in client.makefile("rb")
     run(cluster, "pub", "orders.us", "plain", "--header", f"Trace:needle {HOSTILE}")
@@ -45,7 +47,7 @@ def search(page, text):
 
 
 def audited_searches(cluster):
-    records = cluster.audit_records()
+    records = audit_records(cluster)
     return [(r["user"], r["target"], r["outcome"]) for r in records if "search" in r["action"]]
 
 
@@ -139,7 +141,7 @@ def test_a_table_sorts_all_of_ten_thousand_rows(cluster, page):
 
 
 if __name__ == "__main__":
-    with Cluster(1, CONFIG) as shared, Browser() as chromium:
+    with LaunchedCluster(CONFIG, nodes=1) as shared, Browser() as chromium:
         fill(shared)
         window = chromium.log_in(shared.console + "/#/topics/orders/search", "ops")
         test_a_search_is_stopped_and_continued(window)

@@ -2,8 +2,12 @@
 
 import json
 
-from harness import PHONE, Browser, Cluster, assert_no_horizontal_overflow, until, wiber
 from playwright.sync_api import expect
+
+from wibertests.console.support import expect_audit, wiber
+from wibertests.rig.browser import PHONE, Browser, assert_no_horizontal_overflow
+from wibertests.rig.checks import until
+from wibertests.rig.nodes import LaunchedCluster
 
 CONFIG = """
 auth_timeout: 30s
@@ -60,7 +64,7 @@ def test_an_operator_retries_and_terminates_the_message(cluster, browser):
     row = panel.get_by_role("row").last
     row.get_by_role("button", name="Retry now").click()
     expect(row).to_contain_text("Waiting for a worker")
-    cluster.expect_audit("POST", PATH + "/retry", user="sam")
+    expect_audit(cluster, "POST", PATH + "/retry", user="sam")
 
     page.set_viewport_size(PHONE)
     row.get_by_role("button", name="Terminate").click()
@@ -68,7 +72,7 @@ def test_an_operator_retries_and_terminates_the_message(cluster, browser):
     page.get_by_label("Reason").fill("invalid order")
     page.get_by_role("dialog").get_by_role("button", name="Terminate").click()
     expect(panel).to_contain_text("No message waits for an acknowledgement.")
-    cluster.expect_audit("POST", PATH + "/terminate", user="sam")
+    expect_audit(cluster, "POST", PATH + "/terminate", user="sam")
     until(lambda: "invalid order" in run(cluster, "history failed --json"), "the dead letter")
 
 
@@ -108,7 +112,7 @@ def test_an_operator_sees_the_keys_and_raises_their_limit(cluster, browser):
 
 
 if __name__ == "__main__":
-    with Cluster(1, CONFIG) as shared, Browser() as chromium:
+    with LaunchedCluster(CONFIG, nodes=1) as shared, Browser() as chromium:
         prepare(shared)
         test_a_reader_sees_the_message_without_buttons(shared, chromium)
         test_an_operator_retries_and_terminates_the_message(shared, chromium)

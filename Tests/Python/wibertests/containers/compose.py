@@ -1,16 +1,15 @@
 """Runs the services of packaging/compose/compose.yaml, as Compose has parsed them, from the image.
 
-Usage: compose.py IMAGE FOLDER CLIENT_NAMESPACE ADDRESS=NAMESPACE...
+Usage: python -m wibertests.containers.compose IMAGE FOLDER CLIENT_NAMESPACE ADDRESS=NAMESPACE...
 """
 import json
 import signal
 import sys
-from pathlib import Path
 
-import name_server
-from container import Container, Image, run
+from wibertests.containers import name_server
+from wibertests.containers.container import Container, Image, run
+from wibertests.rig.paths import ROOT
 
-ROOT = Path(__file__).resolve().parents[4]
 # The keys that this script applies, and those that change nothing without an engine.
 KNOWN = {"image", "command", "entrypoint", "environment", "healthcheck", "ports", "volumes", "read_only", "tmpfs",
          "networks", "restart", "stop_grace_period", "cap_drop", "security_opt"}

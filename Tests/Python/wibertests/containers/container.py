@@ -5,7 +5,9 @@
     server.exec("wiber", "pub", "news", "hello").returncode
     server.stop()
 
-From a shell: container.py ARCHIVE [COMMAND...] runs the image in the caller's network namespace.
+To run the image in the caller's network namespace:
+
+    python -m wibertests.containers.container ARCHIVE [COMMAND...]
 """
 import contextlib
 import ctypes
@@ -228,7 +230,6 @@ def enter(plan):
 
 if __name__ == "__main__":
     if sys.argv[1] == "--inside":
-        import warnings  # noqa: F401. os.execvpe imports it, when Python's files are out of reach.
         enter(json.loads(Path(sys.argv[2]).read_text()))
     with tempfile.TemporaryDirectory() as scratch:
         sys.exit(Container(Image(sys.argv[1], scratch), sys.argv[2:], network=None, output=sys.stdout).wait())

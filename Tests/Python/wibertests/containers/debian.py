@@ -1,6 +1,6 @@
 """Installs, upgrades and purges the Debian package in an overlay of this machine, which stays unchanged.
 
-Usage: debian.py PACKAGE FOLDER
+Usage: python -m wibertests.containers.debian PACKAGE FOLDER
 """
 import os
 import re
@@ -9,7 +9,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from container import BIND, RECURSIVE, TOOLS, eventually, mount, run
+from wibertests.containers.container import BIND, RECURSIVE, TOOLS, eventually, mount, run
 
 CONFIGURATION, DATA = Path("/etc/wiber/wiber.yaml"), Path("/var/lib/wiber")
 
@@ -86,6 +86,6 @@ def main():
 
 if os.getpid() != 1:
     isolate = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child"]
-    os.execvp("unshare", [*isolate, sys.executable, "-B", *sys.argv])
+    os.execvp("unshare", [*isolate, sys.executable, *sys.orig_argv[1:]])
 enter_overlay(sys.argv[1], Path(sys.argv[2]))
 main()

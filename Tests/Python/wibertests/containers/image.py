@@ -1,6 +1,6 @@
 """Runs the image in the ways in which people run it and the official nats image.
 
-Usage: image.py IMAGE FOLDER [SCENARIO...]
+Usage: python -m wibertests.containers.image IMAGE FOLDER [SCENARIO...]
 """
 import gzip
 import json
@@ -9,8 +9,8 @@ import subprocess
 import sys
 import time
 
-import name_server
-from container import Container, Image, eventually, run
+from wibertests.containers import name_server
+from wibertests.containers.container import Container, Image, eventually, run
 
 image = Image(sys.argv[1], sys.argv[2])
 scenarios = []

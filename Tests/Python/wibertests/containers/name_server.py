@@ -1,6 +1,6 @@
 """Answers DNS queries for IPv4 addresses at 127.0.0.11, as Docker's resolver does.
 
-Usage: name_server.py NAME=ADDRESS...
+Usage: python -m wibertests.containers.name_server NAME=ADDRESS...
 """
 import socket
 import struct

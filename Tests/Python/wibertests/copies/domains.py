@@ -4,15 +4,13 @@ import asyncio
 import base64
 import collections
 import contextlib
-import ctypes
 import os
-import pathlib
 import signal
-import subprocess
 import sys
 
-from remote_setup import BINARY, NODES, PORTS, WIBER, api, connect, create, messages
-from remote_setup import start_server, until
+from wibertests.copies.remote_setup import BINARY, NODES, PORTS, WIBER, api, connect, create, messages, until
+from wibertests.rig.nodes import Cluster, NATSServer
+from wibertests.rig.ports import free_port
 
 
 class Link:
@@ -23,7 +21,7 @@ class Link:
         self.is_up, self.is_losing = True, False
 
     async def start(self):
-        self.server = await asyncio.start_server(self.serve, "127.0.0.1", self.port)
+        self.server = await asyncio.NATSServer(self.serve, "127.0.0.1", self.port, is_complete=True).start()
         return self
 
     async def serve(self, reader, writer):
@@ -69,7 +67,8 @@ class Origin:
         return self
 
     async def publish(self, count):
-        for self.count in range(self.count + 1, self.count + count + 1):
+        for _ in range(count):
+            self.count += 1
             body, headers = b"%d" % self.count, {"Nats-Msg-Id": f"{self.subject}{self.count}"}
             send = self.client.jetstream().publish
             await until("a publish", lambda: send(self.subject, body, headers=headers))
@@ -122,26 +121,19 @@ async def wiber_hub():
     leaf_ports, (to_east, to_west, east_port, west_port, http_port) = PORTS[:3], PORTS[3:]
     # The links end on different nodes, so at least one does not end on a copy's leader.
     links = [await Link(to_east, leaf_ports).start(), await Link(to_west, leaf_ports[::-1]).start()]
-    start_server(
+    NATSServer(
         "east",
         f"""listen: 127.0.0.1:{east_port}
         jetstream {{ store_dir: east, domain: east }}
         leafnodes {{ remotes [{{ url: "nats-leaf://127.0.0.1:{to_east}" }}] }}""",
-    )
-    pathlib.Path("west.yaml").write_text(
-        f"""
-nodes: [{{ id: west, host: 127.0.0.1, port: {west_port}, http_port: {http_port} }}]
+        is_complete=True,
+    ).start()
+    settings = f"""
 jetstream: {{ domain: west }}
 leafnodes: {{ hubs: [{{ urls: ["nats-leaf://127.0.0.1:{to_west}"] }}] }}
 """
-    )
-    with open("west.log", "w") as log:
-        subprocess.Popen(
-            [BINARY, "serve", "--config", "west.yaml", "--data", "west"],
-            stdout=log,
-            stderr=log,
-            preexec_fn=lambda: ctypes.CDLL(None).prctl(1, signal.SIGKILL),
-        )
+    # The proxies run on this thread, so it must not block until the node is ready.
+    Cluster(settings, ["west"], name="west", ports=[west_port, free_port(), http_port], binary=BINARY).first.start()
     hub = await connect(WIBER)
     east, west = [await connect(f"nats://127.0.0.1:{port}") for port in (east_port, west_port)]
     for client, domain in (east, "hub"), (west, "hub"), (hub, "east"), (hub, "west"):
@@ -230,13 +222,14 @@ ACCOUNTS = """
 
 async def wiber_edge():
     link = await Link(PORTS[0], [PORTS[1]]).start()
-    start_server(
+    NATSServer(
         "hub",
         f"""listen: 127.0.0.1:{PORTS[2]}
         jetstream {{ store_dir: hub, domain: hub }}
         leafnodes {{ listen: "127.0.0.1:{PORTS[1]}", advertise: "127.0.0.1:{PORTS[0]}" }}"""
         + ACCOUNTS,
-    )
+        is_complete=True,
+    ).start()
     hub, edge = await connect(f"nats://127.0.0.1:{PORTS[2]}"), await connect(WIBER)
     await reaches(hub, "edge")
     await reaches(edge, "hub")

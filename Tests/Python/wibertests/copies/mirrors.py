@@ -1,6 +1,6 @@
 """Checks mirrors, sources, transforms and republishing through the Python client.
 
-    copies.py URL URL ...
+    python -m wibertests.copies.mirrors URL URL ...
 
 The script prints "copying" and then publishes until the leader of the stream D has changed. The
 exit status is 0 if all checks pass.
@@ -47,7 +47,7 @@ async def buckets(connection):
     await live.next_msg(TIMEOUT)
     update = await live.next_msg(TIMEOUT)
     assert (update.data, update.headers["Nats-Last-Sequence"]) == (b"new", "1"), update
-    shared = dict(max_msgs_per_subject=1, discard="new", allow_rollup_hdrs=True, allow_direct=True)
+    shared = {"max_msgs_per_subject": 1, "discard": "new", "allow_rollup_hdrs": True, "allow_direct": True}
     await api(connection, "STREAM.CREATE.KV_M", name="KV_M", mirror={"name": "KV_A"},
               mirror_direct=True, **shared)
     rules = [{"src": "$KV.A.>", "dest": "$KV.B.>"}]

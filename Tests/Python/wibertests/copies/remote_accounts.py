@@ -3,8 +3,18 @@
 import asyncio
 import subprocess
 
-from remote_setup import BINARY, PORTS, WIBER, add_to_configuration, api, connect, create
-from remote_setup import messages, start_server, until
+from wibertests.copies.remote_setup import (
+    BINARY,
+    PORTS,
+    WIBER,
+    add_to_configuration,
+    api,
+    connect,
+    create,
+    messages,
+    until,
+)
+from wibertests.rig.nodes import NATSServer
 
 OLD = f"nats://127.0.0.1:{PORTS[0]}"
 SETTINGS = f"""
@@ -48,7 +58,7 @@ async def await_copies(client, expected):
 
 
 async def main():
-    start_server("old", SETTINGS)
+    NATSServer("old", SETTINGS, is_complete=True).start()
     add_to_configuration(
         "remotes:\n"
         + "".join(

@@ -12,8 +12,20 @@ import urllib.request
 
 import nkeys
 from nats.js.api import ExternalStream, StreamSource
-from remote_setup import BINARY, NODES, PORTS, WIBER, add_to_configuration, api, connect, create
-from remote_setup import messages, start_server, until
+
+from wibertests.copies.remote_setup import (
+    BINARY,
+    NODES,
+    PORTS,
+    WIBER,
+    add_to_configuration,
+    api,
+    connect,
+    create,
+    messages,
+    until,
+)
+from wibertests.rig.nodes import NATSServer
 
 HUB = {"api": "$JS.hub.API"}
 
@@ -127,7 +139,7 @@ async def main():
     add_to_configuration(f"remotes: [{{ name: hub, urls: ['{url}'], creds_file: app.creds }}]\n")
     await fails(wiber, "M", "credentials")
     settings = server_settings()
-    server = start_server("hub", settings)
+    server = NATSServer("hub", settings, is_complete=True).start()
     hub = await connect(url, user_credentials="app.creds")
     for options in (["--creds", "app.creds"], []):
         login = subprocess.run([BINARY, "kv", "ls", "--server", url, *options], capture_output=True)
@@ -146,10 +158,9 @@ async def main():
         assert [base64.b64decode(m["data"]) for m in await messages(wiber, "D")] == sent
 
     def restart(change):
-        server.terminate()
-        server.wait()
+        server.stop()
         change()
-        return start_server("hub", settings)
+        return NATSServer("hub", settings, is_complete=True).start()
 
     await create(hub, "S", subjects=["s"])
     await publish(3)

@@ -5,18 +5,14 @@ ID:PORT:HTTP_PORT:PID, and free ports.
 """
 
 import asyncio
-import ctypes
 import json
 import os
-import pathlib
 import signal
-import subprocess
 import sys
 import time
 
 import nats
 
-ROOT = pathlib.Path(__file__).resolve().parents[3]
 BINARY = sys.argv[1]
 NODES = {
     name: {"url": f"nats://127.0.0.1:{port}", "http": int(http), "pid": int(pid)}
@@ -24,15 +20,6 @@ NODES = {
 }
 PORTS = [int(port) for port in sys.argv[3].split(",")]
 WIBER = [node["url"] for node in NODES.values()]
-
-
-def start_server(name, settings):
-    """Starts a nats-server that ends together with this script."""
-    pathlib.Path(f"{name}.conf").write_text(settings)
-    return subprocess.Popen(
-        [ROOT / ".venv/bin/nats-server", "-c", f"{name}.conf", "-l", f"{name}.log"],
-        preexec_fn=lambda: ctypes.CDLL(None).prctl(1, signal.SIGKILL),
-    )
 
 
 def add_to_configuration(yaml):
@@ -49,7 +36,7 @@ async def until(what, probe, seconds=90):
         try:
             if last := await probe():
                 return last
-        except (nats.errors.Error, asyncio.TimeoutError, OSError, AssertionError) as error:
+        except (TimeoutError, nats.errors.Error, OSError, AssertionError) as error:
             last = error
         await asyncio.sleep(0.1)
     raise AssertionError(f"{what} did not happen: {last!r}")

@@ -7,8 +7,21 @@ import re
 import signal
 
 import nats
-from remote_setup import BINARY, NODES, PORTS, ROOT, WIBER, add_to_configuration, api, connect
-from remote_setup import create, messages, start_server, until
+
+from wibertests.copies.remote_setup import (
+    BINARY,
+    NODES,
+    PORTS,
+    WIBER,
+    add_to_configuration,
+    api,
+    connect,
+    create,
+    messages,
+    until,
+)
+from wibertests.rig.nodes import NATSServer
+from wibertests.rig.paths import ROOT
 
 GUIDE = (ROOT / "docs/how-to/switch-from-nats-server.md").read_text()
 OLD = [f"nats://127.0.0.1:{port}" for port in PORTS[:3]]
@@ -54,7 +67,7 @@ async def run(command, status=0):
 def start_old_cluster():
     routes = ", ".join(f'"nats://127.0.0.1:{port}"' for port in PORTS[3:])
     return {
-        f"s{index}": start_server(
+        f"s{index}": NATSServer(
             f"s{index}",
             f"""server_name: s{index}
             listen: 127.0.0.1:{PORTS[index]}
@@ -62,7 +75,8 @@ def start_old_cluster():
             cluster {{ name: old, listen: 127.0.0.1:{PORTS[3 + index]}, routes: [{routes}] }}
             authorization {{ users: [{{ user: app, password: pw }}, {blocks("conf")[0]}] }}
             """,
-        )
+            is_complete=True,
+        ).start()
         for index in range(3)
     }
 

@@ -1,6 +1,6 @@
 """Sends the same random bytes to Wiber and nats-server, and compares their replies.
 
-    differential.py WIBER NATS-SERVER [--seed N] [--count N]
+    python -m wibertests.core.differential WIBER NATS-SERVER [--seed N] [--count N]
 
 The addresses are `host:port`. Scripts are generated from the seeds N, N + 1, and so on. If the
 replies differ, the script is shrunk and printed, and the exit status is 1. After each step, the
@@ -19,9 +19,8 @@ import sys
 import time
 import zlib
 
-import differential_deliberate
-import differential_scripts
-from differential_scripts import Step
+from wibertests.core import differential_deliberate, differential_scripts
+from wibertests.core.differential_scripts import Step
 
 # Reply timeouts in seconds: for a normal run, and while a script is being shrunk.
 PATIENCE = 10.0

@@ -1,6 +1,6 @@
 """Starts nodes, checks their WebSocket ports, and exits with status 1 if a check fails.
 
-Usage: websocket_port.py CHECK, with the `wiber` executable in WIBER_BINARY.
+Usage: python -m wibertests.core.websocket_port CHECK
 """
 
 import base64
@@ -17,72 +17,29 @@ import signal
 import socket
 import ssl
 import struct
-import subprocess
-import sys
 import threading
 import zlib
 
-from console.harness import Browser, expect, free_ports, request, until
-from resets import is_reset
-from scratch import scratch_directory
+from playwright.sync_api import expect
 
-BINARY = os.environ["WIBER_BINARY"]
+from wibertests.rig.browser import Browser
+from wibertests.rig.checks import run_check, until
+from wibertests.rig.connection import Connection, is_reset
+from wibertests.rig.nodes import Cluster, NATSServer
+from wibertests.rig.paths import BINARY, ROOT
+from wibertests.rig.web import request
+
 CONNECT = b'CONNECT {"verbose":false,"headers":true,"protocol":1}\r\n'
 DEFLATE = {"Sec-WebSocket-Extensions": "permessage-deflate; client_max_window_bits"}
 CONTINUATION, TEXT, BINARY_DATA, CLOSE, PING, PONG = 0, 1, 2, 8, 9, 10
 FINAL, COMPRESSED = 0x80, 0x40
-STACK = contextlib.ExitStack()
 
 
-class Process:
-    def __init__(self, name, command):
-        self.log_path = pathlib.Path(name + ".log")
-        with self.log_path.open("wb") as log:
-            self.process = subprocess.Popen(command, stdout=log, stderr=log)
-        STACK.callback(self.process.wait)
-        STACK.callback(self.process.kill)
-
-    def await_log(self, pattern):
-        def found():
-            assert self.process.poll() is None, self.log_path.read_text()
-            return re.search(pattern, self.log_path.read_text())
-
-        return until(found, pattern)
-
-
-class Node(Process):
-    def __init__(self, name, ports, launcher):
-        self.port, _, self.http_port, self.websocket = ports
-        serve = [BINARY, "serve", "--config", "cluster.yaml", "--node", name]
-        super().__init__(name, [*launcher, *serve])
-
-    def get(self, path):
-        return request("GET", f"http://127.0.0.1:{self.http_port}{path}")
-
-    def is_ready(self):
-        with contextlib.suppress(OSError):
-            return self.get("/healthz")
-
-
-def start(config, count=1, launcher=()):
-    free = free_ports(4 * count)
-    ports = {f"n{index + 1}": free[4 * index : 4 * index + 4] for index in range(count)}
-    keys = "port: {}, rpc_port: {}, http_port: {}, websocket_port: {}"
-    lines = [f"  - {{ id: {n}, host: 127.0.0.1, {keys.format(*p)} }}\n" for n, p in ports.items()]
-    pathlib.Path("cluster.yaml").write_text("nodes:\n" + "".join(lines) + config)
-    if "tls:" in config:
-        generate_certificates()
-    nodes = [Node(name, own, launcher) for name, own in ports.items()]
-    for node in nodes:
+def start(settings, **options):
+    cluster = Cluster(settings, keys=["websocket_port"], **options).start()
+    for node in cluster.nodes:
         node.await_log(rf"Listening for websocket clients on wss?://127.0.0.1:{node.websocket}")
-    for node in nodes:
-        until(node.is_ready, "a node to be ready")
-    return nodes
-
-
-def generate_certificates():
-    command = [BINARY, "tls", "generate", "--config", "cluster.yaml", "--client", "alice", "--renew"]
-    subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
+    return cluster
 
 
 def frame(first, payload=b""):
@@ -179,7 +136,7 @@ class Client:
 
 def check_handshake():
     config = "websocket: { allowed_origins: ['https://a.example'], headers: { X-Node: one },"
-    (node,) = start(config + " handshake_timeout: 2s }")
+    node = start(config + " handshake_timeout: 2s }").first
     silent = socket.create_connection(("127.0.0.1", node.websocket), 60)
     client = Client(node.websocket, {"Origin": "https://A.example:443"} | DEFLATE, "GET /x HTTP/1.1")
     assert client.headers["X-Node"] == "one" and "Sec-WebSocket-Extensions" not in client.headers
@@ -205,7 +162,7 @@ def check_handshake():
 
 
 def check_frames():
-    (node,) = start("max_payload: 200KiB")
+    node = start("max_payload: 200KiB").first
     client = Client(node.websocket).sync(CONNECT + b"SUB a 1\r\n")
     payload = os.urandom(150_001)
     data = publish(b"a", payload) * 3
@@ -232,7 +189,7 @@ def check_frames():
 
 
 def check_compression():
-    (node,) = start("client_memory: 8MiB\nwebsocket: { compression: true }")
+    node = start("client_memory: 8MiB\nwebsocket: { compression: true }").first
     narrow = {"Sec-WebSocket-Extensions": "permessage-deflate; server_max_window_bits=9"}
     assert "Sec-WebSocket-Extensions" not in Client(node.websocket, narrow).headers
     client = Client(node.websocket, DEFLATE).sync(CONNECT + b"SUB a 1\r\n")
@@ -262,7 +219,7 @@ def check_compression():
 
 
 def check_limits():
-    (node,) = start("max_connections: 2\nmax_pending: 2MiB\nwebsocket: { ping_interval: 30s }")
+    node = start("max_connections: 2\nmax_pending: 2MiB\nwebsocket: { ping_interval: 30s }").first
     slow = Client(node.websocket).sync(CONNECT + b"SUB a 1\r\n")
     sender = Client(node.websocket).sync(CONNECT)
     full = Client(node.websocket)
@@ -274,7 +231,7 @@ def check_limits():
 
 
 def check_descriptors():
-    (node,) = start("", launcher=["/usr/bin/prlimit", "--nofile=80"])
+    node = start("", wrapper=["/usr/bin/prlimit", "--nofile=80"]).first
     limit = int(node.await_log(r"most=(\d+)")[1])
     clients = [Client(node.websocket) for _ in range(limit + 1)]
     assert clients[-1].end() == (1_008, "Maximum Connections Exceeded")
@@ -293,7 +250,7 @@ authorization:
 
 def check_users():
     cookies = "user_cookie: u, pass_cookie: p, token_cookie: t"
-    (node,) = start(USERS + f"websocket: {{ no_auth_user: guest, {cookies} }}")
+    node = start(USERS + f"websocket: {{ no_auth_user: guest, {cookies} }}").first
     forbidden = b"-ERR 'Permissions Violation for Publish to \"a\"'\r\n"
     assert Client(node.websocket).send(CONNECT + publish(b"a", b"")).line() == forbidden
     with socket.create_connection(("127.0.0.1", node.port), 60) as plain:
@@ -311,16 +268,17 @@ def check_users():
     node.process.send_signal(signal.SIGHUP)
     assert guest.end() == (1_008, "Authentication Failure")
     assert Client(node.websocket).end() == (1_008, "Authentication Timeout")
-    assert "need a restart" not in node.log_path.read_text()
+    assert "need a restart" not in node.output()
 
 
 def check_tls():
-    (node,) = start(
+    cluster = start(
         "tls: { ca_file: certs/ca.pem, cert_file: certs/n1.pem, key_file: certs/n1.key,"
         " http: false, clients: false, websocket: { verify: true } }\n"
         "authorization: { users: [{ user: alice, certificate: CN=alice }] }\n"
         "websocket: { same_origin: true, compression: true }"
     )
+    node = cluster.first
     tls = ssl.create_default_context(cafile="certs/ca.pem")
     for options in [{}, {"tls": tls}]:
         with contextlib.suppress(OSError, IndexError):
@@ -337,7 +295,7 @@ def check_tls():
     client.socket.sendall(data)
     assert all(client.message() == payload for _ in range(8))
     node.await_log("certificate expiry.*websocket")
-    generate_certificates()
+    cluster.generate_certificates("--renew")
     node.process.send_signal(signal.SIGHUP)
     node.await_log("certificates reloaded")
     assert Client(node.websocket, tls=tls).socket.getpeercert() != client.socket.getpeercert()
@@ -347,7 +305,7 @@ def check_tls():
 
 def check_cluster():
     mappings = "mappings: { 'in.*': 'orders.{{partition(10,1)}}.$1' }\n"
-    nodes = start(mappings + "topics: [{ name: orders }]\nlame_duck: { grace: 1m }", count=3)
+    nodes = start(mappings + "topics: [{ name: orders }]\nlame_duck: { grace: 1m }", nodes=3).nodes
     leader = nodes[int(until(lambda: nodes[0].get("/api/topics/orders").get("leader"), "a leader")[1]) - 1]
     others = [node for node in nodes if node is not leader]
     client = Client(others[0].websocket).sync(CONNECT + b"SUB ack 1\r\n")
@@ -364,7 +322,7 @@ def check_cluster():
     leader.process.kill()
     assert json.loads(client.line()[5:])["connect_urls"] == urls(others)
     until(lambda: store(1).get("duplicate"), "a new leader")
-    url = f"http://127.0.0.1:{others[1].http_port}/api/topics/orders/messages"
+    url = f"http://127.0.0.1:{others[1].http}/api/topics/orders/messages"
     assert request("POST", url, {"subject": "in.bar", "data": "x"})["sequence"] == 2
     assert request("GET", url + "/1")["subject"] == "orders.3.foo"
     assert request("GET", url + "/2")["subject"] == "orders.2.bar"
@@ -376,32 +334,30 @@ def check_cluster():
 
 
 def check_drop_in():
-    os.symlink(BINARY, "nats-server")
-    file = pathlib.Path("n.conf")
     config = "websocket { listen: 127.0.0.1:-1, no_tls: true, authorization { token: t } }\n"
-    file.write_text(config + "mappings { a: b }")
-    server = Process("server", ["./nats-server", "-a", "127.0.0.1", "-p", "-1", "-c", file])
+    server = NATSServer("n", config + "mappings { a: b }", BINARY, is_complete=True)
+    server.start("-a", "127.0.0.1", "-p", "-1")
     websocket = int(server.await_log(r"Listening for websocket clients on ws://127.0.0.1:(\d+)\n")[1])
     port = int(server.await_log(r"Listening for client connections on 127.0.0.1:(\d+)\n")[1])
     assert Client(websocket).send(CONNECT).end()[0] == 1_008
     client = Client(websocket).sync(b'CONNECT {"verbose":false,"auth_token":"t"}\r\nSUB * 1\r\n')
-    plain = socket.create_connection(("127.0.0.1", port), 60)
-    plain.sendall(CONNECT + publish(b"a", b""))
+    plain = Connection(port)
+    plain.publish("a")
     assert client.line() + client.line() == b"MSG b 1 0\r\n\r\n"
-    file.write_text(config + "mappings { a: c }")
+    server.configure(config + "mappings { a: c }")
     server.process.send_signal(signal.SIGHUP)
     server.await_log("configuration reloaded.*mappings")
     assert client.send(publish(b"a", b"")).line() == b"MSG c 1 0\r\n"
 
 
 def check_browser():
-    folder = pathlib.Path(__file__).resolve().parents[3] / "examples/websocket"
+    folder = ROOT / "examples/websocket"
     handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory=folder)
     site = http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler)
     threading.Thread(target=site.serve_forever, daemon=True).start()
     origin = f"http://127.0.0.1:{site.server_port}"
     settings = f"allowed_origins: ['{origin}'], compression: true, token_cookie: t"
-    (node,) = start(USERS + f"websocket: {{ {settings} }}")
+    node = start(USERS + f"websocket: {{ {settings} }}").first
 
     def connect(page, status):
         page.get_by_label("Server").fill(f"ws://127.0.0.1:{node.websocket}")
@@ -431,10 +387,5 @@ def check_browser():
         expect(pages[1].get_by_role("status")).to_have_text("Disconnected: 1001 Server Shutdown")
 
 
-with scratch_directory("wiber-websocket-"), STACK:
-    try:
-        globals()["check_" + sys.argv[1]]()
-    except BaseException:
-        for path in pathlib.Path().glob("*.log"):
-            print(f"The end of {path}:\n{path.read_text()[-2_000:]}", file=sys.stderr)
-        raise
+if __name__ == "__main__":
+    run_check(globals())

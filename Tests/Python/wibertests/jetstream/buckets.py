@@ -1,6 +1,6 @@
 """Checks key expiry and objects through the Python client.
 
-    buckets.py URL URL ...
+    python -m wibertests.jetstream.buckets URL URL ...
 
 The exit status is 0 if all checks pass.
 """

@@ -1,9 +1,9 @@
-"""Conversations of jetstream_differential.py about mirrors and sources."""
+"""Conversations of differential.py about mirrors and sources."""
 
 import time
 
-from jetstream_conversations import SECOND, conversation
-from stream_conversations import recreate
+from wibertests.jetstream.conversations import SECOND, conversation
+from wibertests.jetstream.stream_conversations import recreate
 
 NAMED = {"name": "S", "consumer": {"name": "C", "deliver_subject": "out"}}
 FLOW = {"ack_policy": "flow_control", "deliver_subject": "out"}

@@ -1,6 +1,6 @@
 """Lets messages die, reads their dead letters, and processes them after a redrive.
 
-    dead_letters.py URL URL URL
+    python -m wibertests.jetstream.dead_letters URL URL URL
 
 The stream S and its consumer C must exist. The script prints "blocked" once it needs the stream D,
 and "copied" once it waits for the redrive.
@@ -18,7 +18,7 @@ async def take(subscription, count):
     while len(messages) < count:
         try:
             messages += await subscription.fetch(count - len(messages), timeout=1)
-        except (nats.errors.Error, asyncio.TimeoutError):
+        except (TimeoutError, nats.errors.Error):
             await asyncio.sleep(0.05)
     return messages
 
@@ -40,7 +40,7 @@ async def main(urls):
         try:
             await stream.add_consumer("D", ConsumerConfig(durable_name="R", ack_wait=2))
             break
-        except (nats.errors.Error, nats.js.errors.Error, asyncio.TimeoutError):
+        except (TimeoutError, nats.errors.Error, nats.js.errors.Error):
             await asyncio.sleep(0.05)
     reader = await stream.pull_subscribe_bind("R", "D")
     letters = {}

@@ -1,31 +1,32 @@
 """Holds the same JetStream conversations with Wiber and nats-server, and compares the replies.
 
-    jetstream_differential.py WIBER-PORT NATS-PORT NATS-STORE [--only REGEX] [--show]
+    python -m wibertests.jetstream.differential WIBER-PORT NATS-PORT NATS-STORE [--only REGEX] [--show]
 
 Both servers must serve the domain `hub`. If replies differ, the conversation is printed, and the
-exit status is 1. The conversations are in the files *_conversations.py.
+exit status is 1. The conversations are in the files *conversations.py.
 """
 
 import argparse
 import collections
+import contextlib
 import difflib
 import glob
 import json
-
-
 import re
-
-import socket
 import sys
 import time
 import zlib
 from concurrent.futures import ThreadPoolExecutor
 
-import copy_conversations  # noqa: F401
-import feature_conversations  # noqa: F401
-import jetstream_conversations
-import stream_conversations  # noqa: F401
-import trace_conversations  # noqa: F401
+from wibertests.jetstream import (
+    conversations,
+    copy_conversations,  # noqa: F401
+    feature_conversations,  # noqa: F401
+    push_conversations,  # noqa: F401
+    stream_conversations,  # noqa: F401
+    trace_conversations,  # noqa: F401
+)
+from wibertests.rig.connection import Connection
 
 # Seconds to wait for a message that is expected, and for one that is not.
 PATIENCE = 10.0
@@ -55,23 +56,17 @@ DELIBERATE = {
 Message = collections.namedtuple("Message", "subject reply status headers payload")
 
 
-class Connection:
-    """A raw NATS connection that keeps the unread messages of each subscription."""
+class Subscriptions:
+    """Keeps the unread messages of each subscription of a connection."""
 
     def __init__(self, port, **login):
-        self.socket = socket.create_connection(("127.0.0.1", port))
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.rest = bytearray()
+        self.connection = Connection(port, patience=PATIENCE, pedantic=False, protocol=0, **login)
         self.unread = []
-        options = {"verbose": False, "pedantic": False, "headers": True, "no_responders": True}
-        self.send(f"CONNECT {json.dumps(options | login)}\r\n")
 
     def send(self, text):
-        self.socket.settimeout(PATIENCE)
-        try:
-            self.socket.sendall(text.encode())
-        except ConnectionError:
-            pass  # The next read reports the server's error, or the end of the connection.
+        # The next read reports the server's error, or the end of the connection.
+        with contextlib.suppress(ConnectionError):
+            self.connection.send(text)
 
     def subscribe(self, subject=None, queue=""):
         """Subscribes to a subject or to a new inbox, and returns the subscription's ID."""
@@ -84,13 +79,8 @@ class Connection:
         self.send(f"UNSUB {sid}\r\n")
 
     def publish(self, subject, body="", reply="", headers=None):
-        payload = body if isinstance(body, str) else json.dumps(body)
-        if not headers:
-            return self.send(f"PUB {subject} {reply} {len(payload)}\r\n{payload}\r\n")
-        fields = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
-        block = f"NATS/1.0\r\n{fields}\r\n"
-        sizes = f"{len(block)} {len(block) + len(payload)}"
-        self.send(f"HPUB {subject} {reply} {sizes}\r\n{block}{payload}\r\n")
+        with contextlib.suppress(ConnectionError):
+            self.connection.publish(subject, body, reply, headers)
 
     def ask(self, subject, body="", headers=None):
         """Publishes with a new inbox as the reply subject, and returns that subscription's ID."""
@@ -102,45 +92,24 @@ class Connection:
         """Returns the next message of a subscription, or None if none arrives in time."""
         end = time.monotonic() + seconds
         while not self.unread[sid]:
-            if self.parse():
-                continue
-            self.socket.settimeout(max(end - time.monotonic(), 0.001))
             try:
-                piece = self.socket.recv(1 << 20)
+                event, receiver = self.connection.next_with_sid(end - time.monotonic())
             except TimeoutError:
                 return None
             except ConnectionResetError:
-                piece = b""  # The server had unread input when it closed the connection.
-            if not piece:
-                raise ConnectionError("the server closed the connection")
-            self.rest += piece
+                event, receiver = "closed", None  # The server had unread input when it closed the connection.
+            if receiver:
+                self.unread[int(receiver)].append(decoded(event))
+            elif event != "PONG":
+                raise ConnectionError(event)
         return self.unread[sid].popleft()
 
-    def parse(self):
-        """Consumes the first frame, or returns False if it is incomplete."""
-        length = self.rest.find(b"\r\n")
-        if length < 0:
-            return False
-        verb, *words = self.rest[:length].decode().split()
-        start = length + 2
-        if verb in ("MSG", "HMSG"):
-            end = start + int(words.pop())
-            middle = start + (int(words.pop()) if verb == "HMSG" else 0)
-            if len(self.rest) < end + 2:
-                return False
-            first, *fields = self.rest[start:middle].decode().split("\r\n")
-            status = first.removeprefix("NATS/1.0").strip()
-            headers = dict(field.split(": ", 1) for field in fields if field)
-            payload = self.rest[middle:end].decode()
-            message = Message(words[0], "".join(words[2:]), status, headers, payload)
-            self.unread[int(words[1])].append(message)
-            start = end + 2
-        elif verb == "PING":
-            self.send("PONG\r\n")
-        elif verb == "-ERR":
-            raise ConnectionError(" ".join(words))
-        del self.rest[:start]
-        return True
+
+def decoded(message):
+    first, *fields = message.headers.split("\r\n")
+    status = first.removeprefix("NATS/1.0").strip()
+    headers = dict(field.split(": ", 1) for field in fields if field)
+    return Message(message.subject, message.reply, status, headers, message.payload.decode())
 
 
 def flattened(value, path=""):
@@ -191,7 +160,7 @@ def await_deletions(store):
         time.sleep(0.002)
 
 
-class Conversation(Connection):
+class Conversation(Subscriptions):
     """A connection that writes a transcript. The stream is S, and the default consumer is C."""
 
     # The store directory of nats-server, by its port.
@@ -310,7 +279,7 @@ def transcript(conversation, port):
     except Exception as error:
         talk.note(f"failed on port {port}: {error!r}")
     finally:
-        talk.socket.close()
+        talk.connection.close()
     text = "\n".join(talk.lines)
     for pattern in DELIBERATE.values():
         text = re.sub(pattern, r"\1", text)
@@ -341,7 +310,7 @@ def main():
     parser.add_argument("--show", action="store_true", help="print nats-server's transcripts")
     arguments = parser.parse_args()
     Conversation.stores[arguments.nats] = arguments.store
-    chosen = [c for c in jetstream_conversations.ALL if re.search(arguments.only, c.__name__)]
+    chosen = [c for c in conversations.ALL if re.search(arguments.only, c.__name__)]
     with ThreadPoolExecutor(1) as pool:
         bad = sum(not compare(conversation, arguments, pool) for conversation in chosen)
     print(f"{len(chosen)} conversations, {bad} different")

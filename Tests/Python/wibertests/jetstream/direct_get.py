@@ -1,6 +1,6 @@
 """Checks direct gets on every node through the Python client.
 
-    direct_get.py URL URL ...
+    python -m wibertests.jetstream.direct_get URL URL ...
 
 The exit status is 0 if all checks pass.
 """

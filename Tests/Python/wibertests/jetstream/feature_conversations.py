@@ -1,10 +1,10 @@
-"""Conversations of jetstream_differential.py about batches, counters and schedules."""
+"""Conversations of differential.py about batches, counters and schedules."""
 
 import json
 import re
 
-from jetstream_conversations import conversation
-from stream_conversations import recreate
+from wibertests.jetstream.conversations import conversation
+from wibertests.jetstream.stream_conversations import recreate
 
 PAST = "@at 2020-01-01T00:00:00Z"
 FUTURE = "@at 2200-01-01T00:00:00Z"

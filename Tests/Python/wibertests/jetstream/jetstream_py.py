@@ -1,6 +1,6 @@
 """Uses JetStream through the Python client, and reports what it sees.
 
-    jetstream_py.py ROLE ARGUMENT URL,URL,...
+    python -m wibertests.jetstream.jetstream_py ROLE ARGUMENT URL,URL,...
 
     create REPLICAS   creates the stream S on the subjects s.>
     publish COUNT     publishes the numbers 1 to COUNT, and retries each until it is acknowledged
@@ -43,7 +43,7 @@ async def attempt(operation):
     """Returns the result, or None after an error that a failover can cause."""
     try:
         return await operation
-    except (nats.errors.Error, asyncio.TimeoutError) as error:
+    except (TimeoutError, nats.errors.Error) as error:
         await complain(error)
         await asyncio.sleep(PACE)
         return None

@@ -1,6 +1,6 @@
 """Reads and writes a key-value bucket concurrently, and reports each operation until it is killed.
 
-    key_value_history.py URL URL ...
+    python -m wibertests.jetstream.key_value_history URL URL ...
 
 It creates the bucket B, with a replica for each URL. Two clients use each URL, and never move to
 another node. Times are monotonic nanoseconds. Each line of the output is one of these:
@@ -81,7 +81,7 @@ async def client(url, writes):
                 )
             bucket = bucket or await connection.jetstream(timeout=TIMEOUT).key_value("B")
             await operate(bucket, writes)
-        except (nats.errors.Error, asyncio.TimeoutError, OSError) as error:
+        except (TimeoutError, nats.errors.Error, OSError) as error:
             await complain(error)
         await asyncio.sleep(PACE)
 

@@ -1,6 +1,6 @@
 """Checks order by key and priority groups through the Python client.
 
-    shared_consumer.py URL URL ...
+    python -m wibertests.jetstream.shared_consumer URL URL ...
 
 The stream S must exist, on the subjects s.>. The exit status is 0 if all checks pass.
 """

@@ -1,6 +1,6 @@
-"""Conversations of jetstream_differential.py about storage types and deleted messages."""
+"""Conversations of differential.py about storage types and deleted messages."""
 
-from jetstream_conversations import conversation
+from wibertests.jetstream.conversations import conversation
 
 
 def positions(talk, name):

@@ -1,9 +1,9 @@
-"""Conversations of jetstream_differential.py about message tracing."""
+"""Conversations of differential.py about message tracing."""
 
 import json
 
-from jetstream_conversations import conversation
-from stream_conversations import recreate
+from wibertests.jetstream.conversations import conversation
+from wibertests.jetstream.stream_conversations import recreate
 
 TRACED = {"Nats-Trace-Dest": "traces", "Other": "x"}
 DRY = TRACED | {"Nats-Trace-Only": "true"}

@@ -10,9 +10,9 @@ import shutil
 import threading
 import time
 
-from helm import NAMESPACE, render
-from kubelet import Pod, run
-from container import eventually
+from wibertests.containers.container import eventually
+from wibertests.kubernetes.helm import NAMESPACE, render
+from wibertests.kubernetes.kubelet import Pod, run
 
 # Pods stop and start all the time here, so a command can meet an election or a node that catches up.
 # Only these failures are repeated, and each one is printed.

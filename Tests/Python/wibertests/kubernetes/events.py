@@ -1,13 +1,13 @@
 """Runs the rendered chart through scaling, restarts and lost volumes, under load. Needs root.
 
-Usage: events.py BINARY EMPTY_FOLDER SCENARIO...
+Usage: python -m wibertests.kubernetes.events BINARY EMPTY_FOLDER SCENARIO...
 """
+import functools
 import json
 import os
 import random
 import re
 import signal
-import socket
 import ssl
 import subprocess
 import sys
@@ -16,10 +16,12 @@ import time
 import traceback
 from pathlib import Path
 
-from control_plane import Cluster
-from helm import NAMESPACE, PROJECT, render
-from kubelet import Pod, get
-from container import Image, eventually, run
+from wibertests.containers.container import Image, eventually, run
+from wibertests.kubernetes.control_plane import Cluster
+from wibertests.kubernetes.helm import NAMESPACE, render
+from wibertests.kubernetes.kubelet import Pod, get
+from wibertests.rig.connection import Connection, Message
+from wibertests.rig.paths import ROOT
 
 SERVICE = f"wiber.{NAMESPACE}.svc"
 # Only the timing differs from the chart's defaults.
@@ -39,32 +41,24 @@ class Load(threading.Thread):
         self.start()
 
     def connect(self, pod, login):
-        with socket.create_connection((pod.address, pod.port("client")), timeout=5) as plain:
-            plain.makefile("rb", buffering=0).readline()
-            with self.context.wrap_socket(plain, server_hostname=SERVICE) if self.context else plain as link:
-                stream = link.makefile("rwb")
-        options = json.dumps({"headers": True, "no_responders": True, "verbose": False, **login})
-        stream.write(f"CONNECT {options}\r\nSUB _INBOX.load.* 1\r\nPING\r\n".encode())
-        stream.flush()
-        if not stream.readline().startswith(b"PONG"):
+        tls = self.context and functools.partial(self.context.wrap_socket, server_hostname=SERVICE)
+        stream = Connection(pod.port("client"), host=pod.address, tls=tls, patience=5, **login)
+        if stream.next() != "PONG" or stream.perform("SUB _INBOX.load.* 1") != "PONG":
             raise OSError("the login failed")
         return stream
 
     def publish(self, stream, number):
         """Returns the message's sequence, or raises OSError."""
-        headers, body = f"NATS/1.0\r\nNats-Msg-Id: {number}\r\n\r\n", f"order-{number}"
-        sizes = f"{len(headers)} {len(headers + body)}"
-        stream.write(f"HPUB orders _INBOX.load.{number} {sizes}\r\n{headers}{body}\r\n".encode())
-        stream.flush()
+        inbox = f"_INBOX.load.{number}"
+        stream.publish("orders", f"order-{number}", inbox, {"Nats-Msg-Id": number})
         reply = {}
-        while (line := stream.readline()).startswith((b"INFO", b"MSG")):
-            payload = stream.readline() if line.startswith(b"MSG") else None
+        while isinstance(event := stream.next(), Message) and not event.headers:
             # A repeated message can get a second reply, which arrives during the next publish.
-            if line.startswith(f"MSG _INBOX.load.{number} ".encode()):
-                reply = json.loads(payload)
+            if event.subject == inbox:
+                reply = json.loads(event.payload)
                 break
         if not reply.get("seq"):
-            raise OSError(f"not stored: {line} {reply}")
+            raise OSError(f"not stored: {event} {reply}")
         return reply["seq"]
 
     def run(self):
@@ -362,7 +356,7 @@ def main(binary, folder, *scenarios):
     run("ip", "address", "add", "10.77.0.1/24", "dev", "bridge")
     archive, documents = Path(folder, "image.tar"), Path(folder, "documents")
     documents.mkdir()
-    subprocess.run([PROJECT / "packaging/build-image", "0", "amd64", "0", binary, documents, archive],
+    subprocess.run([ROOT / "packaging/build-image", "0", "amd64", "0", binary, documents, archive],
                    env={**os.environ, "SOURCE_DATE_EPOCH": "0", "PYTHONDONTWRITEBYTECODE": "1"}, check=True)
     image = Image(archive, folder)
     for scenario in scenarios:
@@ -380,6 +374,6 @@ if __name__ == "__main__":
     # In namespaces of its own, the run leaves no process, mount or interface behind, however it ends.
     if os.getpid() != 1:
         isolate = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
-        os.execvp("setpriv", ["setpriv", "--pdeathsig", "KILL", *isolate, sys.executable, "-B", *sys.argv])
+        os.execvp("setpriv", ["setpriv", "--pdeathsig", "KILL", *isolate, sys.executable, *sys.orig_argv[1:]])
     os.umask(0o022)
     main(*sys.argv[1:])

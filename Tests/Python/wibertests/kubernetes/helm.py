@@ -1,18 +1,18 @@
 """Renders the Helm chart."""
 import json
 import subprocess
-from pathlib import Path
 
 import yaml
 
-PROJECT = Path(__file__).resolve().parents[4]
-CHART = PROJECT / "packaging/helm/wiber"
+from wibertests.rig.paths import ROOT
+
+CHART = ROOT / "packaging/helm/wiber"
 NAMESPACE = "shop"
 
 
 def helm(*arguments, values):
     """Runs a command of Helm on the chart, and returns the completed process."""
-    command = [PROJECT / ".build/clients/programs/bin/helm", *arguments, CHART, "-n", NAMESPACE, "-f", "-"]
+    command = [ROOT / ".build/clients/programs/bin/helm", *arguments, CHART, "-n", NAMESPACE, "-f", "-"]
     text = json.dumps({"image": {"repository": "example.com/wiber"}, **values})
     return subprocess.run(command, input=text, capture_output=True, text=True)
 

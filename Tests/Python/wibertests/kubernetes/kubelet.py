@@ -11,13 +11,10 @@ import shutil
 import signal
 import ssl
 import subprocess
-import sys
 import threading
 import time
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "containers"))
-from container import Container, run  # noqa: E402
+from wibertests.containers.container import Container, run
 
 NUMBERS = itertools.count(2)
 

@@ -1,6 +1,6 @@
 """Checks what the Helm chart renders, without running it.
 
-Usage: manifests.py BINARY EMPTY_FOLDER
+Usage: python -m wibertests.kubernetes.manifests BINARY EMPTY_FOLDER
 """
 import json
 import os
@@ -11,8 +11,9 @@ from pathlib import Path
 
 import yaml
 
-import api_server
-from helm import CHART, PROJECT, helm, render
+from wibertests.kubernetes import api_server
+from wibertests.kubernetes.helm import CHART, helm, render
+from wibertests.rig.paths import ROOT
 
 BINARY, FOLDER = sys.argv[1], Path(sys.argv[2])
 USERS = [{"user": "alice", "passwordKey": "secret", "role": "admin"}, {"user": "billing", "certificate": "CN=billing"}]
@@ -178,7 +179,7 @@ def check_monitoring():
     resources = render(EVERYTHING)
     spec = resources["PrometheusRule", "wiber"]["spec"]
     (FOLDER / "rules.yml").write_text(json.dumps(spec))
-    run(PROJECT / ".build/clients/promtool", "check", "rules", FOLDER / "rules.yml")
+    run(ROOT / ".build/clients/promtool", "check", "rules", FOLDER / "rules.yml")
     rules = {rule["alert"]: rule["expr"] for group in spec["groups"] for rule in group["rules"]}
     alerts = set(re.findall(r"alert: (\w+)", (CHART / "files/alerts.yml").read_text()))
     assert alerts - rules.keys() == {"WiberNotice"}

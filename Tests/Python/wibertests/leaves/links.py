@@ -1,6 +1,8 @@
 """Connects servers as leaf nodes, and exits with status 1 if a check fails.
 
-Usage: leaf_nodes.py CHECK KIND..., with the `wiber` executable in WIBER_BINARY. Each KIND is
+Usage: python -m wibertests.leaves.links CHECK KIND...
+
+Each KIND is
 `wiber` or `nats`, followed by `3` for a cluster. The first one is the hub.
 """
 
@@ -8,17 +10,15 @@ import base64
 import binascii
 import itertools
 import json
-import os
 import pathlib
-import sys
 
-from console.harness import request
-from ports import free_port
-from scratch import scratch_directory
-from tokens import Key, Server, admitted, eventually, expect
+from wibertests.rig.checks import eventually, expect, run_check
+from wibertests.rig.connection import admitted
+from wibertests.rig.nodes import NATSServer
+from wibertests.rig.paths import BINARY, NATS_SERVER
+from wibertests.rig.ports import free_ports
+from wibertests.rig.tokens import Key
 
-REFERENCE = str(pathlib.Path(sys.executable).with_name("nats-server"))
-BINARY = os.path.abspath(os.environ["WIBER_BINARY"])
 NUMBERS = itertools.count()
 
 
@@ -27,15 +27,15 @@ class Site:
 
     def __init__(self, kind, name, hubs=(), settings="", leaves="", remote="", domain=None, login=""):
         self.is_wiber, self.servers = kind.startswith("wiber"), []
-        ports = [[free_port() for _ in range(4)] for _ in range(3 if kind.endswith("3") else 1)]
-        routes = ", ".join(f"nats://127.0.0.1:{own[3]}" for own in ports)
-        for index, (port, http, leaf, route) in enumerate(ports):
-            urls = [hub.servers[(index + 1) % len(hub.servers)].leaf_port for hub in hubs]
+        ports = free_ports(3 if kind.endswith("3") else 1)
+        routes = ", ".join(f"nats://127.0.0.1:{port}" for port in ports)
+        for index, route in enumerate(ports):
+            urls = [hub.servers[(index + 1) % len(hub.servers)].leaf for hub in hubs]
             remotes = ", ".join(f'{{ url: "nats://{login}127.0.0.1:{u}", {remote} }}' for u in urls)
             text = f"""
-                http: 127.0.0.1:{http}
+                http: 127.0.0.1:<http_port>
                 leafnodes {{
-                    listen: 127.0.0.1:{leaf}, remotes: [{remotes}]
+                    listen: 127.0.0.1:<leafnode_port>, remotes: [{remotes}]
                     {leaves}
                 }}
                 {settings}
@@ -44,15 +44,12 @@ class Site:
                 text += f'jetstream {{ domain: {domain}, store_dir: "{name}{index}" }}\n'
             if len(ports) > 1:
                 text += f"cluster {{ name: {name}, listen: 127.0.0.1:{route}, routes: [{routes}] }}"
-            binary = "./nats-server" if self.is_wiber else REFERENCE
-            server = Server(binary, ".", f"{name}{index}", port, text)
-            server.http_port, server.leaf_port = http, leaf
-            server.start()
-            self.servers.append(server)
+            binary = BINARY if self.is_wiber else NATS_SERVER
+            self.servers.append(NATSServer(f"{name}{index}", text, binary).start())
 
     def get(self, path, index=0):
         try:
-            return request("GET", f"http://127.0.0.1:{self.servers[index].http_port}{path}")
+            return self.servers[index].get(path)
         except OSError:
             return {}
 
@@ -72,7 +69,7 @@ class Site:
         return admitted(self.servers[index % len(self.servers)], **login)
 
     def log(self):
-        return "".join(pathlib.Path(server.path + ".log").read_text() for server in self.servers)
+        return "".join(server.output() for server in self.servers)
 
 
 def drain(client):
@@ -296,12 +293,5 @@ def check_restart(hub_kind, leaf_kind):
     eventually(lambda: center.publish("news") or drain(edge))
 
 
-with scratch_directory("wiber-leaf-") as directory:
-    os.environ["TMPDIR"] = directory
-    os.symlink(BINARY, "nats-server")
-    try:
-        globals()["check_" + sys.argv[1]](*sys.argv[2:])
-    except BaseException:
-        for path in sorted(pathlib.Path().glob("*.log")):
-            print(f"The end of {path}:\n{path.read_text()[-1_500:]}", file=sys.stderr)
-        raise
+if __name__ == "__main__":
+    run_check(globals())

@@ -1,75 +1,49 @@
 """Connects Wiber and nats-server as leaf and hub over each transport, and with each kind of login.
 
-Usage: leaf_transports.py CHECK, with the `wiber` executable in WIBER_BINARY.
+Usage: python -m wibertests.leaves.transports CHECK
 """
 
 import contextlib
 import http.client
+import itertools
 import os
 import pathlib
-import re
 import signal
 import socket
-import subprocess
-import sys
 import threading
 
-from console.harness import until
-from ports import free_ports
-from scratch import scratch_directory
-from tokens import Client, Key, key_text
+from wibertests.rig.checks import STACK, run_check, until
+from wibertests.rig.connection import Connection
+from wibertests.rig.nodes import Cluster, NATSServer
+from wibertests.rig.paths import BINARY, NATS_SERVER
+from wibertests.rig.tokens import Key, key_text
 
-BINARY = os.environ["WIBER_BINARY"]
-WIBER, REFERENCE = "./nats-server", str(pathlib.Path(sys.executable).parent / "nats-server")
-STACK = contextlib.ExitStack()
+NUMBERS = itertools.count()
 OWN = 'cert_file: "certs/n1.pem", key_file: "certs/n1.key", ca_file: "certs/ca.pem", timeout: 60'
 TRUST = 'ca_file: "certs/ca.pem"'
 ALICE = TRUST + ', cert_file: "certs/alice.pem", key_file: "certs/alice.key"'
 PASSWORD = "authorization { user: edge, password: 'p@ss', timeout: 60 }"
 
 
-class Server:
-    """A server whose file may name its further ports as LEAF, WEB and OTHER."""
-
-    def __init__(self, binary, text):
-        self.port, self.leaf, self.web, other = free_ports(4)
-        self.log = pathlib.Path(f"{self.port}.log")
-        for name, port in [("LEAF", self.leaf), ("WEB", self.web), ("OTHER", other)]:
-            text = text.replace(f":{name}", f":{port}")
-        path = pathlib.Path(f"{self.port}.conf")
-        path.write_text(f"server_name: s{self.port}\nlisten: 127.0.0.1:{self.port}\n{text}\n")
-        with self.log.open("wb") as log:
-            self.process = subprocess.Popen([binary, "-c", path], stdout=log, stderr=log)
-        STACK.callback(self.stop)
-        self.await_log("Server is ready")
-
-    def await_log(self, pattern):
-        def found():
-            assert self.process.poll() is None, self.log.read_text()
-            return re.search(pattern, self.log.read_text())
-
-        until(found, pattern)
-
-    def stop(self):
-        self.process.kill()
-        self.process.wait()
+def start(binary, settings):
+    return NATSServer(f"s{next(NUMBERS)}", settings, binary).start().await_ready()
 
 
 def start_hub(binary, leaves="", more="", host="127.0.0.1"):
-    return Server(binary, f'leafnodes {{\nlisten: "{host}:LEAF"\n{leaves}\n}}\n{more}')
+    return start(binary, f'leafnodes {{\nlisten: "{host}:<leafnode_port>"\n{leaves}\n}}\n{more}')
 
 
 def remote(hub, url, keys=""):
-    url = url.format(leaf=f"127.0.0.1:{hub.leaf}", web=f"127.0.0.1:{hub.web}", port=hub.leaf)
+    url = url.format(leaf=f"127.0.0.1:{hub.leaf}", web=f"127.0.0.1:{hub.websocket}", port=hub.leaf)
     return f'{{\nurl: "{url}"\nfirst_info_timeout: "60s"\n{keys}\n}}\n'
 
 
 def start_leaf(binary, *remotes):
-    return Server(binary, f'leafnodes {{\nreconnect: "100ms"\nremotes: [{"".join(remotes)}]\n}}')
+    return start(binary, f'leafnodes {{\nreconnect: "100ms"\nremotes: [{"".join(remotes)}]\n}}')
 
 
 def websocket(keys):
-    return f'websocket {{ listen: "127.0.0.1:WEB", handshake_timeout: "60s", {keys} }}\n'
+    return f'websocket {{ listen: "127.0.0.1:<websocket_port>", handshake_timeout: "60s", {keys} }}\n'
 
 
 def seed(key):
@@ -105,7 +79,7 @@ def connect_in_every_way(hub_binary, leaf_binary):
     mapped = 'authorization { users: [{ user: "CN=alice" }], timeout: 60 }'
     first = "handshake_first: true"
     # A cluster port changes how certificates of servers are checked, but not those of leaves.
-    cluster = 'cluster { name: c, listen: "127.0.0.1:OTHER" }'
+    cluster = 'cluster { name: c, listen: "127.0.0.1:<other_port>" }'
     for leaves, more, url, keys in [
         (f"tls {{ {OWN} }}\n{PASSWORD}", "", "nats-leaf://edge:p%40ss@{leaf}", f"tls {{ {TRUST} }}"),
         (f"tls {{ {OWN}, verify_and_map: true }}\n{mapped}", "", "tls://{leaf}", f"tls {{ {ALICE} }}"),
@@ -121,9 +95,9 @@ def connect_in_every_way(hub_binary, leaf_binary):
         print(url, keys, flush=True)
         hub = start_hub(hub_binary, leaves, more)
         leaf = start_leaf(leaf_binary, remote(hub, url, keys))
-        exchange(Client(leaf).ready(), Client(hub).ready())
-        leaf.stop()
-        hub.stop()
+        exchange(Connection(leaf.port).ready(), Connection(hub.port).ready())
+        leaf.kill()
+        hub.kill()
     connect_with_jwt(hub_binary, leaf_binary)
 
 
@@ -138,15 +112,15 @@ def connect_with_jwt(hub_binary, leaf_binary):
     leaf.await_log("Authorization Violation")
     # Each attempt reads the file again.
     write_credentials(account.user({"allowed_connection_types": ["LEAFNODE"]}))
-    exchange(Client(leaf).ready(), Client(hub, account.user()).ready())
+    exchange(Connection(leaf.port).ready(), Connection(hub.port, account.user()).ready())
 
 
 def check_wiber_hub():
-    connect_in_every_way(WIBER, REFERENCE)
+    connect_in_every_way(BINARY, NATS_SERVER)
 
 
 def check_wiber_leaf():
-    connect_in_every_way(REFERENCE, WIBER)
+    connect_in_every_way(NATS_SERVER, BINARY)
 
 
 def impostor(greeting):
@@ -165,8 +139,8 @@ def impostor(greeting):
 
 
 def check_failures():
-    plain = start_hub(REFERENCE, "", websocket("no_tls: true"))
-    secure = start_hub(REFERENCE, f"tls {{ {OWN} }}", host="127.0.0.2")
+    plain = start_hub(NATS_SERVER, "", websocket("no_tls: true"))
+    secure = start_hub(NATS_SERVER, f"tls {{ {OWN} }}", host="127.0.0.2")
     cases = [
         (plain, "tls://{leaf}", "", "the hub's port has none"),
         (plain, "ws://{leaf}", "", "does not answer with HTTP"),
@@ -178,15 +152,15 @@ def check_failures():
         (plain, impostor(b"220 mail\r\n"), "", "does not start with INFO"),
         (plain, impostor(b'INFO {"tls_required":true}\r\nLS+ >\r\n'), "", "plain text in place of TLS"),
     ]
-    leaf = start_leaf(WIBER, *[remote(hub, url, keys) for hub, url, keys, _ in cases])
+    leaf = start_leaf(BINARY, *[remote(hub, url, keys) for hub, url, keys, _ in cases])
     for *_, reason in cases:
         leaf.await_log(reason)
 
 
 def check_full_hub():
-    hub = start_hub(WIBER, f"tls {{ {OWN} }}", "max_connections: 1")
-    client = Client(hub).ready()
-    for binary in [REFERENCE, WIBER]:
+    hub = start_hub(BINARY, f"tls {{ {OWN} }}", "max_connections: 1")
+    client = Connection(hub.port).ready()
+    for binary in [NATS_SERVER, BINARY]:
         leaf = start_leaf(binary, remote(hub, "nats://{leaf}", f"tls {{ {TRUST} }}"))
         leaf.await_log("maximum connections exceeded")
     assert not client.has_message()
@@ -194,16 +168,16 @@ def check_full_hub():
 
 def check_advertised():
     """The certificate is for 127.0.0.1, which also covers an address that the hub advertises."""
-    second = start_hub(REFERENCE, f"tls {{ {OWN} }}", host="127.0.0.2")
-    first = start_hub(REFERENCE, f'tls {{ {OWN} }}\nadvertise: "127.0.0.2:{second.leaf}"')
-    leaf = start_leaf(WIBER, remote(first, "tls://{leaf}", f"tls {{ {TRUST} }}"))
-    exchange(Client(leaf).ready(), Client(first).ready())
-    first.stop()
-    exchange(Client(leaf).ready(), Client(second).ready())
+    second = start_hub(NATS_SERVER, f"tls {{ {OWN} }}", host="127.0.0.2")
+    first = start_hub(NATS_SERVER, f'tls {{ {OWN} }}\nadvertise: "127.0.0.2:{second.leaf}"')
+    leaf = start_leaf(BINARY, remote(first, "tls://{leaf}", f"tls {{ {TRUST} }}"))
+    exchange(Connection(leaf.port).ready(), Connection(first.port).ready())
+    first.kill()
+    exchange(Connection(leaf.port).ready(), Connection(second.port).ready())
 
 
 def upgrade(server, path, headers):
-    connection = http.client.HTTPConnection("127.0.0.1", server.web, timeout=60)
+    connection = http.client.HTTPConnection("127.0.0.1", server.websocket, timeout=60)
     fields = {"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": 13}
     connection.request("GET", path, headers=fields | {"Sec-WebSocket-Key": "A" * 22 + "=="} | headers)
     with contextlib.closing(connection):
@@ -213,8 +187,8 @@ def upgrade(server, path, headers):
 
 def check_paths():
     mqtt, unmasked = {"Sec-WebSocket-Protocol": "wamp, mqtt"}, {"Nats-No-Masking": "true"}
-    more = websocket("no_tls: true") + f'mqtt {{ listen: "127.0.0.1:OTHER", tls {{ {OWN} }} }}'
-    hub = start_hub(WIBER, f"tls {{ {OWN} }}", more + '\njetstream { store_dir: "store" }')
+    more = websocket("no_tls: true") + f'mqtt {{ listen: "127.0.0.1:<other_port>", tls {{ {OWN} }} }}'
+    hub = start_hub(BINARY, f"tls {{ {OWN} }}", more + '\njetstream { store_dir: "store" }')
     assert upgrade(hub, "/mqtt", mqtt) == (101, "mqtt", None)
     assert upgrade(hub, "/", {"Sec-WebSocket-Protocol": "mqttv3.1"}) == (101, "mqttv3.1", None)
     assert upgrade(hub, "/leafnode", unmasked) == (101, None, "true")
@@ -222,19 +196,9 @@ def check_paths():
     hub.await_log("certificate expiry.*mqtt,leafnodes")
     hub.process.send_signal(signal.SIGHUP)
     hub.await_log("certificates reloaded")
-    bare = Server(WIBER, websocket("no_tls: true"))
+    bare = start(BINARY, websocket("no_tls: true"))
     assert [upgrade(bare, "/", mqtt)[0], upgrade(bare, "/leafnode", {})[0]] == [404, 404]
 
 
-with scratch_directory("wiber-leaf-") as directory, STACK:
-    os.environ["TMPDIR"] = directory
-    os.symlink(BINARY, WIBER)
-    pathlib.Path("cluster.yaml").write_text("nodes: [{ id: n1, host: 127.0.0.1, port: 1 }]")
-    command = [BINARY, "tls", "generate", "--config", "cluster.yaml", "--client", "alice"]
-    subprocess.run(command, check=True, capture_output=True)
-    try:
-        globals()["check_" + sys.argv[1]]()
-    except BaseException:
-        for log_path in sorted(pathlib.Path().glob("*.log"), key=os.path.getmtime)[-3:]:
-            print(f"The end of {log_path}:\n{log_path.read_text()[-2_000:]}", file=sys.stderr)
-        raise
+if __name__ == "__main__":
+    run_check(globals(), prepare=lambda: Cluster().generate_certificates())

@@ -1,6 +1,6 @@
 """Starts nodes, checks them with paho-mqtt and mosquitto's clients, and exits with status 1 if a check fails.
 
-Usage: mqtt_clients.py CHECK, with the `wiber` executable in WIBER_BINARY.
+Usage: python -m wibertests.mqtt.clients CHECK
 
 With the path of mosquitto in REFERENCE, the check `protocol` runs its rules of the specifications on that broker.
 To show that a message does not arrive, a check expects a later one in its place.
@@ -8,12 +8,17 @@ To show that a message does not arrive, a check expects a later one in its place
 
 import json
 import os
+import socket
 import subprocess
 import sys
 
-from mqtt_peers import V5, V311, VERSIONS, Device, Mosquitto, Node, Wire, packet, spawn, string
-from scratch import scratch_directory
-from tokens import PATIENCE, Key, admitted, claims_of, expect
+from wibertests.mqtt.peers import V5, V311, VERSIONS, Device, Wire, packet, string
+from wibertests.rig.checks import PATIENCE, eventually, expect
+from wibertests.rig.connection import admitted
+from wibertests.rig.nodes import Cluster, Node, spawn
+from wibertests.rig.ports import free_port
+from wibertests.rig.scratch import scratch_directory
+from wibertests.rig.tokens import Key, claims_of
 
 NOT_AUTHORIZED = 0x87
 EVERY_PROPERTY = {
@@ -25,6 +30,12 @@ EVERY_PROPERTY = {
 }
 
 # The rules of the specifications
+
+
+def broker(settings=""):
+    """Returns a cluster of one node with ports for MQTT and WebSocket, and with a new data directory."""
+    timeouts = "auth_timeout: 1m\nwebsocket: { handshake_timeout: 1m }"
+    return Cluster(settings, keys=("mqtt_port", "websocket_port"), name=f"mqtt-{os.urandom(4).hex()}", fixed=timeouts)
 
 
 def check_qos(server, version):
@@ -234,9 +245,12 @@ def check_private_subjects(node):
 
 def protocol():
     if reference := os.environ.get("REFERENCE"):
-        with Mosquitto(reference) as server:
+        port = free_port()
+        with Node("mosquitto", [reference, "-p", port], {"mqtt_port": port}) as server:
+            eventually(lambda: socket.create_connection(("127.0.0.1", port)))
             return check_specifications(server)
-    with Node() as node:
+    with broker() as cluster:
+        node = cluster.first
         for check in check_specifications, check_malformed, check_private_subjects, check_nats:
             check(node)
 
@@ -264,14 +278,16 @@ def check_transports(node, **options):
 
 
 def transports():
-    with Node() as node:
+    with broker() as cluster:
+        node = cluster.first
         check_transports(node)
         for version in "31", "311", "5":
             check_tools(node, version)
     alice = {"certfile": "certs/alice.pem", "keyfile": "certs/alice.key"}
     files = "ca_file: certs/ca.pem, cert_file: certs/n1.pem, key_file: certs/n1.key"
     users = '{ user: alice, certificate: "CN=alice" }, { user: bob, password: p }'
-    with Node(f"tls: {{ {files}, timeout: 1m, http: false }}\nauthorization: {{ users: [{users}] }}\n") as node:
+    with broker(f"tls: {{ {files}, timeout: 1m, http: false }}\nauthorization: {{ users: [{users}] }}\n") as cluster:
+        node = cluster.first
         check_transports(node, tls=alice)
         anonymous = {"certfile": None}
         expect(Device(node, tls=anonymous, login=("bob", "p")).code, 0)
@@ -381,7 +397,8 @@ def check_accounts(node):
         device.expect("stock", "own")
 
 
-def check_reload(node):
+def check_reload(cluster):
+    node = cluster.first
     ann, away, connected = user(node, "ann"), user(node, "later", "away", keeps=True), user(node, "later")
     for device in away, connected:
         for topic in "news/a", "news/b":
@@ -390,7 +407,7 @@ def check_reload(node):
     ann.publish("news/a", "before")
     connected.expect("news/a", "before")
     removed = user(node, "sensor")
-    node.reload(USERS.replace("DENIED", "news.a").replace("user: sensor", "user: other"))
+    cluster.reload(USERS.replace("DENIED", "news.a").replace("user: sensor", "user: other"))
     expect(removed.end(), NOT_AUTHORIZED)
     for topic in "news/a", "news/b":
         ann.publish(topic, "after")
@@ -399,9 +416,11 @@ def check_reload(node):
 
 
 def users():
-    with Node(USERS) as node:
-        for check in check_logins, check_publish_rules, check_subscribe_rules, check_accounts, check_reload:
+    with broker(USERS) as cluster:
+        node = cluster.first
+        for check in check_logins, check_publish_rules, check_subscribe_rules, check_accounts:
             check(node)
+        check_reload(cluster)
 
 
 def check_bearer_tokens():
@@ -409,7 +428,8 @@ def check_bearer_tokens():
     storage = {"mem_storage": -1, "disk_storage": -1, "streams": -1, "consumer": -1}
     preloaded = {system.public: operator.account(system), team.public: operator.account(team, limits=storage)}
     trusted = operator.issue("operator", operator.public, {"system_account": system.public})
-    with Node(f"operator: {trusted}\nresolver: memory\nresolver_preload: {json.dumps(preloaded)}\n") as node:
+    with broker(f"operator: {trusted}\nresolver: memory\nresolver_preload: {json.dumps(preloaded)}\n") as cluster:
+        node = cluster.first
         bearer = {"bearer_token": True}
         device = Device(node, login=("any", team.user(bearer | {"pub": {"allow": ["own"]}}).jwt))
         expect((device.publish("own"), device.publish("other")), (True, NOT_AUTHORIZED))
@@ -425,7 +445,8 @@ def check_bearer_tokens():
 def check_callout():
     issuer = Key("account")
     callout = f"auth_callout: {{ issuer: {issuer.public}, auth_users: [auth] }}"
-    with Node(f"authorization: {{ users: [{{ user: auth, password: p }}], {callout} }}\n") as node:
+    with broker(f"authorization: {{ users: [{{ user: auth, password: p }}], {callout} }}\n") as cluster:
+        node = cluster.first
         service = admitted(node, user="auth", **{"pass": "p"})
         expect(service.perform("SUB $SYS.REQ.USER.AUTH 1"), "PONG")
         # The second connection of the same user resumes the session, although its NKey is new.

@@ -1,78 +1,16 @@
-"""The nodes and the clients that mqtt_clients.py uses."""
+"""MQTT clients: one with paho, and one for raw packets."""
 
 import contextlib
-import ctypes
-import os
-import pathlib
 import queue
-import signal
 import socket
-import subprocess
-import urllib.request
 
 import paho.mqtt.client as paho
 from paho.mqtt.packettypes import PacketTypes
 from paho.mqtt.properties import Properties
 
-from ports import free_ports
-from tokens import PATIENCE, eventually, expect
+from wibertests.rig.checks import PATIENCE, expect
 
-BINARY = os.environ["WIBER_BINARY"]
 VERSIONS = V311, V5 = paho.MQTTv311, paho.MQTTv5
-
-
-def spawn(*command, **options):
-    """Starts a process that ends with this script (PR_SET_PDEATHSIG)."""
-    words = list(map(str, command))
-    return subprocess.Popen(words, preexec_fn=lambda: ctypes.CDLL(None).prctl(1, signal.SIGKILL), **options)
-
-
-class Node(contextlib.AbstractContextManager):
-    """A Wiber node with these top-level settings in YAML."""
-
-    def __init__(self, settings=""):
-        self.port, self.rpc, self.http, self.websocket, self.mqtt = free_ports(5)
-        self.configure(settings)
-        if "tls:" in settings:
-            generate = [BINARY, "tls", "generate", "--config", "cluster.yaml", "--client", "alice"]
-            subprocess.run(generate, check=True, stdout=subprocess.DEVNULL)
-        self.log = pathlib.Path(f"{self.port}.log")
-        with self.log.open("w") as log:
-            self.process = spawn(BINARY, "serve", "--config", "cluster.yaml", stdout=log, stderr=log)
-        eventually(self.is_ready)
-
-    def __exit__(self, error, *_):
-        self.process.kill()
-        self.process.wait()
-        if error:
-            print(self.log.read_text()[-3_000:])
-
-    def configure(self, settings):
-        ports = f"port: {self.port}, rpc_port: {self.rpc}, http_port: {self.http}"
-        ports += f", websocket_port: {self.websocket}, mqtt_port: {self.mqtt}"
-        head = f"nodes: [{{ id: n1, host: 127.0.0.1, {ports} }}]\ndata_dir: data-{self.port}\n"
-        timeouts = "auth_timeout: 1m\nwebsocket: { handshake_timeout: 1m }\n"
-        pathlib.Path("cluster.yaml").write_text(head + timeouts + settings)
-
-    def reload(self, settings):
-        self.configure(settings)
-        self.process.send_signal(signal.SIGHUP)
-        eventually(lambda: "configuration reloaded" in self.log.read_text())
-
-    def is_ready(self):
-        assert self.process.poll() is None, self.log.read_text()
-        with contextlib.suppress(OSError):
-            return urllib.request.urlopen(f"http://127.0.0.1:{self.http}/healthz").status == 200
-
-
-class Mosquitto(contextlib.AbstractContextManager):
-    def __init__(self, binary):
-        [self.mqtt] = free_ports(1)
-        self.process = spawn(binary, "-p", self.mqtt, stderr=subprocess.DEVNULL)
-        eventually(lambda: socket.create_connection(("127.0.0.1", self.mqtt)))
-
-    def __exit__(self, *_):
-        self.process.kill()
 
 
 def properties(packet, **values):

@@ -13,9 +13,10 @@ import sys
 import time
 
 import nats
-from mqtt_peers import V311, Device
-from sites import ACCOUNTS, HOUR, Site, add_consumer, api, ask, messages, publish, until
-from tokens import expect
+
+from wibertests.mqtt.peers import V311, Device
+from wibertests.recovery.sites import ACCOUNTS, HOUR, Site, add_consumer, api, ask, messages, publish, until
+from wibertests.rig.checks import expect
 
 FAILURES = (nats.errors.Error, asyncio.TimeoutError, AssertionError)
 JOBS = {"name": "jobs", "subjects": ["jobs.>"], "retention": "workqueue", "duplicate_window": HOUR, "num_replicas": 3}
@@ -114,7 +115,7 @@ class Shop:
 
 
 async def destroy(primary, shops):
-    primary.kill()
+    primary.cluster.kill()
     shutil.rmtree(primary.name)
     for shop in shops:
         await shop.stop()
@@ -132,8 +133,8 @@ async def fail_over(east, shops):
     created = time.time()
     assert "is running" in await west.run("standby", "promote", status=1)
     assert "still in use" in await west.run("standby", "promote", "--planned", status=1)
-    west.kill()
-    west.start()
+    west.cluster.kill()
+    west.cluster.start()
     await shops[0].advance(40)
 
     async def lags():
@@ -200,9 +201,9 @@ async def hazards():
         expect((await ask(await west.connect("limited"), f"STREAM.{verb}.$STANDBY"))["error"]["code"], 403)
 
     # The standby's connection ends on one of these servers, while the other two can take writes.
-    east.processes[0].send_signal(signal.SIGSTOP)
+    east.cluster.first.process.send_signal(signal.SIGSTOP)
     assert "Nothing was promoted" in await west.run("standby", "promote", status=1)
-    east.processes[0].send_signal(signal.SIGCONT)
+    east.cluster.first.process.send_signal(signal.SIGCONT)
     await await_state(west, "following")
 
     await api(standby, "STREAM.CREATE.own", {"name": "own", "subjects": ["orders.eu"]})
@@ -211,12 +212,12 @@ async def hazards():
     await api(standby, "STREAM.DELETE.own")
     await await_state(west, "following")
 
-    east.kill()
+    east.cluster.kill()
     await api(standby, "STREAM.DELETE.orders")
     await await_state(west, "deleted on this cluster")
     assert "incomplete" in await west.run("standby", "promote", status=1)
-    west.kill()
-    west.start()
+    west.cluster.kill()
+    west.cluster.start()
     assert "incomplete" in await west.run("standby", "promote", status=1)
     await west.run("standby", "stop")
     await west.run("standby", "start", "east-shop", status=1)

@@ -10,11 +10,12 @@ import pathlib
 import re
 import textwrap
 
-from features import FEATURES
-from mqtt_peers import Device
-from sites import ROOT, NATSServer, Site, api, ask, messages, until
-from snapshots import back_up, restore
-from tokens import expect
+from wibertests.mqtt.peers import Device
+from wibertests.recovery.features import FEATURES
+from wibertests.recovery.sites import ReferenceSite, Site, api, ask, messages, until
+from wibertests.recovery.snapshots import back_up, restore
+from wibertests.rig.checks import expect
+from wibertests.rig.paths import ROOT
 
 PAGE = ROOT / "docs/reference/feature-table.md"
 ARCHIVE = f"archive: {{ directory: {pathlib.Path('bucket').resolve()}, interval: 1s }}\n"
@@ -94,7 +95,7 @@ async def try_standby(primary, expected):
 
 async def try_migration(column, origin, expected):
     site = Site(f"from-{origin.name}", follows=(origin, ""))
-    command = [f"{origin.name}-shop", "--config", site.file]
+    command = [f"{origin.name}-shop", "--config", str(site.cluster.file)]
     plan = await site.run("migrate", "plan", *command, user="shop", status=1)
     for feature in expected:
         if "$MQTT_sessions" in feature.names:
@@ -134,16 +135,16 @@ async def try_archive():
         return listing if all(f"shop/{name}" in done for feature in expected for name in feature.names) else None
 
     await until("the uploads", is_archived)
-    source.kill()
+    source.cluster.kill()
     site = Site("from-archive", settings=ARCHIVE)
     output = await site.run("restore", "bucket", "--all-accounts", status=1)
     for feature in expected:
         if reason := sentence(output, feature, "To go on anyway"):
             CELLS[feature]["Archive"] = ("Refused", reason)
     await check("Archive", site, expected, **TIERED)
-    source.start()
+    source.cluster.start()
     await check("Tiering", source, expected, **TIERED)
-    source.kill()
+    source.cluster.kill()
     return site
 
 
@@ -185,13 +186,13 @@ def render():
 async def finish(site):
     """Checks that a move has given the other account nothing."""
     assert not (await api(await site.connect("audit"), "STREAM.NAMES"))["streams"], site.name
-    site.kill()
+    site.cluster.kill()
 
 
 async def main():
     pathlib.Path("bucket").mkdir()
     await finish(await try_archive())
-    old = NATSServer("old")
+    old = ReferenceSite("old")
     expected = await fill(await old.connect("shop"), [feature for feature in FEATURES if feature.is_in_nats])
     await finish(await try_migration("From NATS", old, expected))
     primary = Site("primary")

@@ -7,9 +7,9 @@ fails for a setting that no row covers.
 
 import asyncio
 
-from mqtt_peers import V311, Device
-from sites import HOUR, add_consumer, api, messages, publish, pull, until
-from tokens import expect
+from wibertests.mqtt.peers import V311, Device
+from wibertests.recovery.sites import HOUR, add_consumer, api, messages, publish, pull, until
+from wibertests.rig.checks import expect
 
 FEATURES = []
 

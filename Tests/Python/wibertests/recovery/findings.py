@@ -14,9 +14,10 @@ import time
 import urllib.request
 
 import nats
-from mqtt_peers import V311, Device
-from sites import Site, add_consumer, api, ask, publish, pull, until
-from tokens import expect
+
+from wibertests.mqtt.peers import V311, Device
+from wibertests.recovery.sites import Site, add_consumer, api, ask, publish, pull, until
+from wibertests.rig.checks import expect
 
 # A machine that runs other tests at the same time can cause these for real.
 OF_THE_MACHINE = set("""no_quorum node_down topic_leaderless topic_under_replicated disk_slow disk_low clock_wrong
@@ -25,7 +26,7 @@ OF_THE_MACHINE = set("""no_quorum node_down topic_leaderless topic_under_replica
 
 async def get(node, path, user="ops"):
     login = base64.b64encode(f"{user}:pw".encode()).decode()
-    request = urllib.request.Request(f"http://127.0.0.1:{node['http_port']}{path}")
+    request = urllib.request.Request(node.http_url + path)
     request.add_header("Authorization", f"Basic {login}")
     return await asyncio.to_thread(lambda: urllib.request.urlopen(request).read().decode())
 
@@ -44,7 +45,7 @@ async def agree(site, *kinds):
     """Waits until every node lists exactly these kinds, and the metrics have the same ones."""
 
     async def probe():
-        views = [set(await listed(node)) for node in site.nodes] + [await exported(site.nodes)]
+        views = [set(await listed(node)) for node in site.cluster.nodes] + [await exported(site.cluster.nodes)]
         assert all(view == set(kinds) for view in views), views
         return True
 
@@ -70,8 +71,8 @@ async def faults():
     await publish(shop, "full.a")
     assert b"error" in (await shop.request("full.a", timeout=20)).data
     await agree(east, "messages_given_up", "messages_expired", "topic_refusing")
-    assert "has lost 3 messages" in (await listed(east.nodes[0], "shop"))["messages_expired"]["title"]
-    expect(await listed(east.nodes[0], "audit"), {})
+    assert "has lost 3 messages" in (await listed(east.cluster.nodes[0], "shop"))["messages_expired"]["title"]
+    expect(await listed(east.cluster.nodes[0], "audit"), {})
 
     await east.run("silence", "messages_expired", "--for", "1h", user="shop", status=1)
     await east.run("silence", "messages_expired", "--topic", "events", "--account", "shop", "--for", "1h")
@@ -93,7 +94,7 @@ async def recovery():
     west = Site("west", follows=(east, "standby-"))
     await west.run("standby", "start", "east-shop", user="shop")
     await agree(west)
-    east.kill()
+    east.cluster.kill()
     await agree(west, "standby_stopped")
     assert "wiber standby promote" in await west.run("doctor", status=3)
 
@@ -122,7 +123,7 @@ async def healthy():
         while True:
             try:
                 batch = await worker.fetch(20, timeout=1)
-            except (nats.errors.Error, asyncio.TimeoutError, nats.js.errors.Error):
+            except (TimeoutError, nats.errors.Error, nats.js.errors.Error):
                 continue
             for message in batch:
                 fails = message.metadata.sequence.stream % 10 == 0 and message.metadata.num_delivered == 1
@@ -155,8 +156,8 @@ async def healthy():
         for task in tasks:
             if task.done():
                 task.result()
-        expect(await listed(site.nodes[checks % 3]), {})
-        expect(await exported(site.nodes), set())
+        expect(await listed(site.cluster.nodes[checks % 3]), {})
+        expect(await exported(site.cluster.nodes), set())
         checks += 1
     assert done > 100, done
     print(f"{checks} checks and {done} deliveries without a finding")

@@ -1,33 +1,31 @@
 """The clusters and requests that the tests of backups, migrations and standbys share."""
 
 import asyncio
-import contextlib
 import json
 import os
-import pathlib
 import subprocess
 import time
 import types
-import urllib.request
 
 import nats
-from mqtt_peers import BINARY, spawn
-from ports import free_ports
-from tokens import PATIENCE, eventually
 
-ROOT = pathlib.Path(__file__).resolve().parents[3]
+from wibertests.rig.checks import PATIENCE
+from wibertests.rig.nodes import Cluster, NATSServer
+from wibertests.rig.paths import BINARY
+
 HOUR = 3600 * 10**9
 ACCOUNTS = ["shop", "audit"]
 
 
 class Site:
-    """A Wiber cluster. Each account has a user of its name, and `ops` oversees the cluster."""
+    """A Wiber cluster. Each account has a user of its name, and `ops` oversees the cluster.
+
+    `follows` is another site, and the prefix of the users' names with which this site logs in there.
+    """
 
     def __init__(self, name, nodes=1, follows=None, settings=""):
-        self.name, self.processes = name, []
-        self.nodes = [dict(zip(("port", "rpc_port", "http_port", "mqtt_port"), free_ports(4))) for _ in range(nodes)]
-        self.urls = [f"nats://127.0.0.1:{node['port']}" for node in self.nodes]
-        self.mqtt, self.file = self.nodes[0]["mqtt_port"], f"{name}.yaml"
+        self.name = name
+        self.settings = settings
         users = [{"user": name, "password": "pw", "role": "operator", "account": name} for name in ACCOUNTS]
         permissions = {"subscribe": "_INBOX.>", "publish": ["$JS.API.STREAM.NAMES", "$JS.API.STREAM.EXPORT.*"]}
         users += [
@@ -35,47 +33,22 @@ class Site:
             for name in ACCOUNTS
         ]
         users.append({"user": "limited", "password": "pw", "account": "shop", "permissions": {"publish": "$JS.API.>"}})
-        self.sections = {
-            "nodes": [{"id": f"n{index}", "host": "127.0.0.1", **node} for index, node in enumerate(self.nodes, 1)],
-            "data_dir": name,
+        sections = {
             "auth_timeout": "1m",
             "accounts": [{"name": name} for name in ACCOUNTS],
             "authorization": {"users": users + [{"user": "ops", "password": "pw", "role": "admin"}]},
         }
-        self.settings = settings
-        self.configure(follows)
-        self.start()
-
-    def configure(self, follows):
-        """Writes the file. `follows` is a site or a nats-server, and the prefix of its users' names."""
         if follows:
             site, prefix = follows
-            self.sections["remotes"] = [
+            sections["remotes"] = [
                 {"name": f"{site.name}-{name}", "account": name, "urls": site.urls, "user": prefix + name,
                  "password": "pw"}
                 for name in ACCOUNTS
             ]
-        lines = [f"{key}: {json.dumps(value)}\n" for key, value in self.sections.items()]
-        pathlib.Path(self.file).write_text("".join(lines) + self.settings)
-
-    def start(self):
-        with open(f"{self.name}.log", "a") as log:
-            self.processes = [
-                spawn(BINARY, "serve", "--config", self.file, "--node", f"n{index}", stdout=log, stderr=log)
-                for index in range(1, len(self.nodes) + 1)
-            ]
-        for node, process in zip(self.nodes, self.processes):
-            eventually(lambda: self.is_ready(node, process))
-
-    def is_ready(self, node, process):
-        assert process.poll() is None, pathlib.Path(f"{self.name}.log").read_text()
-        with contextlib.suppress(OSError):
-            return urllib.request.urlopen(f"http://127.0.0.1:{node['http_port']}/healthz").status == 200
-
-    def kill(self):
-        for process in self.processes:
-            process.kill()
-            process.wait()
+        lines = [f"{key}: {json.dumps(value)}\n" for key, value in sections.items()]
+        self.cluster = Cluster("".join(lines) + settings, nodes, keys=["mqtt_port"], name=name).start()
+        self.urls = self.cluster.urls
+        self.mqtt = self.cluster.first.mqtt
 
     async def run(self, *words, user="ops", status=0):
         """Runs `wiber` against this cluster, and returns its output and its errors."""
@@ -99,22 +72,18 @@ class Site:
         return client
 
 
-class NATSServer(Site):
+class ReferenceSite(Site):
     """A nats-server with the same accounts and users, and with MQTT."""
 
     def __init__(self, name):
-        port, self.mqtt = free_ports(2)
-        self.name, self.urls = name, [f"nats://127.0.0.1:{port}"]
         accounts = "".join(
             f"{name} {{ jetstream: enabled, users: [{{ user: {name}, password: pw }}] }}\n" for name in ACCOUNTS
         )
-        pathlib.Path(f"{name}.conf").write_text(
-            f"server_name: {name}\nlisten: 127.0.0.1:{port}\njetstream {{ store_dir: {name} }}\n"
-            f"mqtt {{ listen: 127.0.0.1:{self.mqtt} }}\naccounts {{ {accounts} }}\n"
-        )
-        self.processes = [spawn(ROOT / ".venv/bin/nats-server", "-c", f"{name}.conf", "-l", f"{name}.log")]
-        log = pathlib.Path(f"{name}.log")
-        eventually(lambda: log.exists() and "Server is ready" in log.read_text())
+        settings = f"jetstream {{ store_dir: {name} }}\nmqtt {{ listen: 127.0.0.1:<mqtt_port> }}\n"
+        server = NATSServer(name, settings + f"accounts {{ {accounts} }}\n").start().await_ready()
+        self.name = name
+        self.urls = [server.url]
+        self.mqtt = server.mqtt
 
 
 async def until(what, probe):
@@ -124,7 +93,7 @@ async def until(what, probe):
         try:
             if last := await probe():
                 return last
-        except (nats.errors.Error, asyncio.TimeoutError, AssertionError) as error:
+        except (TimeoutError, nats.errors.Error, AssertionError) as error:
             last = error
         await asyncio.sleep(0.05)
     raise AssertionError(f"{what} did not happen: {last!r}")

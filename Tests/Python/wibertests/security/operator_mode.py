@@ -1,6 +1,6 @@
 """Checks operator mode and auth callouts on servers that it starts.
 
-Usage: operator_mode.py SCENARIO NATS_SERVER FOLDER PORT...  (nine free ports)
+Usage: python -m wibertests.security.operator_mode SCENARIO NATS_SERVER FOLDER PORT...  (nine free ports)
 
 With REFERENCE set, it leaves out what Wiber does differently, so that it also runs on nats-server.
 """
@@ -14,7 +14,10 @@ import time
 import urllib.error
 import urllib.request
 
-from tokens import Client, CurveKey, Key, Server, admitted, claims_of, eventually, expect
+from wibertests.rig.checks import eventually, expect
+from wibertests.rig.connection import Connection, admitted
+from wibertests.rig.nodes import NATSServer
+from wibertests.rig.tokens import CurveKey, Key, claims_of
 
 SCENARIO, BINARY, FOLDER = sys.argv[1:4]
 PORTS = [int(port) for port in sys.argv[4:]]
@@ -40,7 +43,7 @@ def start_cluster(count, jetstream):
         """
         if jetstream:
             settings += f'jetstream {{ store_dir: "{FOLDER}/data{index}" }}'
-        servers.append(Server(BINARY, FOLDER, f"n{index}", PORTS[index], settings))
+        servers.append(NATSServer(f"n{index}", settings, BINARY, ports={"port": PORTS[index]}, folder=FOLDER))
         servers[-1].start()
     return servers
 
@@ -73,26 +76,26 @@ def check_users(servers, admin):
     ann = admitted(server, scoped.user({"issuer_account": team.public}, bare=True, name="ann"))
     expect(ann.perform("PUB own.ann 0\r\n"), "PONG")
     expect(ann.perform("PUB own.bob 0\r\n"), 'Permissions Violation for Publish to "own.bob"')
-    expect(Client(server).next(), REFUSED)
-    expect(Client(server, Key("account").user()).next(), REFUSED)
-    expect(Client(server, jwt=team.user().jwt).next(), REFUSED)
-    expect(Client(server, team.user({"src": ["10.0.0.0/8"]})).next(), REFUSED)
-    Client(server, team.user({"src": ["127.0.0.0/8"]})).ready()
-    Client(server, team.user({"pub": {"allow": [f"subject.{n}" for n in range(500)]}})).ready()
+    expect(Connection(server.port).next(), REFUSED)
+    expect(Connection(server.port, Key("account").user()).next(), REFUSED)
+    expect(Connection(server.port, jwt=team.user().jwt).next(), REFUSED)
+    expect(Connection(server.port, team.user({"src": ["10.0.0.0/8"]})).next(), REFUSED)
+    Connection(server.port, team.user({"src": ["127.0.0.0/8"]})).ready()
+    Connection(server.port, team.user({"pub": {"allow": [f"subject.{n}" for n in range(500)]}})).ready()
     bearer = team.user({"bearer_token": True}).jwt
-    Client(server, jwt=bearer).ready()
-    limited = Client(server, team.user({"subs": 1, "payload": 4})).ready()
+    Connection(server.port, jwt=bearer).ready()
+    limited = Connection(server.port, team.user({"subs": 1, "payload": 4})).ready()
     expect(limited.perform("SUB a 1\r\nSUB b 2"), "maximum subscriptions exceeded")
     expect(limited.next(), "PONG")
     expect(limited.perform("PUB c 5\r\nhello"), "Maximum Payload Violation")
-    brief = Client(server, team.user(exp=int(time.time()) + 3)).ready()
+    brief = Connection(server.port, team.user(exp=int(time.time()) + 3)).ready()
     expect(brief.next(), "User Authentication Expired")
     if IS_WIBER:
         expect(status("/api/topics", bearer), 200)
         expect(status("/api/topics", team.user().jwt), 401)
         expect(status("/api/cluster", system.user({"bearer_token": True}).jwt), 200)
     request = operator.issue("generic", operator.public, {"accounts": [team.public]})
-    member = Client(server, team.user()).ready()
+    member = Connection(server.port, team.user()).ready()
     expect(push(admin, request, "$SYS.REQ.CLAIMS.DELETE"), "deleted 1 accounts")
     expect(member.next(), "Account Authentication Expired")
 
@@ -143,7 +146,7 @@ def check_operator_callout(servers, admin):
         witness = admitted(servers[1], worker)
         expect(witness.perform("SUB witness 1"), "PONG")
         eventually(lambda: service.publish("witness") or witness.has_message())
-        client = Client(servers[1], jwt=sentinel.jwt, user="ann", **{"pass": "secret"})
+        client = Connection(servers[1].port, jwt=sentinel.jwt, user="ann", **{"pass": "secret"})
         request = serve_callout(service, gate, curve, issue)
         expect(request["connect_opts"]["pass"], "secret")
         expect(client.next(), outcome)
@@ -178,7 +181,7 @@ def cluster():
         return
     # The node missed the revocation, and must not admit the user even once.
     servers[2].start()
-    outcome = eventually(lambda: {Client(servers[2], ann).next()} - {"Authentication Timeout"})
+    outcome = eventually(lambda: {Connection(servers[2].port, ann).next()} - {"Authentication Timeout"})
     expect(outcome, {REFUSED})
     for index, server in enumerate(servers):
         server.kill()
@@ -186,7 +189,7 @@ def cluster():
     for server in servers:
         server.start()
     admitted(servers[2], bob)
-    expect(Client(servers[2], ann).next(), REFUSED)
+    expect(Connection(servers[2].port, ann).next(), REFUSED)
 
 
 def mesh():
@@ -197,7 +200,7 @@ def mesh():
     ann, bob = check_revocation(servers, admin)
     servers[1].start()
     admitted(servers[1], bob)
-    eventually(lambda: Client(servers[1], ann).next() == REFUSED)
+    eventually(lambda: Connection(servers[1].port, ann).next() == REFUSED)
 
 
 def callout():
@@ -211,16 +214,16 @@ def callout():
             }}
         }}
     """
-    server = Server(BINARY, FOLDER, "n", PORTS[0], settings)
+    server = NATSServer("n", settings, BINARY, ports={"port": PORTS[0]}, folder=FOLDER)
     server.start()
     service = admitted(server, user="auth", **{"pass": "p"})
     absent = "Authentication Timeout" if IS_WIBER else REFUSED
-    expect(Client(server, auth_token="t").next(), absent)
+    expect(Connection(server.port, auth_token="t").next(), absent)
     expect(service.perform("SUB $SYS.REQ.USER.AUTH 1"), "PONG")
     forged = service.perform("PUB $SYS.REQ.USER.AUTH 0\r\n")
     expect(forged, 'Permissions Violation for Publish to "$SYS.REQ.USER.AUTH"')
     service.ready()
-    waiting = Client(server, auth_token="slow")
+    waiting = Connection(server.port, auth_token="slow")
     service.next()
     rules = {"sub": {"deny": ["secret"]}}
     for issue, outcome in [
@@ -230,7 +233,7 @@ def callout():
         (lambda key: {"jwt": issuer.user(subject=key, aud="NONE").jwt}, REFUSED),
         (lambda key: {"jwt": issuer.user(rules, key, aud="APP", exp=int(time.time()) + 3).jwt}, "PONG"),
     ]:
-        client = Client(server, auth_token="t", name="app")
+        client = Connection(server.port, auth_token="t", name="app")
         request = serve_callout(service, issuer, curve, issue)
         expect(client.next(), outcome)
     expect((request["connect_opts"]["auth_token"], request["client_info"]["name"]), ("t", "app"))
@@ -251,10 +254,10 @@ def memory():
             default_sentinel: "{team.user({"bearer_token": True}).jwt}"
         """
 
-    server = Server(BINARY, FOLDER, "n", PORTS[0], settings({}))
+    server = NATSServer("n", settings({}), BINARY, ports={"port": PORTS[0]}, folder=FOLDER)
     server.start()
     client = admitted(server, ann)
-    Client(server).ready()
+    Connection(server.port).ready()
     if not IS_WIBER:
         return
     server.configure(settings({"revocations": {ann.public: NOW}}))

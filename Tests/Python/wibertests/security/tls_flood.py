@@ -1,6 +1,8 @@
 """Floods a node on loopback with unauthenticated connections, while a user keeps working.
 
-Usage: tls_flood.py KIND PORT PID. It prints a table row, and fails if the node grows by 100 MB.
+Usage: python -m wibertests.security.tls_flood KIND PORT PID
+
+It prints a table row, and fails if the node grows by 100 MB.
 """
 
 import resource
@@ -9,7 +11,7 @@ import struct
 import sys
 import time
 
-from tls_ports import client_hello, context, ping, rest, secure, upgraded
+from wibertests.security.tls_ports import client_hello, context, ping, rest, secure, upgraded
 
 kind, port, pid = sys.argv[1], int(sys.argv[2]), sys.argv[3]
 # Handshakes and hashes are slow. These counts exceed the node's 256 slots and 1,024 waiting logins.

@@ -1,6 +1,6 @@
 """Checks a node's TLS ports with raw sockets, and exits with status 1 if a check fails.
 
-Usage: tls_ports.py CHECK PORT [ARGUMENT...], in a folder with the certificates in `certs`.
+Usage: python -m wibertests.security.tls_ports CHECK PORT [ARGUMENT...], in a folder with the certificates in `certs`.
 """
 
 import json
@@ -9,7 +9,7 @@ import ssl
 import sys
 import warnings
 
-from resets import is_reset
+from wibertests.rig.connection import is_reset
 
 CONNECT = b'CONNECT {"verbose":false}\r\n'
 TLS_REQUIRED = b"-ERR 'Secure Connection - TLS Required'\r\n"

@@ -1,4 +1,4 @@
-"""The inputs from which stall_search.py builds its trials.
+"""The inputs from which search.py builds its trials.
 
 Each step is a function of some sizes, whose names have their greatest binary logarithms in the
 decorator. A step returns bytes for the connection, or a function that talks to the node itself.
@@ -59,13 +59,15 @@ NATS = "nats", "websocket"
 
 @step(*NATS, count=16, tokens=4, length=12, queues=12)
 def subscribe(count, tokens, length, queues):
-    queue = lambda number: b"q%d" % (number % queues) if queues > 1 else b""
+    def queue(number):
+        return b"q%d" % (number % queues) if queues > 1 else b""
     return repeat(count, lambda n: b"SUB %s %s %d\r\n" % (pattern(n, tokens, length), queue(n), n))
 
 
 @step(*NATS, count=16, tokens=4, length=12, size=20, lines=13, subjects=16)
 def publish(count, tokens, length, size, lines, subjects, server=False):
-    last = lambda number: b"%d" % (number % subjects) if subjects > 1 else b"a"
+    def last(number):
+        return b"%d" % (number % subjects) if subjects > 1 else b"a"
     headers, payload = b"k: v\r\n" * (lines - 1), bytes(size - min(size, 6 * lines + 12))
     return repeat(count, lambda n: message(subject(tokens, length, last(n)), payload, headers, server=server))
 
@@ -168,7 +170,8 @@ def frames(count, kind):
 
 @step("leaf", count=16, tokens=4, length=12, queues=12)
 def announce(count, tokens, length, queues):
-    queue = lambda number: b" q%d 9" % (number % queues) if queues > 1 else b""
+    def queue(number):
+        return b" q%d 9" % (number % queues) if queues > 1 else b""
     return repeat(count, lambda n: b"LS+ %s%s\r\n" % (pattern(n, tokens, length), queue(n)))
 
 
@@ -190,7 +193,8 @@ def send_to_queues(count, queues):
 
 @step("leaf", "mqtt", **STEPS["nats"]["subscribe"][1])
 def client_subscribes(**sizes):
-    return lambda tenant, data=subscribe(**sizes): tenant.request(data)
+    data = subscribe(**sizes)
+    return lambda tenant: tenant.request(data)
 
 
 # MQTT 5

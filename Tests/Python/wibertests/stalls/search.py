@@ -1,6 +1,6 @@
 """Searches for the input with which one account makes another wait longest.
 
-A trial starts a node, and sends it a few steps of stall_inputs.py as one account. Its measure is the
+A trial starts a node, and sends it a few steps of inputs.py as one account. Its measure is the
 longest real time for which another account waits for a message of its own. The search changes the
 steps and the sizes of the worst trials, separately for each protocol.
 """
@@ -13,21 +13,20 @@ import os
 import pathlib
 import random
 import socket
-import subprocess
 import sys
 import tempfile
 import threading
 import time
-import urllib.request
 
-import stall_inputs as inputs
-from mqtt_peers import BINARY, spawn
-from ports import free_ports
+from wibertests.rig.connection import Connection, Message
+from wibertests.rig.nodes import NATSServer
+from wibertests.rig.paths import BINARY
+from wibertests.stalls import inputs
 
 SETTINGS = """
-listen: 127.0.0.1:%d, http: 127.0.0.1:%d, jetstream { store_dir: store }, authorization { timeout: 60 }
-leafnodes { listen: 127.0.0.1:%d }, mqtt { listen: 127.0.0.1:%d }
-websocket { listen: 127.0.0.1:%d, no_tls: true, compression: true, token_cookie: token }
+http: 127.0.0.1:<http_port>, jetstream { store_dir: store }, authorization { timeout: 60 }
+leafnodes { listen: 127.0.0.1:<leafnode_port> }, mqtt { listen: 127.0.0.1:<mqtt_port> }
+websocket { listen: 127.0.0.1:<websocket_port>, no_tls: true, compression: true, token_cookie: token }
 accounts {
     tenant { jetstream: enabled, users: [{ user: tenant, password: pw }] }
     other { users: [{ user: other, password: pw }] }
@@ -35,39 +34,12 @@ accounts {
 """
 # The time after which a step that has not ended is left to itself, in seconds.
 PATIENCE = 1.5
+LOGIN = b'CONNECT {"verbose":false,"headers":true,"name":"n","user":"tenant","pass":"pw"}\r\n'
 
 
-def login(user):
-    return b'CONNECT {"verbose":false,"headers":true,"name":"n","user":"%s","pass":"pw"}\r\n' % user
-
-
-class Node:
-    def __init__(self, stack):
-        folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        self.nats, self.http, self.leaf, self.mqtt, self.websocket = ports = free_ports(5)
-        (folder / "node.conf").write_text(SETTINGS % tuple(ports))
-        (folder / "nats-server").symlink_to(BINARY)
-        self.log = folder / "log"
-        output = stack.enter_context(self.log.open("w"))
-        self.process = spawn("./nats-server", "-c", "node.conf", cwd=folder, stdout=output, stderr=subprocess.STDOUT)
-        stack.callback(self.process.wait)
-        stack.callback(self.process.kill)
-        while not self.is_ready():
-            time.sleep(0.01)
-
-    def is_ready(self):
-        self.check()
-        with contextlib.suppress(OSError):
-            return "Server is ready" in self.log.read_text() and urllib.request.urlopen(
-                f"http://127.0.0.1:{self.http}/healthz"
-            )
-
-    def check(self):
-        assert self.process.poll() is None, self.log.read_text()[-3_000:]
-
-    def seconds_of_cpu(self):
-        fields = pathlib.Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+def seconds_of_cpu(node):
+    fields = pathlib.Path(f"/proc/{node.process.pid}/stat").read_text().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 class Tenant:
@@ -75,10 +47,11 @@ class Tenant:
 
     def __init__(self, node, protocol, stack):
         self.node, self.protocol, self.stack = node, protocol, stack
-        self.client = self.dial(node.nats)
-        self.replies = self.client.makefile("rb")
-        self.send(self.client, login(b"tenant") + b"SUB _INBOX.r r\r\n")
-        self.connection = self.dial(getattr(node, protocol, node.nats))
+        options = {"name": "n", "user": "tenant", "pass": "pw", "no_responders": False}
+        self.client = stack.enter_context(Connection(node.port, **options).ready())
+        self.client.patience = PATIENCE
+        self.client.send("SUB _INBOX.r r\r\n")
+        self.connection = self.dial(getattr(node, protocol, node.port))
         threading.Thread(target=self.discard, daemon=True).start()
         if protocol == "websocket":
             self.send(self.connection, inputs.REQUEST + b"\r\n")
@@ -86,7 +59,7 @@ class Tenant:
             fields = b"".join(map(inputs.text, (b"device", b"tenant", b"pw")))
             self.perform(inputs.packet(0x10, inputs.text(b"MQTT") + b"\5\xc2\0\0\5\x11\0\0\1\0" + fields))
         else:
-            self.perform(login(b"tenant") + (b"LS+ _INBOX.*\r\n" if protocol == "leaf" else b"SUB _INBOX.d d\r\n"))
+            self.perform(LOGIN + (b"LS+ _INBOX.*\r\n" if protocol == "leaf" else b"SUB _INBOX.d d\r\n"))
 
     def dial(self, port):
         return self.stack.enter_context(socket.create_connection(("127.0.0.1", port), PATIENCE))
@@ -104,13 +77,11 @@ class Tenant:
     def request(self, data):
         """Sends NATS operations on a second connection, and returns the payload of the first reply."""
         is_request = b"_INBOX.r" in data[:200]
-        self.send(self.client, data + (b"" if is_request else b"PING\r\n"))
         with contextlib.suppress(OSError, ValueError):
-            while line := self.replies.readline():
-                if line.startswith(b"MSG "):
-                    return self.replies.read(int(line.split()[-1]) + 2)[:-2]
-                if line == b"PONG\r\n":
-                    break
+            self.client.send(data + (b"" if is_request else b"PING\r\n"))
+            while (event := self.client.next()) not in ("PONG", "closed"):
+                if isinstance(event, Message) and not event.headers:
+                    return event.payload
 
     def perform(self, action):
         if callable(action):
@@ -124,18 +95,17 @@ class Watcher(threading.Thread):
     def __init__(self, node, stack):
         super().__init__(daemon=True)
         self.node, self.longest, self.is_over = node, 0, False
-        self.socket = stack.enter_context(socket.create_connection(("127.0.0.1", node.nats), 30))
-        self.socket.sendall(login(b"other") + b"SUB w 1\r\n")
+        self.client = stack.enter_context(Connection(node.port, patience=30, user="other", **{"pass": "pw"}).ready())
+        self.client.send("SUB w 1\r\n")
         self.start()
 
     def run(self):
         while not self.is_over:
-            started, used, answer = time.monotonic(), self.node.seconds_of_cpu(), b""
+            started, used = time.monotonic(), seconds_of_cpu(self.node)
             with contextlib.suppress(OSError):
-                self.socket.sendall(b"PONG\r\nPUB w 0\r\n\r\n")
-                while b"MSG w" not in answer:
-                    answer += self.socket.recv(4_096) or b"MSG w"
-            self.longest = max(self.longest, min(time.monotonic() - started, self.node.seconds_of_cpu() - used))
+                self.client.publish("w")
+                self.client.next()
+            self.longest = max(self.longest, min(time.monotonic() - started, seconds_of_cpu(self.node) - used))
             time.sleep(0.002)
 
 
@@ -143,16 +113,17 @@ def measure(protocol, trial):
     """Returns the longest wait in seconds. A trial is a list of steps, each a name and the logarithms of its sizes."""
     actions = [inputs.STEPS[protocol][name][0](**{k: 1 << v for k, v in sizes.items()}) for name, sizes in trial]
     with contextlib.ExitStack() as stack:
-        node = Node(stack)
+        folder = stack.enter_context(tempfile.TemporaryDirectory())
+        node = stack.enter_context(NATSServer("node", SETTINGS, BINARY, folder=folder)).await_ready()
         watcher, tenant = Watcher(node, stack), Tenant(node, protocol, stack)
         for action in actions:
             tenant.perform(action)
             end, used = time.monotonic() + PATIENCE, -1
-            while used < (used := node.seconds_of_cpu()) and time.monotonic() < end:
+            while used < (used := seconds_of_cpu(node)) and time.monotonic() < end:
                 time.sleep(0.04)
         watcher.is_over = True
         watcher.join()
-        node.check()
+        node.assert_running()
         return watcher.longest
 
 

@@ -1,6 +1,6 @@
 """Plays the part of systemd for a service with Type=notify.
 
-Usage: service_manager.py BINARY UNIT EMPTY_FOLDER THREE_FREE_PORTS...
+Usage: python -m wibertests.systemd.service_manager BINARY UNIT EMPTY_FOLDER THREE_FREE_PORTS...
 """
 import os
 import re
@@ -11,9 +11,12 @@ import sys
 from contextlib import contextmanager
 from pathlib import Path
 
+from wibertests.rig.nodes import Node, as_nats_server
+
 BINARY, FOLDER, PORTS = sys.argv[1], Path(sys.argv[3]), [int(x) for x in sys.argv[4:]]
 UNIT = dict(re.findall(r"^(\w+)=(.*)", Path(sys.argv[2]).read_text(), re.M))
 FINAL_STATUSES = [int(x) for x in UNIT["RestartPreventExitStatus"].split()]
+SOCKET_NAME = f"@wiber-test-{os.getpid()}"
 SERVE = [BINARY, "serve", "--config", "wiber.yaml", "--data", "data", "--node"]
 # The other two nodes never start, so n1 has no quorum.
 CONFIGURATION = f"""
@@ -26,17 +29,13 @@ nodes:
 
 
 @contextmanager
-def service(command, name=f"@wiber-test-{os.getpid()}"):
+def service(command, name=SOCKET_NAME):
     """Starts a command, and yields its process and the socket on which it reports."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as reports:
         reports.bind(re.sub("^@", "\0", name))
         reports.settimeout(30)
-        process = subprocess.Popen(command, env={**os.environ, "NOTIFY_SOCKET": name})
-        try:
-            yield process, reports
-        finally:
-            process.kill()
-            process.wait()
+        with Node("service", command, wrapper=["env", f"NOTIFY_SOCKET={name}"]) as node:
+            yield node.process, reports
 
 
 def check_life(process, reports, stop):
@@ -64,8 +63,7 @@ def main():
     Path("wiber.yaml").write_text(CONFIGURATION)
     with service([*SERVE, "n1"], str(FOLDER / "notify")) as running:
         check_life(*running, signal.Signals[UNIT["KillSignal"]])
-    Path("nats-server").symlink_to(BINARY)
-    with service(["./nats-server", "-a", "127.0.0.1", "-p", str(PORTS[0])]) as running:
+    with service([as_nats_server(BINARY), "-a", "127.0.0.1", "-p", str(PORTS[0])]) as running:
         check_life(*running, signal.SIGTERM)
 
     assert failed_start(CONFIGURATION + "max_payloda: 1MiB\n", "n1") in FINAL_STATUSES

@@ -1,6 +1,6 @@
 """Publishes with IDs and consumes until SIGTERM. Each message must be stored once, and be consumed.
 
-Usage: upgrade_load.py PORT...
+Usage: python -m wibertests.upgrades.load PORT...
 
 The topic `orders` must exist, with a deduplication window that outlasts the run.
 """

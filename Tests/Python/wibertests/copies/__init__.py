@@ -1,0 +1,1 @@
+"""Mirrors, sources and remotes."""

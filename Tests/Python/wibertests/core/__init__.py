@@ -1,0 +1,1 @@
+"""Core NATS over TCP and WebSocket."""

@@ -1,0 +1,1 @@
+"""The servers, connections and waits that all scripts share."""

@@ -1,0 +1,1 @@
+"""Wiber as a systemd service."""

@@ -1,0 +1,1 @@
+"""Rolling upgrades, and the data of earlier releases."""

@@ -36,7 +36,8 @@ enum Project {
 
     /// The files under `folder` ("" is everything) whose names end in one of `endings`.
     static func files(under folder: String = "", endings: Set<String>) throws -> [TextFile] {
-        try paths(under: folder).filter { endings.contains(ending(of: $0)) }.map {
+        let found = try paths(under: folder, followsLinks: !folder.isEmpty)
+        return try found.filter { endings.contains(ending(of: $0)) }.map {
             let text = try String(contentsOf: root.appending(path: $0), encoding: .utf8)
             return TextFile(path: $0, text: text)
         }
@@ -71,15 +72,17 @@ enum Project {
             .sorted()
     }
 
-    private static func paths(under folder: String) throws -> [String] {
+    private static func paths(under folder: String, followsLinks: Bool) throws -> [String] {
         let start = folder.isEmpty ? root : root.appending(path: folder)
         guard exists(folder) else { throw MissingFolder(path: folder) }
         var paths: [String] = []
         let names = try FileManager.default.contentsOfDirectory(atPath: start.path).sorted()
         for name in names where !isIgnored(name) {
             let path = folder.isEmpty ? name : "\(folder)/\(name)"
+            // A list of the whole project has the files of a linked folder under their real path.
+            if !followsLinks, isLink(path) { continue }
             if isFolder(path) {
-                paths += try self.paths(under: path)
+                paths += try self.paths(under: path, followsLinks: followsLinks)
             } else {
                 paths.append(path)
             }
@@ -90,6 +93,11 @@ enum Project {
     private static func isIgnored(_ name: String) -> Bool {
         let names = [".git", ".venv", "wiber-data", "Package.resolved"]
         return name.hasPrefix(".build") || names.contains(name) || name.hasSuffix(".log")
+    }
+
+    private static func isLink(_ path: String) -> Bool {
+        let url = root.appending(path: path)
+        return (try? FileManager.default.destinationOfSymbolicLink(atPath: url.path)) != nil
     }
 
     private static func isFolder(_ path: String) -> Bool {

@@ -702,11 +702,7 @@ targets += [
     ),
     // These tests scan every source file, which takes minutes without optimization.
     .testTarget(name: "TidyTests", swiftSettings: settings + [.unsafeFlags(["-O"])]),
-    tests(
-        "EndToEndTests",
-        ["WiberNATSProtocol", "Crypto"],
-        exclude: ["Clients"]
-    ),
+    tests("EndToEndTests", ["WiberNATSProtocol", "Crypto"]),
 ]
 
 let package = Package(

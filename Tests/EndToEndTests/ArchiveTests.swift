@@ -65,9 +65,8 @@ extension EndToEnd {
         }
 
         private func client(_ node: Node, _ action: String, _ numbers: Int...) throws {
-            let paths = [".venv/bin/python", "Tests/EndToEndTests/Clients/tiering.py"]
             let command = try Command.run(
-                paths.map { Settings.projectRoot.appending(path: $0).path }
+                Python.script("wibertests.archive.tiering")
                     + ["\(node.port)", action] + numbers.map { "\($0)" },
                 within: .seconds(400)
             )

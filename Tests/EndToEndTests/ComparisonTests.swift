@@ -41,7 +41,7 @@ extension EndToEnd {
             let options =
                 "--servers wiber --nodes 1 --seconds 0.05 --rounds 1 --sessions 20 --directory"
             let command = try Command.run(
-                TLSFixture.python("comparison/mqtt.py")
+                Python.script("comparison.mqtt")
                     + options.split(separator: " ").map(String.init) + [folder.path],
                 environment: ["WIBER_BINARY": try Settings.binary()],
                 within: .seconds(180)
@@ -53,11 +53,11 @@ extension EndToEnd {
         }
 
         @Test(arguments: [
-            ("waiting.py --part disk --nodes 1 --rounds 1", "64 KiB"),
-            ("fairness.py --nodes 1 --rounds 1", "all flood"),
-            ("threads.py --rounds 1", "Longest turn"),
-            ("applications.py --rounds 1", "Event streams"),
-            ("costs.py --part idle", "Empty"),
+            ("waiting --part disk --nodes 1 --rounds 1", "64 KiB"),
+            ("fairness --nodes 1 --rounds 1", "all flood"),
+            ("threads --rounds 1", "Longest turn"),
+            ("applications --rounds 1", "Event streams"),
+            ("costs --part idle", "Empty"),
         ])
         func `the other benchmarks print their tables`(line: String, expected: String) throws {
             let files = FileManager.default
@@ -65,7 +65,7 @@ extension EndToEnd {
             defer { try? files.removeItem(at: folder) }
             let words = line.split(separator: " ").map(String.init)
             let command = try Command.run(
-                TLSFixture.python("comparison/\(words[0])") + words.dropFirst()
+                Python.script("comparison.\(words[0])") + words.dropFirst()
                     + ["--scale", "0.01", "--directory", folder.path],
                 environment: ["WIBER_BINARY": try Settings.binary()],
                 within: .seconds(180)
@@ -95,11 +95,8 @@ extension EndToEnd {
             in folder: URL,
             binary: String? = nil
         ) throws -> Command {
-            let root = Settings.projectRoot
-            return try Command.run(
-                [
-                    root.appending(path: ".venv/bin/python").path, "-B",
-                    root.appending(path: "Tests/EndToEndTests/Clients/comparison/compare.py").path,
+            try Command.run(
+                Python.script("comparison.compare") + [
                     "--nodes", "1", "--rounds", "1", "--scale", "0.002", "--directory", folder.path,
                 ] + options,
                 environment: ["WIBER_BINARY": try binary ?? Settings.binary()],

@@ -56,7 +56,7 @@ extension EndToEnd {
             for (old, new) in ports { program = program.replacing(old, with: new) }
             let output = folder.appending(path: "worker.out")
             let worker = try ChildProcess(
-                [Settings.projectRoot.appending(path: ".venv/bin/python").path, "-c", program],
+                Python.program(program),
                 folder: folder,
                 output: output,
                 errors: folder.appending(path: "worker.err")

@@ -88,17 +88,12 @@ extension EndToEnd {
     @Suite("The console and the guides in a browser")
     struct BrowserTests {
         @Test(arguments: [
-            "accounts.py", "console.py", "data.py", "doctor.py", "edge.py", "faults.py",
-            "guides.py", "history.py", "login.py", "search.py", "settings.py", "unacked.py",
+            "accounts", "console", "data", "doctor", "edge", "faults",
+            "guides", "history", "login", "search", "settings", "unacked",
         ])
         func `a user's path works in Chromium`(script: String) throws {
-            let root = Settings.projectRoot
-            let program = [
-                root.appending(path: ".venv/bin/python").path, "-B",
-                root.appending(path: "Tests/EndToEndTests/Clients/console/\(script)").path,
-            ]
             let command = try Command.run(
-                program,
+                Python.script("wibertests.console.\(script)"),
                 environment: ["WIBER_BINARY": try Settings.binary()],
                 within: .seconds(300)
             )

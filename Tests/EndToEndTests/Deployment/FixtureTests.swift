@@ -36,12 +36,8 @@ extension EndToEnd {
             let folder = Leftovers.newFolder()
             try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
             defer { try? FileManager.default.removeItem(at: folder) }
-            func path(_ name: String) -> String { Settings.projectRoot.appending(path: name).path }
             let command = try Command.run(
-                [
-                    path(".venv/bin/python"), "-B",
-                    path("Tests/EndToEndTests/Clients/fixtures/check.py"), release, part,
-                ],
+                Python.script("wibertests.upgrades.check") + [release, part],
                 folder: folder,
                 environment: ["WIBER_BINARY": try Settings.binary()],
                 within: .seconds(600)

@@ -7,7 +7,7 @@ extension EndToEnd {
         @Test func `valid values render a valid configuration, and invalid ones are refused`()
             throws
         {
-            try ChartScript.run("manifests.py")
+            try ChartScript.run("manifests")
         }
     }
 }

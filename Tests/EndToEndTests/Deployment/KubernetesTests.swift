@@ -6,7 +6,7 @@ extension EndToEnd {
     struct KubernetesTests {
         @Test func `restarts, scaling and lost volumes lose no acknowledged message`() throws {
             try Tool.requireRoot(for: "tests that run pods")
-            try ChartScript.run("events.py", ["secured", "defaults", "own_certificates"])
+            try ChartScript.run("events", ["secured", "defaults", "own_certificates"])
         }
     }
 }

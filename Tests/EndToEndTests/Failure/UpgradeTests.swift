@@ -28,10 +28,9 @@ extension EndToEnd {
             on cluster: Cluster,
             _ steps: (Load) throws -> Void
         ) throws {
-            let paths = [".venv/bin/python", "Tests/EndToEndTests/Clients/upgrade_load.py"]
             let errors = cluster.folder.appending(path: "client.stderr")
             let client = try ChildProcess(
-                paths.map { Settings.projectRoot.appending(path: $0).path }
+                Python.script("wibertests.upgrades.load")
                     + cluster.nodes.map { "\($0.port)" },
                 folder: cluster.folder,
                 output: cluster.folder.appending(path: "client.stdout"),

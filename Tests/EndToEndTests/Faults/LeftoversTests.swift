@@ -36,9 +36,8 @@ extension EndToEnd {
         @Test func `a script leaves no process behind in its directory`() throws {
             // The grandchild has a session of its own, and outlives its parent.
             let script = """
-                import os, subprocess, sys
-                sys.path.append(sys.argv[1])
-                from scratch import scratch_directory
+                import os, subprocess
+                from wibertests.rig.scratch import scratch_directory
                 with scratch_directory("wiber-scratch-") as directory:
                     shell = "setsid tail -f /dev/null >/dev/null 2>&1 & echo $!; wait"
                     parent = subprocess.Popen(shell, shell=True, stdout=subprocess.PIPE)
@@ -46,11 +45,7 @@ extension EndToEnd {
                 assert not os.path.exists(f"/proc/{grandchild}"), "The grandchild still runs."
                 assert not os.path.exists(directory)
                 """
-            let root = Settings.projectRoot.path
-            let command = try Command.run([
-                root + "/.venv/bin/python", "-B", "-c", script,
-                root + "/Tests/EndToEndTests/Clients",
-            ])
+            let command = try Command.run(Python.program(script))
             #expect(command.isSuccess, "\(command.errors)")
         }
     }

@@ -35,7 +35,7 @@ extension Cluster {
     /// Runs a Python program, which can import nats-py, in the cluster's folder.
     func python(_ program: String) throws -> Command {
         try Command.run(
-            [Settings.projectRoot.appending(path: ".venv/bin/python").path, "-c", program],
+            Python.program(program),
             folder: folder,
             within: .seconds(60)
         )

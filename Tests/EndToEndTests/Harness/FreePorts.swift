@@ -8,7 +8,7 @@ import Synchronization
 /// 1. The ports are below the kernel's range for outgoing connections.
 /// 2. Each test process has a slot from 0 to 9, which is the last digit of its ports. The peer and
 ///    HTTP ports that a node derives from its client port have the same last digit.
-/// 3. Scripts use the ports from 21,000 on (`Clients/ports.py`).
+/// 3. Scripts use the ports from 21,000 on (`rig/ports.py`).
 enum FreePorts {
     private static let slot = getenv("WIBER_TEST_SLOT").flatMap { Int(String(cString: $0)) } ?? 0
     private static let share = Array(stride(from: 10_000 + slot, to: 21_000, by: 10))

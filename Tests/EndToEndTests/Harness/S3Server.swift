@@ -2,7 +2,7 @@ import Foundation
 import Glibc
 import Testing
 
-/// An S3 server with one bucket, which checks signatures and permissions (`Clients/s3_server.py`).
+/// An S3 server with one bucket, which checks signatures and permissions (`archive/s3_server.py`).
 final class S3Server {
     let bucket = "wiber"
     let port: Int
@@ -14,18 +14,14 @@ final class S3Server {
 
     /// Starts the server, whose files go to `folder`.
     init(in folder: URL) throws {
-        let python = Settings.projectRoot.appending(path: ".venv/bin/python").path
         try #require(
-            FileManager.default.isExecutableFile(atPath: python),
+            FileManager.default.isExecutableFile(atPath: Python.interpreter),
             "no .venv with moto: run ./dev check, which makes it"
-        )
-        let script = Settings.projectRoot.appending(
-            path: "Tests/EndToEndTests/Clients/s3_server.py"
         )
         let name = folder.appending(path: "s3-\(UUID().uuidString.prefix(8))").path
         let output = URL(filePath: name + ".out")
         process = try ChildProcess(
-            [python, "-B", script.path, name + ".json"],
+            Python.script("wibertests.archive.s3_server") + [name + ".json"],
             folder: folder,
             output: output,
             errors: output

@@ -1,9 +1,9 @@
 import Foundation
 import Testing
 
-/// A running JetStream program from the folder `Clients`, and what it has reported so far.
+/// A running JetStream client in Python, C or Go, and what it has reported so far.
 ///
-/// `Clients/jetstream_py.py` describes the roles and their output.
+/// `jetstream/jetstream_py.py` describes the roles and their output.
 final class ClientProgram {
     /// A client library.
     enum Library: String, CaseIterable {
@@ -11,13 +11,11 @@ final class ClientProgram {
 
         /// The command for the library's program, which `./dev` builds.
         var command: [String] {
-            let paths =
-                switch self {
-                case .python: [".venv/bin/python", "Tests/EndToEndTests/Clients/jetstream_py.py"]
-                case .c: [".build/clients/jetstream_c"]
-                case .go: [".build/clients/jetstream_go"]
-                }
-            return paths.map { Settings.projectRoot.appending(path: $0).path }
+            switch self {
+            case .python: Python.script("wibertests.jetstream.jetstream_py")
+            case .c: [Settings.projectRoot.appending(path: ".build/clients/jetstream_c").path]
+            case .go: [Settings.projectRoot.appending(path: ".build/clients/jetstream_go").path]
+            }
         }
     }
 

@@ -5,7 +5,7 @@ extension EndToEnd {
     struct CopyTests {
         @Test func `copies are complete and exact after their leader is killed`() throws {
             let cluster = try Cluster.started(nodes: 3)
-            let script = try PythonScript("copies.py", on: cluster)
+            let script = try PythonScript("wibertests.copies.mirrors", on: cluster)
             try eventually("the first copies", within: .seconds(60)) {
                 script.output.contains("copying") || !script.process.isRunning
             }

@@ -19,7 +19,7 @@ extension EndToEnd {
             let edited = try succeed("consumer edit S C --dead-letters D")
             #expect(edited.errors.contains("Topic 'D' does not exist"), "\(edited)")
 
-            let script = try PythonScript("dead_letters.py", on: cluster)
+            let script = try PythonScript("wibertests.jetstream.dead_letters", on: cluster)
             func wait(for word: String) throws {
                 try eventually("the client reports \(word)", within: .seconds(60)) {
                     script.output.contains(word) || !script.process.isRunning

@@ -11,7 +11,7 @@ extension EndToEnd {
                 "\($0.id):\($0.port):\($0.httpPort):\($0.process?.pid ?? 0)"
             }
             let command = try Command.run(
-                TLSFixture.python("domain_copies.py") + [
+                Python.script("wibertests.copies.domains") + [
                     try Settings.binary(), nodes.joined(separator: ","),
                     ports.map(String.init).joined(separator: ","), part,
                 ],

@@ -10,11 +10,8 @@ extension EndToEnd {
                 in: cluster.folder,
                 configuration: "jetstream { domain: hub, store_dir: reference }"
             )
-            let paths = [
-                ".venv/bin/python", "Tests/EndToEndTests/Clients/jetstream_differential.py",
-            ]
             let command = try Command.run(
-                paths.map { Settings.projectRoot.appending(path: $0).path }
+                Python.script("wibertests.jetstream.differential")
                     + ["\(cluster.nodes[0].port)", "\(reference.port)"]
                     + [cluster.folder.appending(path: "reference").path],
                 within: .seconds(300)

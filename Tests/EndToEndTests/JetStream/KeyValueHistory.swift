@@ -1,4 +1,4 @@
-/// The operations that `Clients/key_value_history.py` has reported.
+/// The operations that `jetstream/key_value_history.py` has reported.
 ///
 /// A key's revisions give the order of its writes. The history is therefore linearizable if that
 /// order agrees with real time, with the values that were read, and with the expected revisions.

@@ -9,7 +9,7 @@ extension EndToEnd {
             let cluster = try Cluster.started(nodes: 3, network: network)
             let clients = try #require(network.sites[0].clients)
             let script = try PythonScript(
-                "key_value_history.py",
+                "wibertests.jetstream.key_value_history",
                 on: cluster,
                 launcher: ["/usr/bin/nsenter", "--net=\(clients)", "--"]
             )

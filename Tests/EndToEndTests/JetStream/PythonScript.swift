@@ -1,15 +1,13 @@
 import Foundation
 
-/// A running script from the folder `Clients`, whose arguments are the URLs of a cluster's nodes.
+/// A running script of `wibertests`, whose arguments are the URLs of a cluster's nodes.
 struct PythonScript {
     let process: ChildProcess
     private let file: URL
 
-    init(_ name: String, on cluster: Cluster, launcher: [String] = []) throws {
-        let command = [".venv/bin/python", "Tests/EndToEndTests/Clients/\(name)"].map {
-            Settings.projectRoot.appending(path: $0).path
-        }
-        file = cluster.folder.appending(path: "\(name)-\(UUID().uuidString)")
+    init(_ module: String, on cluster: Cluster, launcher: [String] = []) throws {
+        let command = Python.script(module)
+        file = cluster.folder.appending(path: "\(module)-\(UUID().uuidString)")
         process = try ChildProcess(
             launcher + command + cluster.nodes.map { "nats://\($0.site.address):\($0.port)" },
             folder: cluster.folder,

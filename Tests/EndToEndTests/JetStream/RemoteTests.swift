@@ -4,14 +4,14 @@ import Testing
 extension EndToEnd {
     @Suite("JetStream: copies from other clusters")
     struct RemoteTests {
-        /// Runs a script of `Clients`, which starts nats-server on free ports and adds the remote.
+        /// Runs a script that starts nats-server on free ports and adds the remote.
         private func run(_ script: String, on cluster: Cluster, ports: Int) throws {
             let nodes = cluster.nodes.map {
                 "\($0.id):\($0.port):\($0.httpPort):\($0.process?.pid ?? 0)"
             }
             let free = try FreePorts.take(ports).map(String.init)
             let command = try Command.run(
-                TLSFixture.python(script)
+                Python.script(script)
                     + [
                         try Settings.binary(), nodes.joined(separator: ","),
                         free.joined(separator: ","),
@@ -23,17 +23,17 @@ extension EndToEnd {
         }
 
         @Test func `the guide moves a nats-server cluster under load, and loses nothing`() throws {
-            try run("remote_switch.py", on: try Cluster.started(nodes: 3), ports: 6)
+            try run("wibertests.copies.remote_switch", on: try Cluster.started(nodes: 3), ports: 6)
         }
 
         @Test func `mirrors and sources follow a nats-server that restarts and loses data`() throws
         {
-            try run("remote_origins.py", on: try Cluster.started(nodes: 1), ports: 1)
+            try run("wibertests.copies.remote_origins", on: try Cluster.started(nodes: 1), ports: 1)
         }
 
         @Test func `accounts of a nats-server move one by one, and keep their imports`() throws {
             try run(
-                "remote_accounts.py",
+                "wibertests.copies.remote_accounts",
                 on: try Cluster.started(
                     nodes: 1,
                     more: """

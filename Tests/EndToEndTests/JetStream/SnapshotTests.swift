@@ -10,9 +10,8 @@ extension EndToEnd {
                 in: cluster.folder,
                 configuration: "jetstream { store_dir: reference }"
             )
-            let paths = [".venv/bin/python", "Tests/EndToEndTests/Clients/snapshots.py"]
             let command = try Command.run(
-                paths.map { Settings.projectRoot.appending(path: $0).path }
+                Python.script("wibertests.recovery.snapshots")
                     + ["nats://127.0.0.1:\(reference.port)"]
                     + cluster.nodes.map { "nats://\($0.site.address):\($0.port)" },
                 within: .seconds(120)

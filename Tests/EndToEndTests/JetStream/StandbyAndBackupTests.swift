@@ -12,7 +12,7 @@ extension EndToEnd {
             try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
             defer { try? FileManager.default.removeItem(at: folder) }
             let command = try Command.run(
-                TLSFixture.python(script) + arguments,
+                Python.script(script) + arguments,
                 folder: folder,
                 environment: environment,
                 within: .seconds(400)
@@ -21,16 +21,16 @@ extension EndToEnd {
         }
 
         @Test func `each cell of the feature table works or is refused`() throws {
-            try run("feature_table.py")
+            try run("wibertests.recovery.feature_table")
         }
 
         @Test func `a standby says what prevents a failover`() throws {
-            try run("disasters.py", "hazards")
+            try run("wibertests.recovery.disasters", "hazards")
         }
 
         @Test(arguments: ["standby", "backup"])
         func `two accounts continue after their cluster is destroyed`(from source: String) throws {
-            try run("disasters.py", source)
+            try run("wibertests.recovery.disasters", source)
         }
     }
 }

@@ -7,7 +7,7 @@ extension EndToEnd {
             "publish", "queue", "keys", "events", "wire", "access", "certificates", "schema",
         ])
         func `a check of the script passes`(check: String) throws {
-            try runApplicationCheck("apps/port.py", check)
+            try runApplicationCheck("wibertests.apps.port", check)
         }
     }
 
@@ -17,7 +17,7 @@ extension EndToEnd {
             "failover", "minority", "neighbors", "imports", "leaf", "tiering", "readers", "unread",
         ])
         func `a check of the script passes`(check: String) throws {
-            try runApplicationCheck("apps/cluster.py", check)
+            try runApplicationCheck("wibertests.apps.cluster", check)
         }
     }
 
@@ -28,7 +28,7 @@ extension EndToEnd {
             "link",
         ])
         func `a check of the script passes`(check: String) throws {
-            try runApplicationCheck("apps/identity.py", check)
+            try runApplicationCheck("wibertests.apps.identity", check)
         }
     }
 
@@ -38,7 +38,7 @@ extension EndToEnd {
             "export", "changes", "interest", "accounts", "features", "terraform", "guide",
         ])
         func `a check of the script passes`(check: String) throws {
-            try runApplicationCheck("apps/declarations.py", check)
+            try runApplicationCheck("wibertests.apps.declarations", check)
         }
     }
 
@@ -46,14 +46,14 @@ extension EndToEnd {
     struct AppGuideTests {
         @Test(arguments: ["queue", "browser"])
         func `a check of the script passes`(check: String) throws {
-            try runApplicationCheck("apps/guides.py", check)
+            try runApplicationCheck("wibertests.apps.guides", check)
         }
     }
 }
 
 private func runApplicationCheck(_ script: String, _ check: String) throws {
     let command = try Command.run(
-        TLSFixture.python(script) + [check],
+        Python.script(script) + [check],
         environment: ["WIBER_BINARY": try Settings.binary()],
         within: .seconds(240)
     )

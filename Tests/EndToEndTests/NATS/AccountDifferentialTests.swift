@@ -6,9 +6,9 @@ extension EndToEnd {
     @Suite("Accounts: differential tests against nats-server")
     struct AccountDifferentialTests {
         @Test func `both servers read one file, and give the same replies`() throws {
-            let clients = Settings.projectRoot.appending(path: "Tests/EndToEndTests/Clients")
+            let scripts = Settings.projectRoot.appending(path: "Tests/Python/wibertests/accounts")
             let accounts = try String(
-                contentsOf: clients.appending(path: "accounts.conf"),
+                contentsOf: scripts.appending(path: "accounts.conf"),
                 encoding: .utf8
             )
             let file = accounts + "jetstream { store_dir: store }\n"
@@ -17,9 +17,7 @@ extension EndToEnd {
             let (server, port) = try dropIn.start("-c", "wiber.conf")
             let reference = try ReferenceServer(in: dropIn.folder, configuration: file)
             let command = try Command.run(
-                [
-                    Settings.projectRoot.appending(path: ".venv/bin/python").path,
-                    clients.appending(path: "account_differential.py").path,
+                Python.script("wibertests.accounts.differential") + [
                     "\(port):\(server.pid):\(dropIn.path("wiber.conf"))",
                     "\(reference.port):\(reference.process.pid):\(dropIn.path("nats-server.conf"))",
                 ],

@@ -13,7 +13,7 @@ extension EndToEnd {
         ])
         func `a check of the script passes`(arguments: String) throws {
             let command = try Command.run(
-                TLSFixture.python("leaf_nodes.py")
+                Python.script("wibertests.leaves.links")
                     + arguments.split(separator: " ").map(String.init),
                 environment: ["WIBER_BINARY": try Settings.binary()],
                 within: .seconds(180)

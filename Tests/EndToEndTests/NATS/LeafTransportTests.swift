@@ -7,7 +7,7 @@ extension EndToEnd {
         @Test(arguments: ["wiber_hub", "wiber_leaf", "failures", "paths", "full_hub", "advertised"])
         func `a check of the script passes`(check: String) throws {
             let command = try Command.run(
-                TLSFixture.python("leaf_transports.py") + [check],
+                Python.script("wibertests.leaves.transports") + [check],
                 environment: ["WIBER_BINARY": try Settings.binary()],
                 within: .seconds(180)
             )

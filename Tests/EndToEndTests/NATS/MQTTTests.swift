@@ -7,7 +7,7 @@ extension EndToEnd {
         @Test(arguments: ["protocol", "transports", "users", "tokens"])
         func `a check of the script passes`(check: String) throws {
             let command = try Command.run(
-                TLSFixture.python("mqtt_clients.py") + [check],
+                Python.script("wibertests.mqtt.clients") + [check],
                 environment: ["WIBER_BINARY": try Settings.binary()],
                 within: .seconds(180)
             )

@@ -12,9 +12,7 @@ extension EndToEnd {
             var program: [String] {
                 let root = Settings.projectRoot
                 switch self {
-                case .python:
-                    let script = root.appending(path: "Tests/EndToEndTests/Clients/nats_py.py")
-                    return [root.appending(path: ".venv/bin/python").path, script.path]
+                case .python: return Python.script("wibertests.core.nats_py")
                 case .c: return [root.appending(path: ".build/clients/nats_c").path]
                 case .go: return [root.appending(path: ".build/clients/nats_go").path]
                 }

@@ -8,12 +8,8 @@ extension EndToEnd {
         private func compare(from seed: Int, count: Int) throws {
             let cluster = try Cluster.started(nodes: 1)
             let reference = try ReferenceServer(in: cluster.folder)
-            let script = Settings.projectRoot.appending(
-                path: "Tests/EndToEndTests/Clients/differential.py"
-            )
             let command = try Command.run(
-                [
-                    Settings.projectRoot.appending(path: ".venv/bin/python").path, script.path,
+                Python.script("wibertests.core.differential") + [
                     "127.0.0.1:\(cluster.nodes[0].port)", "127.0.0.1:\(reference.port)",
                     "--seed", "\(seed)", "--count", "\(count)",
                 ],
@@ -62,7 +58,7 @@ extension EndToEnd {
         }
 
         @Test func `both servers give the same replies for random seeds`() throws {
-            // A failure prints its seed. Replay it with `differential.py … --seed N --count 1`.
+            // A failure prints its seed. To replay it, give the script `--seed N --count 1`.
             try compare(
                 from: Int.random(in: 1_000_000..<1_000_000_000_000),
                 count: Settings.differentialScripts

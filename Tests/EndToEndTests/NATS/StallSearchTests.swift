@@ -8,7 +8,9 @@ extension EndToEnd {
         /// Only `./dev fuzz stalls` judges times.
         @Test func `a node survives the first trials`() throws {
             let command = try Command.run(
-                TLSFixture.python("stall_search.py") + ["--seconds=0", "--seed=1", "--limit=inf"],
+                Python.script("wibertests.stalls.search") + [
+                    "--seconds=0", "--seed=1", "--limit=inf",
+                ],
                 environment: ["WIBER_BINARY": try Settings.binary()],
                 within: .seconds(180)
             )

@@ -11,7 +11,7 @@ extension EndToEnd {
         ])
         func `a check of the script passes`(check: String) throws {
             let command = try Command.run(
-                TLSFixture.python("websocket_port.py") + [check],
+                Python.script("wibertests.core.websocket_port") + [check],
                 environment: ["WIBER_BINARY": try Settings.binary()],
                 within: .seconds(180)
             )

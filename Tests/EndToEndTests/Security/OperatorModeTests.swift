@@ -16,17 +16,14 @@ extension EndToEnd {
                 atPath: link,
                 withDestinationPath: Settings.binary()
             )
-            let command = [".venv/bin/python", "Tests/EndToEndTests/Clients/operator_mode.py"].map {
-                Settings.projectRoot.appending(path: $0).path
-            }
+            let command = Python.script("wibertests.security.operator_mode")
             let ports = try FreePorts.take(9).map { "\($0)" }
             let errors = folder.appending(path: "errors")
             let script = try ChildProcess(
                 command + [scenario, link, folder.path] + ports,
                 folder: folder,
                 output: errors,
-                errors: errors,
-                environment: ["PYTHONDONTWRITEBYTECODE": "1"]
+                errors: errors
             )
             let status = try script.wait(within: .seconds(180))
             let output = try String(contentsOf: errors, encoding: .utf8)

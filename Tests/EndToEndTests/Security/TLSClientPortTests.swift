@@ -137,7 +137,10 @@ extension EndToEnd {
                 // Without handshakes to slow them down, wrong passwords arrive faster.
                 try tls.start(clients: "allow_non_tls: \(kind == "passwords")", more: users)
                 let pid = try #require(tls.node.process).pid
-                print(try tls.check(kind, "\(pid)", script: "tls_flood.py"), terminator: "")
+                print(
+                    try tls.check(kind, "\(pid)", script: "wibertests.security.tls_flood"),
+                    terminator: ""
+                )
             }
             #expect(tls.node.log.ranges(of: "TLS connection failed").count < 100)
         }

@@ -62,15 +62,15 @@ struct TLSFixture {
         return command.output
     }
 
-    /// Runs a check of `Clients/tls_ports.py`, by default against the first node's client port.
+    /// Runs a check of `security/tls_ports.py`, by default against the first node's client port.
     @discardableResult
     func check(
         _ name: String,
         _ arguments: String...,
         port: Int? = nil,
-        script: String = "tls_ports.py"
+        script: String = "wibertests.security.tls_ports"
     ) throws -> String {
-        let words = Self.python(script) + [name, "\(port ?? node.port)"] + arguments
+        let words = Python.script(script) + [name, "\(port ?? node.port)"] + arguments
         let command = try Command.run(words, folder: cluster.folder, within: .seconds(180))
         try #require(command.isSuccess, "\(name): \(command.errors)\n\(cluster.logTails)")
         return command.output
@@ -80,11 +80,6 @@ struct TLSFixture {
     func launch(_ arguments: [String]) throws -> ChildProcess {
         let output = file("background")
         return try ChildProcess(arguments, folder: cluster.folder, output: output, errors: output)
-    }
-
-    static func python(_ script: String) -> [String] {
-        let root = Settings.projectRoot.path
-        return [root + "/.venv/bin/python", "-B", root + "/Tests/EndToEndTests/Clients/" + script]
     }
 
     /// Waits for a text in the first node's log.

@@ -14,7 +14,7 @@ extension EndToEnd {
             try tls.node.start()
             try obtain("the port", within: .seconds(60)) { try Socket(port: tls.node.rpcPort) }
             let crowd = try tls.launch(
-                TLSFixture.python("tls_ports.py") + ["crowd", "\(tls.node.rpcPort)"]
+                Python.script("wibertests.security.tls_ports") + ["crowd", "\(tls.node.rpcPort)"]
             )
             defer { _ = try? crowd.end(SIGKILL) }
             try tls.awaitLog("too many connections to the peer port")

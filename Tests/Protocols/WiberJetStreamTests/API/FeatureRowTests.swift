@@ -7,7 +7,7 @@ import WiberConsumer
 struct FeatureRowTests {
     @Test func `each setting of topics and consumers belongs to a row`() throws {
         let script = URL(filePath: #filePath)
-            .appending(path: "../../../../EndToEndTests/Clients/features.py")
+            .appending(path: "../../../../Python/wibertests/recovery/features.py")
         let covered = try String(contentsOf: script.standardized, encoding: .utf8)
             .matches(of: /(?:covers|MOVES)[\w, ]* = "+([^"]+)/)
             .flatMap { $0.1.split(whereSeparator: \.isWhitespace).map(String.init) }

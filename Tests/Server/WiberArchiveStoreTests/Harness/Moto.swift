@@ -37,8 +37,11 @@ struct Moto: Decodable {
         let (scratch, process, output) = (try Scratch(), Process(), Pipe())
         defer { withExtendedLifetime(scratch) {} }
         process.executableURL = URL(filePath: root + ".venv/bin/python")
+        process.environment = ProcessInfo.processInfo.environment.merging([
+            "PYTHONPATH": root + "Tests/Python"
+        ]) { $1 }
         process.arguments = [
-            "-B", root + "Tests/EndToEndTests/Clients/s3_server.py", scratch.path + "/facts",
+            "-B", "-m", "wibertests.archive.s3_server", scratch.path + "/facts",
         ]
         process.standardOutput = output
         try process.run()

@@ -1,4 +1,5 @@
 """The licenses that a person has reviewed. packaging/dependencies fails on anything that is not here."""
+
 from collections import namedtuple
 
 # By Debian source package.
@@ -48,10 +49,11 @@ COPIES = [
     Copy("musl", "MIT", "swift-certificates/Sources/X509",
          ("X509BaseTypes/TimeCalculations.swift", MIT_NOTICE)),
     Copy("libyaml", "MIT", "Yams/Sources/CYaml", "libyaml.txt"),
-]
+]  # fmt: skip
 # Their paths are in the toolchain's lib/swift_static.
 COPIES_IN_TOOLCHAIN = [
-    Copy("ICU", "Unicode-3.0", "_foundation_unicode", "Unicode-3.0.txt",
-         ("uvernum.h", r'define U_ICU_VERSION "(.*?)"')),
+    Copy(
+        "ICU", "Unicode-3.0", "_foundation_unicode", "Unicode-3.0.txt", ("uvernum.h", r'define U_ICU_VERSION "(.*?)"')
+    ),
     Copy("libuuid", "BSD-3-Clause", "_FoundationCShims", ("uuid.h", COMMENT)),
 ]

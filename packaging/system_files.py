@@ -1,4 +1,5 @@
 """The files of the build machine that go into the container image."""
+
 import re
 import subprocess
 import sys

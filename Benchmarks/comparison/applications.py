@@ -56,7 +56,12 @@ def publishers(bench):
             sample = bench.store(kind, seconds=SECONDS, size=SIZE, connections=CONNECTIONS, window=1)
         rates[kind].append(sample["rate"])
     http, own, nats = map(statistics.median, rates.values())
-    return [str(bench.nodes), *(number(rate, "/s") for rate in (http, own, nats)), f"{http / own:.2f}", f"{http / nats:.2f}"]
+    return [
+        str(bench.nodes),
+        *(number(rate, "/s") for rate in (http, own, nats)),
+        f"{http / own:.2f}",
+        f"{http / nats:.2f}",
+    ]
 
 
 def await_all(selector, mark):

@@ -78,7 +78,9 @@ def cells(bench, load):
     waits = [("fair", "p50"), ("fair", "p99"), ("plain", "p50")]
     rate = median("fair", "drain_rate")
     return [
-        load.title, *(number(median(*wait) / 1_000, " ms") for wait in waits), number(rate, "/s"),
+        load.title,
+        *(number(median(*wait) / 1_000, " ms") for wait in waits),
+        number(rate, "/s"),
         *(number(rate / median(kind, "drain_rate")) for kind in ("plain", "nats")),
     ]
 

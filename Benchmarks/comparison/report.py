@@ -130,7 +130,11 @@ def chart(results):
     def mark(x, y, height, style):
         shapes.append(f'<path d="M{x:.1f} {y}v{height}" {style}/>')
 
-    bold, dashed, goal = 'font-weight="600"', 'stroke="#1f2328" stroke-dasharray="3"', 'stroke="#bc4c00" stroke-width="3"'
+    bold, dashed, goal = (
+        'font-weight="600"',
+        'stroke="#1f2328" stroke-dasharray="3"',
+        'stroke="#bc4c00" stroke-width="3"',
+    )
     text(16, 28, "Throughput of Wiber with fsync, as a multiple of nats-server without it", f'font-size="16" {bold}')
     for index, title in enumerate(titles):
         text(16, top + pitch * index + 17, title, bold if title in SECTIONS else "")
@@ -146,12 +150,16 @@ def chart(results):
     for x, words, style in [(left[1], "nats-server", dashed), (left[1] + 120, "goal", goal)]:
         mark(x, bottom + 14, 16, style)
         text(x + 8, bottom + 26, words)
-    return "\n".join([
-        f'<svg xmlns="http://www.w3.org/2000/svg" width="890" height="{bottom + 44}"'
+    return "\n".join(
+        [
+            f'<svg xmlns="http://www.w3.org/2000/svg" width="890" height="{bottom + 44}"'
             f' viewBox="0 0 890 {bottom + 44}"',
-        'font-family="Helvetica, Arial, sans-serif" font-size="13" fill="#1f2328">',
-        '<rect width="100%" height="100%" fill="#fff"/>', *shapes, "</svg>\n",
-    ])
+            'font-family="Helvetica, Arial, sans-serif" font-size="13" fill="#1f2328">',
+            '<rect width="100%" height="100%" fill="#fff"/>',
+            *shapes,
+            "</svg>\n",
+        ]
+    )
 
 
 def replace_marked(page, text):

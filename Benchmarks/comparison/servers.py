@@ -90,8 +90,16 @@ def new_folder(server, directory):
 
 
 def start_servers(
-    server, nodes, directory,
-    is_secure=False, max_payload=None, accounts=None, has_mqtt=False, has_app=False, wrapper=(), io_threads=None,
+    server,
+    nodes,
+    directory,
+    is_secure=False,
+    max_payload=None,
+    accounts=None,
+    has_mqtt=False,
+    has_app=False,
+    wrapper=(),
+    io_threads=None,
 ):
     """Returns a testbed of `server`, which is "wiber", "nats" or "nats-sync".
 
@@ -196,7 +204,7 @@ class Testbed(contextlib.AbstractContextManager):
                 if index >= 50:
                     replies.append(connection.reply())
                 connection.publish(subject, json.dumps(body) if body else "", connection.inbox)
-            return replies + [connection.reply() for _ in requests[len(replies):]]
+            return replies + [connection.reply() for _ in requests[len(replies) :]]
 
     def add_streams(self, count, has_keys=False, settings=None):
         """Creates streams with one message each, and returns their subjects' prefix and their names."""
@@ -204,19 +212,23 @@ class Testbed(contextlib.AbstractContextManager):
         prefix = f"orders.{group}" if self.is_secure else group
         subjects = {f"{group}-{index}": f"{prefix}.{index:03}" + ".*" * has_keys for index in range(count)}
         shared = {"num_replicas": len(self.nodes)} | (settings or {})
-        self.ask([
-            (f"$JS.API.STREAM.CREATE.{name}", {"name": name, "subjects": [subject]} | shared)
-            for name, subject in subjects.items()
-        ])
+        self.ask(
+            [
+                (f"$JS.API.STREAM.CREATE.{name}", {"name": name, "subjects": [subject]} | shared)
+                for name, subject in subjects.items()
+            ]
+        )
         retry(lambda: self.ask([(subject.replace("*", "first"), "first") for subject in subjects.values()]))
         return prefix, list(subjects)
 
     def add_consumers(self, stream, names, **settings):
         configs = {name: {"durable_name": name, "ack_policy": "explicit"} | settings for name in names}
-        self.ask([
-            (f"$JS.API.CONSUMER.CREATE.{stream}.{name}", {"stream_name": stream, "config": config})
-            for name, config in configs.items()
-        ])
+        self.ask(
+            [
+                (f"$JS.API.CONSUMER.CREATE.{stream}.{name}", {"stream_name": stream, "config": config})
+                for name, config in configs.items()
+            ]
+        )
 
     def delete_streams(self, names):
         self.ask([(f"$JS.API.STREAM.DELETE.{name}", None) for name in names])

@@ -68,8 +68,11 @@ def cells(bench, load, is_slow):
     goal = load.goals[bench.nodes > 1]
     verdict = f"{number(goal)}, {'met' if ratio('nats') >= goal else '**missed**'}" if goal else ""
     return basic + [
-        verdict, value("nats-sync"), number(ratio("nats-sync")),
-        number(median("wiber", "cpu"), " µs"), number(median("wiber", "busiest"), " µs"),
+        verdict,
+        value("nats-sync"),
+        number(ratio("nats-sync")),
+        number(median("wiber", "cpu"), " µs"),
+        number(median("wiber", "busiest"), " µs"),
     ]
 
 

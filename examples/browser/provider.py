@@ -74,8 +74,10 @@ class Provider:
         """Start the provider and wait until it answers. Raises RuntimeError if it cannot start."""
         root = Path(os.environ.get("GLEWLWYD_ROOT") or "/").resolve() / "usr"
         if not (root / "bin/glewlwyd").exists():
-            raise RuntimeError(f"Cannot find {root}/bin/glewlwyd. Install Debian's glewlwyd "
-                               "package, or unpack it and set GLEWLWYD_ROOT to its directory.")
+            raise RuntimeError(
+                f"Cannot find {root}/bin/glewlwyd. Install Debian's glewlwyd "
+                "package, or unpack it and set GLEWLWYD_ROOT to its directory."
+            )
         with socket.socket() as probe:
             if probe.connect_ex(("127.0.0.1", self.port)) == 0:
                 raise RuntimeError(f"Port {self.port} is in use. Choose another port.")
@@ -90,8 +92,13 @@ class Provider:
         self._parent = ThreadPoolExecutor(1)
         with open(log_path, "w") as log:
             self.process = self._parent.submit(
-                subprocess.Popen, command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                start_new_session=True, preexec_fn=lambda: prctl(PR_SET_PDEATHSIG, signal.SIGKILL),
+                subprocess.Popen,
+                command,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                start_new_session=True,
+                preexec_fn=lambda: prctl(PR_SET_PDEATHSIG, signal.SIGKILL),
             ).result()
         deadline = time.monotonic() + 30
         while self.process.poll() is None and time.monotonic() < deadline:
@@ -157,7 +164,7 @@ class Provider:
             "user_module_path": f"{modules}/user", "client_module_path": f"{modules}/client",
             "user_auth_scheme_module_path": f"{modules}/scheme",
             "plugin_module_path": f"{modules}/plugin",
-        }
+        }  # fmt: skip
         lines = [f"{key} = {json.dumps(settings[key], ensure_ascii=False)}" for key in settings]
         lines.append(f'database = {{ type = "sqlite3"; path = "{self.directory}/glewlwyd.db" }}')
         lines.append('static_files_mime_types = ({ extension = ".html"; mime_type = "text/html" })')
@@ -172,11 +179,19 @@ class Provider:
             # The port, the redirect URLs and the keys may differ from those of the last start.
             db.execute("DELETE FROM g_client_property WHERE gcp_name = 'redirect_uri'")
             for url in self.redirect_urls:
-                db.execute("INSERT INTO g_client_property (gc_id, gcp_name, gcp_value) "
-                           "SELECT gc_id, 'redirect_uri', ? FROM g_client", [url])
+                db.execute(
+                    "INSERT INTO g_client_property (gc_id, gcp_name, gcp_value) "
+                    "SELECT gc_id, 'redirect_uri', ? FROM g_client",
+                    [url],
+                )
             db.execute("DELETE FROM g_plugin_module_instance")
-            _insert(db, "g_plugin_module_instance", gpmi_module="oidc", gpmi_name="oidc",
-                    gpmi_parameters=json.dumps(self._openid_settings()))
+            _insert(
+                db,
+                "g_plugin_module_instance",
+                gpmi_module="oidc",
+                gpmi_name="oidc",
+                gpmi_parameters=json.dumps(self._openid_settings()),
+            )
 
     def _openid_settings(self):
         claims = {"preferred_username": "username", "groups": "groups"}
@@ -193,7 +208,7 @@ class Provider:
                        for claim, source in claims.items()],
             "additional-parameters": [{"token-parameter": claim, "user-parameter": source}
                                       for claim, source in claims.items()],
-        }
+        }  # fmt: skip
 
 
 def sign_in(page, user):
@@ -214,8 +229,10 @@ def _add_accounts(db):
     # The schema creates an administrator with a default password.
     db.execute("UPDATE g_user SET gu_enabled = 0")
     groups = {"groups": {"multiple": True, "read": True, "profile-read": True}}
-    db.execute("UPDATE g_user_module_instance SET gumi_parameters = ?",
-               [json.dumps({"use-glewlwyd-connection": True, "data-format": groups})])
+    db.execute(
+        "UPDATE g_user_module_instance SET gumi_parameters = ?",
+        [json.dumps({"use-glewlwyd-connection": True, "data-format": groups})],
+    )
     db.execute("UPDATE g_scope SET gs_password_required = 1")
     _insert(db, "g_scope", gs_name=AUDIENCE)
     scopes = [_insert(db, "g_user_scope", gus_name=name) for name in ("openid", AUDIENCE)]
@@ -229,23 +246,29 @@ def _add_accounts(db):
         client = _insert(db, "g_client", gc_client_id=name, gc_confidential=name == PRIVATE_CLIENT)
         properties = [("authorization_type", "code"), ("authorization_type", "refresh_token")]
         if name == PRIVATE_CLIENT:
-            db.execute("UPDATE g_client SET gc_password = ? WHERE gc_id = ?",
-                       [_hash(PRIVATE_SECRET), client])
+            db.execute("UPDATE g_client SET gc_password = ? WHERE gc_id = ?", [_hash(PRIVATE_SECRET), client])
             scope = _insert(db, "g_client_scope", gcs_name=AUDIENCE)
             _insert(db, "g_client_scope_client", gc_id=client, gcs_id=scope)
-            properties += [("authorization_type", "password"),
-                           ("authorization_type", "client_credentials"),
-                           ("token_endpoint_auth_method", "client_secret_basic")]
+            properties += [
+                ("authorization_type", "password"),
+                ("authorization_type", "client_credentials"),
+                ("token_endpoint_auth_method", "client_secret_basic"),
+            ]
         for key, value in properties:
             _insert(db, "g_client_property", gc_id=client, gcp_name=key, gcp_value=value)
     # Grant the scopes in advance, so that users need no consent screen.
-    db.execute("INSERT INTO g_client_user_scope (gs_id, gcus_username, gcus_client_id) "
-               "SELECT gs_id, gu_username, gc_client_id FROM g_scope, g_user, g_client "
-               "WHERE gs_name IN ('openid', ?)", [AUDIENCE])
+    db.execute(
+        "INSERT INTO g_client_user_scope (gs_id, gcus_username, gcus_client_id) "
+        "SELECT gs_id, gu_username, gc_client_id FROM g_scope, g_user, g_client "
+        "WHERE gs_name IN ('openid', ?)",
+        [AUDIENCE],
+    )
     # Glewlwyd has no setting for a default audience. It uses the resource (RFC 8707) of the
     # authorization code, or else the whole scope string, such as "openid wiber".
-    db.execute("CREATE TRIGGER default_audience AFTER INSERT ON gpo_code BEGIN "
-               f"UPDATE gpo_code SET gpoc_resource = '{AUDIENCE}' WHERE gpoc_id = NEW.gpoc_id; END")
+    db.execute(
+        "CREATE TRIGGER default_audience AFTER INSERT ON gpo_code BEGIN "
+        f"UPDATE gpo_code SET gpoc_resource = '{AUDIENCE}' WHERE gpoc_id = NEW.gpoc_id; END"
+    )
 
 
 def _hash(password):
@@ -268,13 +291,17 @@ def _new_key():
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("command", nargs="?", choices=["token"], help="Print an access token.")
     parser.add_argument("user", nargs="?", choices=USERS, default="alice", help="(default: alice)")
     parser.add_argument("--port", type=int, default=4593, help="Use this port (default: 4593).")
-    parser.add_argument("--redirect", action="append", default=[], metavar="URL",
-                        help="Allow this redirect URL. Repeat the option to allow several.")
+    parser.add_argument(
+        "--redirect",
+        action="append",
+        default=[],
+        metavar="URL",
+        help="Allow this redirect URL. Repeat the option to allow several.",
+    )
     parser.add_argument("--data", metavar="DIR", help="Keep the keys and the database here.")
     options = parser.parse_args()
     if options.command:

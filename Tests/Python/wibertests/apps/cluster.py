@@ -97,7 +97,12 @@ def check_neighbors():
     cluster = start_cluster("topics: [{ name: jobs, subjects: ['jobs.>'] }]\n", keys=["mqtt_port"])
     node, metadata = cluster.first, {"wiber.priorities": "true"}
     cluster.api("POST", "/api/topics/jobs/consumers", {"name": "workers", "metadata": metadata})
-    client, stream, device, observer = HTTPClient(node.app), Events(node.app, EVENTS), Device(node), Connection(node.port)
+    client, stream, device, observer = (
+        HTTPClient(node.app),
+        Events(node.app, EVENTS),
+        Device(node),
+        Connection(node.port),
+    )
     observer.send("SUB > 1\r\nSUB _W_.> 2\r\nPING\r\n")
     expect([observer.next(), observer.next(), device.subscribe("jobs/http")], ["PONG", "PONG", 1])
     device.client.publish("jobs/mqtt", "from a device", qos=1)
@@ -139,7 +144,9 @@ def check_imports():
 def check_leaf():
     hub = start_cluster("topics: [{ name: jobs }]\njetstream: { domain: hub }\n", keys=["leafnode_port"], name="hub")
     url = f"nats-leaf://127.0.0.1:{hub.first.leaf}"
-    settings = f"topics: [{{ name: local }}]\njetstream: {{ domain: edge }}\nleafnodes: {{ hubs: [{{ urls: ['{url}'] }}] }}\n"
+    settings = (
+        f"topics: [{{ name: local }}]\njetstream: {{ domain: edge }}\nleafnodes: {{ hubs: [{{ urls: ['{url}'] }}] }}\n"
+    )
     edge = start_cluster(settings, name="edge")
     client = HTTPClient(edge.first.app)
     client.ok("POST /v1/publish/local", "first")

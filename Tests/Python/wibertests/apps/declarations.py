@@ -56,12 +56,15 @@ STREAMS = {
     "renamed": {"subjects": ["r.>"], "subject_transform": {"src": "r.>", "dest": "s.>"}, "no_ack": True},
     "mirror": {"mirror": {"name": "plain", "opt_start_seq": 2}},
     "merged": {"sources": [{"name": "limits", "subject_transforms": [{"src": "l.*", "dest": "x.{{wildcard(1)}}"}]}]},
-}
+}  # fmt: skip
 CONSUMERS = {
     ("plain", "push"): {"deliver_subject": "to.me", "deliver_group": "g", "deliver_policy": "new"},
     ("limits", "few"): {"ack_policy": "all", "filter_subjects": ["l.a", "m.>"], "sample_freq": "10%"},
     ("queue", "workers"): {
-        "ack_policy": "explicit", "backoff": [10**9, 90 * 10**9], "max_deliver": 5, "max_ack_pending": -1,
+        "ack_policy": "explicit",
+        "backoff": [10**9, 90 * 10**9],
+        "max_deliver": 5,
+        "max_ack_pending": -1,
         "metadata": {"wiber.dlq": "plain", "wiber.key": "subject", "wiber.rate": "100/s"},
     },
 }
@@ -72,7 +75,9 @@ def check_export():
     for name, settings in STREAMS.items():
         request(old, f"STREAM.CREATE.{name}", {"name": name} | settings)
     for (topic, name), settings in CONSUMERS.items():
-        request(old, f"CONSUMER.CREATE.{topic}.{name}", {"stream_name": topic, "config": {"durable_name": name} | settings})
+        request(
+            old, f"CONSUMER.CREATE.{topic}.{name}", {"stream_name": topic, "config": {"durable_name": name} | settings}
+        )
     request(old, "CONSUMER.CREATE.plain.brief", {"stream_name": "plain", "config": {"inactive_threshold": 10**12}})
     with_nats(old, lambda nc: nc.jetstream().create_key_value(bucket="python", history=3, ttl=60))
     old.run("kv", "add", "config")
@@ -118,12 +123,16 @@ def check_changes():
 
     # A refusal is reported with the steps that were made.
     second += "\n      - { name: b }"
-    assert "Cannot place 5" in apply(cluster, second.replace("- { name: b }", "- { name: b, replicas: 5 }"), "--prune", status=1)
+    assert "Cannot place 5" in apply(
+        cluster, second.replace("- { name: b }", "- { name: b, replicas: 5 }"), "--prune", status=1
+    )
     assert "0 of 1 change made, and 1 in part" in apply(cluster, second, status=1)
     until(lambda: "moving_to" not in cluster.api("GET", "/api/topics/a"), "the new replicas")
     report = json.loads(apply(cluster, second, "--prune", "--json"))
-    expect([(step["target"], step["result"]) for step in report["changes"]],
-           [("consumer a/d", "done"), ("topic b", "done"), ("topic old", "done")])
+    expect(
+        [(step["target"], step["result"]) for step in report["changes"]],
+        [("consumer a/d", "done"), ("topic b", "done"), ("topic old", "done")],
+    )
     expect(apply(cluster, second, "--prune"), "No changes. 4 unchanged.\n")
     cluster.run("pub", "b", "three")
     until(lambda: cluster.api("GET", "/api/topics/copy")["origins"][1]["sequence"] == 1, "the new source")
@@ -148,7 +157,9 @@ def check_accounts():
     users += " { user: r, token: r, role: operator, account: a,"
     users += " permissions: { publish: '$JS.API.>', subscribe: _INBOX.> } }]"
     accounts = "accounts: [{ name: a, jetstream: { max_ack_pending: 10 } }, { name: b }, { name: c }]"
-    cluster = start_cluster(f"{accounts}\ntopics: [{{ name: t, account: c }}]\nauthorization: {{ users: {users} }}\n", admin="ops")
+    cluster = start_cluster(
+        f"{accounts}\ntopics: [{{ name: t, account: c }}]\nauthorization: {{ users: {users} }}\n", admin="ops"
+    )
     file = "topics: [{ name: t }, { name: t, account: a, consumers: [{ name: w }] }, { name: t, account: b }]"
     assert "+ topic t in account b" in apply(cluster, file, "--token", "ops", "--prune")
     everything = cluster.run("export", "--all-accounts", "--token", "ops")
@@ -189,7 +200,7 @@ def check_terraform():
         "max_msgs": -1, "max_bytes": -1, "max_age": 0, "max_msg_size": -1, "storage": "file", "discard": "old",
         "num_replicas": 1, "duplicate_window": 120 * 10**9, "sealed": False, "deny_delete": False, "deny_purge": False,
         "allow_rollup_hdrs": False, "allow_direct": True, "mirror_direct": False, "consumer_limits": {},
-    }
+    }  # fmt: skip
 
     def read():
         metadata = request(cluster, "STREAM.INFO.s")["config"]["metadata"]

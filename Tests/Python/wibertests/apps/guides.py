@@ -67,7 +67,7 @@ class Guide:
 
     def run_next(self):
         script, wanted = self.steps.pop(0)
-        self.shell.stdin.write(f"{script}\necho \"~ $?\"\n")
+        self.shell.stdin.write(f'{script}\necho "~ $?"\n')
         self.shell.stdin.flush()
         output = ""
         while not (match := re.search(r"~ (\d+)\n$", output)):
@@ -131,7 +131,10 @@ def check_browser():
 def publish(text, token):
     for port in (14101, 14102, 14103):
         with contextlib.suppress(OSError):
-            if HTTPClient(PORTS[port], token).send("POST /v1/publish/orders.eve", text, Idempotency_Key=text).status == 200:
+            if (
+                HTTPClient(PORTS[port], token).send("POST /v1/publish/orders.eve", text, Idempotency_Key=text).status
+                == 200
+            ):
                 return True
 
 

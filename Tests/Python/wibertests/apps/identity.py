@@ -151,14 +151,20 @@ def check_mistakes():
         results.append(Connection(cluster.first.port, auth_token=token).next())
         assert results == [401, 401, "Authorization Violation"], (name, results)
     valid = [issuer.token(key) for key in issuer.keys[:3]] + [issuer.token(header={"alg": "PS256"})]
-    valid += [issuer.token(header={"kid": None}), issuer.token(aud=["billing", "wiber"], exp=1e300, filler="x" * 20_000)]
+    valid += [
+        issuer.token(header={"kid": None}),
+        issuer.token(aud=["billing", "wiber"], exp=1e300, filler="x" * 20_000),
+    ]
     expect([status(cluster, token) for token in valid], [200] * len(valid))
     HTTPClient(cluster.first.http, valid[-1]).ok("GET /api/topics", status=403)
     assert signature not in cluster.first.log.read_text()
 
     # An expired token ends its connections.
     brief = issuer.token(exp=int(time.time()) + 5)
-    client, stream = Connection(cluster.first.port, auth_token=brief), Events(cluster.first.app, "/v1/topics/t/events", brief)
+    client, stream = (
+        Connection(cluster.first.port, auth_token=brief),
+        Events(cluster.first.app, "/v1/topics/t/events", brief),
+    )
     expect([client.next(), client.next(), stream.take("end")["status"]], ["PONG", "User Authentication Expired", 401])
 
     url = f"nats-leaf://127.0.0.1:{cluster.first.leaf}"
@@ -186,7 +192,9 @@ def check_rotation():
     expect(status(cluster, issuer.token(new)), 200)
     # The client should try again, because the key may be a new one.
     reply = HTTPClient(cluster.first.app, issuer.token(unknown)).send(PUBLISH)
-    assert reply.status == 503 and reply.headers["Retry-After"] and "identity provider" in reply.json["detail"], reply.body
+    assert reply.status == 503 and reply.headers["Retry-After"] and "identity provider" in reply.json["detail"], (
+        reply.body
+    )
     assert "cannot fetch the keys" in cluster.run("doctor", "--token", "ops", status=2)
     issuer.is_down = False
     until(lambda: not cluster.api("GET", "/api/doctor")["findings"], "the doctor to be content")
@@ -254,8 +262,12 @@ def check_redirects():
 
     def begin():
         query = "&".join(f"{name}={evil}" for name in ("redirect_uri", "return_to", "next", "state"))
-        reply = HTTPClient(port).ok(f"GET /api/login/start?provider=0&{query}", status=303, X_Forwarded_Host="evil.example")
-        assert reply.headers["Location"].startswith(issuer.url + "/authorize?") and "evil" not in reply.headers["Location"]
+        reply = HTTPClient(port).ok(
+            f"GET /api/login/start?provider=0&{query}", status=303, X_Forwarded_Host="evil.example"
+        )
+        assert (
+            reply.headers["Location"].startswith(issuer.url + "/authorize?") and "evil" not in reply.headers["Location"]
+        )
         sent = dict(urllib.parse.parse_qsl(reply.headers["Location"].split("?")[1]))
         return sent, reply.headers["Set-Cookie"].split(";")[0]
 
@@ -266,9 +278,17 @@ def check_redirects():
         return reply.headers["Location"].removeprefix("../../").removeprefix("?login_error=")
 
     (sent, cookie), (_, foreign) = begin(), begin()
-    expect((sent["code_challenge_method"], sent["redirect_uri"]), ("S256", f"http://127.0.0.1:{port}/api/login/callback"))
+    expect(
+        (sent["code_challenge_method"], sent["redirect_uri"]), ("S256", f"http://127.0.0.1:{port}/api/login/callback")
+    )
     state = sent["state"]
-    for arguments in [(state, ""), (state, foreign), (evil, cookie), (state, cookie[:-1]), (state, cookie, "&iss=" + evil)]:
+    for arguments in [
+        (state, ""),
+        (state, foreign),
+        (evil, cookie),
+        (state, cookie[:-1]),
+        (state, cookie, "&iss=" + evil),
+    ]:
         expect(finish(*arguments), "expired")
     for claims in [{"nonce": "other"}, {"nonce": None}, {"azp": "other"}, {"exp": 1}, {"header": {"alg": "none"}}]:
         expect(finish(state, cookie, **claims), "provider")
@@ -281,7 +301,9 @@ def check_redirects():
 
 
 def check_link():
-    keys = {name: subprocess.check_output([BINARY, "nkey", "generate", name], text=True).strip() for name in ("ada", "app")}
+    keys = {
+        name: subprocess.check_output([BINARY, "nkey", "generate", name], text=True).strip() for name in ("ada", "app")
+    }
     users = f"[{{ user: ada, nkey: {keys['ada']}, role: reader }}, {{ user: app, nkey: {keys['app']} }}]"
     cluster = start_cluster(f"authorization: {{ users: {users} }}\n")
     assert "has no role" in cluster.run("console", "--nkey", "app", status=1)

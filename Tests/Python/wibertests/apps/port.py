@@ -164,7 +164,10 @@ def check_events():
 
     for sequence in (1, 2, 4):
         cluster.api("DELETE", f"/api/topics/orders/messages/{sequence}")
-    for resumed in (Events(port, path + "?from=new", Last_Event_ID=start), Events(port, f"{path}?last_event_id={start}")):
+    for resumed in (
+        Events(port, path + "?from=new", Last_Event_ID=start),
+        Events(port, f"{path}?last_event_id={start}"),
+    ):
         expect(resumed.take("gap"), {"from": 2, "to": 2, "deleted": 1})
         expect(resumed.take()["sequence"], 3)
         expect(resumed.take("gap"), {"from": 4, "to": 4, "deleted": 1})
@@ -277,7 +280,10 @@ def check_access():
     assert proxy.connection.sock is connection
     for login in (None, "wrong", ("a", "wrong")):
         acting("b").ok("GET /v1/buckets/kv/keys/k")
-        assert "Bearer" in acting(login).refused("GET /v1/buckets/kv/keys/k", 401, "unauthorized").headers["WWW-Authenticate"]
+        assert (
+            "Bearer"
+            in acting(login).refused("GET /v1/buckets/kv/keys/k", 401, "unauthorized").headers["WWW-Authenticate"]
+        )
     acting(None).ok("GET /openapi.json")
     acting("c").refused("POST /v1/publish/jobs", 404, "no_topic")
 
@@ -321,7 +327,9 @@ def check_certificates():
 
 
 def check_schema():
-    cluster = start_cluster("topics: [{ name: jobs }]\nauthorization: { users: [{ user: u, token: u, role: admin }] }\n", admin="u")
+    cluster = start_cluster(
+        "topics: [{ name: jobs }]\nauthorization: { users: [{ user: u, token: u, role: admin }] }\n", admin="u"
+    )
     cluster.api("POST", "/api/topics/jobs/consumers", {"name": "workers", "ack_wait": 10**8})
     cluster.api("POST", "/api/kv", {"name": "kv"})
     client = HTTPClient(cluster.first.app, "u")

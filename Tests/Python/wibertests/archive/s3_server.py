@@ -41,7 +41,11 @@ BUCKET = "wiber"
 REGION = "us-east-1"
 WEB_TOKEN = "the-web-identity-token"
 ACTIONS = [
-    "GetObject", "PutObject", "DeleteObject", "ListBucket", "ListBucketMultipartUploads",
+    "GetObject",
+    "PutObject",
+    "DeleteObject",
+    "ListBucket",
+    "ListBucketMultipartUploads",
     "AbortMultipartUpload",
 ]
 
@@ -97,7 +101,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def route(self, body):
         if self.path.startswith("/_test/"):
-            return self.inspect(urllib.parse.unquote(self.path[len("/_test/"):]), body)
+            return self.inspect(urllib.parse.unquote(self.path[len("/_test/") :]), body)
         if self.path == "/" and self.command == "POST":
             if urllib.parse.parse_qs(body.decode()).get("WebIdentityToken") != [WEB_TOKEN]:
                 return error(400, "InvalidIdentityToken")
@@ -113,8 +117,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
         current.target = self.path
         path, _, query = self.path.partition("?")
         environ = EnvironBuilder(
-            path, f"http://{self.headers['Host']}", query, self.command,
-            headers=self.headers.items(), data=body,
+            path,
+            f"http://{self.headers['Host']}",
+            query,
+            self.command,
+            headers=self.headers.items(),
+            data=body,
         ).get_environ()
         chunks, status, headers = run_wsgi_app(apps[service], environ, buffered=True)
         return int(status.split()[0]), headers, b"".join(chunks)

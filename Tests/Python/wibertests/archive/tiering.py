@@ -1,8 +1,8 @@
 """Publishes numbered messages to the stream `events`, and reads them back.
 
-    python -m wibertests.archive.tiering PORT publish FIRST LAST   publishes with IDs, and a subject for each remainder of 7
-    python -m wibertests.archive.tiering PORT replay LAST          reads all messages with a consumer, and some with gets
-    python -m wibertests.archive.tiering PORT work FIRST LAST      expects and acknowledges these in the consumer `billing`
+python -m wibertests.archive.tiering PORT publish FIRST LAST   publishes with IDs, and a subject for each remainder of 7
+python -m wibertests.archive.tiering PORT replay LAST          reads all messages with a consumer, and some with gets
+python -m wibertests.archive.tiering PORT work FIRST LAST      expects and acknowledges these in the consumer `billing`
 """
 
 import asyncio

@@ -34,9 +34,7 @@ def test_objects(cluster, page):
     contents = b"<script>alert(1)</script>" + os.urandom(9 << 20)
     button(page, "Upload object").click()
     dialog = page.get_by_role("dialog")
-    dialog.get_by_label("File").set_input_files(
-        {"name": "a.html", "mimeType": "text/html", "buffer": contents}
-    )
+    dialog.get_by_label("File").set_input_files({"name": "a.html", "mimeType": "text/html", "buffer": contents})
     expect(dialog.get_by_label("Name")).to_have_value("a.html")
     dialog.get_by_label("Name").fill("site/grüße.html")
     button(dialog, "Upload").click()

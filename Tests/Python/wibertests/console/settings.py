@@ -61,7 +61,7 @@ class Steps:
             "Start at": "A sequence", "Start sequence": "2",
             "Order": "Keys take turns", "Key": "subject:2",
             "Backoff": "1m 5m", "Maximum deliveries": "5", "Dead-letter topic": "failed",
-        }
+        }  # fmt: skip
         self.perform("Create consumer", fields, "Create")
         expect(figure(self.page, "Pending")).to_have_text("3")
         path = "topics/orders/consumers/billing"

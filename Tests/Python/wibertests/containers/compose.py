@@ -2,6 +2,7 @@
 
 Usage: python -m wibertests.containers.compose IMAGE FOLDER CLIENT_NAMESPACE ADDRESS=NAMESPACE...
 """
+
 import json
 import signal
 import sys
@@ -12,12 +13,19 @@ from wibertests.rig.paths import ROOT
 
 # The keys that this script applies, and those that change nothing without an engine.
 KNOWN = {"image", "command", "entrypoint", "environment", "healthcheck", "ports", "volumes", "read_only", "tmpfs",
-         "networks", "restart", "stop_grace_period", "cap_drop", "security_opt"}
+         "networks", "restart", "stop_grace_period", "cap_drop", "security_opt"}  # fmt: skip
 
 image, clients = Image(sys.argv[1], sys.argv[2]), sys.argv[3]
-services = json.loads(run(
-    ROOT / ".build/clients/programs/bin/docker-compose", "--file", ROOT / "packaging/compose/compose.yaml",
-    "config", "--format", "json"))["services"]
+services = json.loads(
+    run(
+        ROOT / ".build/clients/programs/bin/docker-compose",
+        "--file",
+        ROOT / "packaging/compose/compose.yaml",
+        "config",
+        "--format",
+        "json",
+    )
+)["services"]
 sites = dict(zip(services, (word.split("=") for word in sys.argv[4:]), strict=True))
 volumes, forwarders = {}, []
 
@@ -33,9 +41,16 @@ def start(name):
         is_named = mount["type"] == "volume"
         mounts[target] = volumes.setdefault(source, image.volume(target)) if is_named else source + ":ro"
     return Container(
-        image, service["command"], entrypoint=service["entrypoint"], network=sites[name][1], hostname="random",
-        mounts=mounts, files=name_server.RESOLV_CONF, environment=service["environment"],
-        read_only=service["read_only"])
+        image,
+        service["command"],
+        entrypoint=service["entrypoint"],
+        network=sites[name][1],
+        hostname="random",
+        mounts=mounts,
+        files=name_server.RESOLV_CONF,
+        environment=service["environment"],
+        read_only=service["read_only"],
+    )
 
 
 def publish(container, text):

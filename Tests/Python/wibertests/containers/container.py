@@ -9,6 +9,7 @@ To run the image in the caller's network namespace:
 
     python -m wibertests.containers.container ARCHIVE [COMMAND...]
 """
+
 import contextlib
 import ctypes
 import json
@@ -78,14 +79,26 @@ class Container:
     container to a path on this machine, which may end in ":ro". `files` maps a path to its text.
     """
 
-    def __init__(self, image, command=(), *, entrypoint=None, network="new", mounts=None, files=None,
-                 environment=None, user=None, hostname="container", read_only=True, output=None):
+    def __init__(
+        self,
+        image,
+        command=(),
+        *,
+        entrypoint=None,
+        network="new",
+        mounts=None,
+        files=None,
+        environment=None,
+        user=None,
+        hostname="container",
+        read_only=True,
+        output=None,
+    ):
         config, folder = image.config, image.new_folder()
         self.image, self.log_file = image, folder / "log"
         self.user, _, group = (user or config["User"]).partition(":")
         self.group = group or "0"
-        self.environment = {
-            **dict(x.split("=", 1) for x in config["Env"]), "HOSTNAME": hostname, **(environment or {})}
+        self.environment = {**dict(x.split("=", 1) for x in config["Env"]), "HOSTNAME": hostname, **(environment or {})}
         mounts = {path: str(source) for path, source in (mounts or {}).items()}
         for path in config["Volumes"].keys() - mounts.keys():
             mounts[path] = str(image.volume(path))
@@ -96,7 +109,7 @@ class Container:
             "command": [*(config["Entrypoint"] if entrypoint is None else entrypoint), *command],
             "environment": self.environment, "user": int(self.user), "group": int(self.group),
             "directory": config["WorkingDir"], "is_new_network": network == "new",
-        }
+        }  # fmt: skip
         (folder / "plan").write_text(json.dumps(plan))
         join = {None: [], "new": ["unshare", "--net"]}.get(network, ["nsenter", f"--net={network}"])
         isolate = ["unshare", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child"]
@@ -104,7 +117,7 @@ class Container:
             self.process = subprocess.Popen(
                 ["setpriv", "--pdeathsig", "KILL", *join, *isolate,
                  sys.executable, "-B", __file__, "--inside", folder / "plan"],
-                env=TOOLS, stdin=subprocess.DEVNULL, stdout=output or log, stderr=subprocess.STDOUT)
+                env=TOOLS, stdin=subprocess.DEVNULL, stdout=output or log, stderr=subprocess.STDOUT)  # fmt: skip
         self.first = None
         eventually("the start of the container", self.has_started)
 
@@ -130,9 +143,15 @@ class Container:
         pid = self.pid
         assert pid, f"the container has exited:\n{self.log()}"
         enter = ["/usr/bin/nsenter", f"--target={pid}", "--mount", "--uts", "--ipc", "--net", "--pid",
-                 "--root", "--wd", f"--setuid={self.user}", f"--setgid={self.group}"]
-        return subprocess.Popen([*enter, *command], env=self.environment, text=True,
-                                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+                 "--root", "--wd", f"--setuid={self.user}", f"--setgid={self.group}"]  # fmt: skip
+        return subprocess.Popen(
+            [*enter, *command],
+            env=self.environment,
+            text=True,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+        )
 
     def exec(self, *command):
         """Runs a command like `docker exec`. The result's `stdout` includes standard error."""

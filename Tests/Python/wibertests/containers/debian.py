@@ -2,6 +2,7 @@
 
 Usage: python -m wibertests.containers.debian PACKAGE FOLDER
 """
+
 import os
 import re
 import signal
@@ -42,14 +43,20 @@ def start_service():
     """Runs the unit's command as its user, without systemd."""
     unit = dict(re.findall(r"^(\w+)=(.*)", Path("/lib/systemd/system/wiber.service").read_text(), re.M))
     return subprocess.Popen(
-        unit["ExecStart"].replace("$WIBER_OPTIONS", "").split(), user=unit["User"], group=unit["Group"],
-        cwd=unit["WorkingDirectory"], env=TOOLS, stderr=sys.stdout)
+        unit["ExecStart"].replace("$WIBER_OPTIONS", "").split(),
+        user=unit["User"],
+        group=unit["Group"],
+        cwd=unit["WorkingDirectory"],
+        env=TOOLS,
+        stderr=sys.stdout,
+    )
 
 
 def wiber(*arguments):
     def attempt():
         result = subprocess.run(["wiber", *arguments], env=TOOLS, capture_output=True, text=True)
         return result.returncode == 0 and result.stdout
+
     return eventually(arguments, attempt)
 
 

@@ -2,6 +2,7 @@
 
 Usage: python -m wibertests.containers.image IMAGE FOLDER [SCENARIO...]
 """
+
 import gzip
 import json
 import signal
@@ -41,9 +42,11 @@ def info(container, port=4222):
 
 def request(container, subject, body, *options):
     """Returns the JSON in a reply that is not an error."""
+
     def attempt():
         output = container.output("wiber", "req", subject, body, *options)
         return '"error"' not in output and output
+
     return eventually(subject, attempt)
 
 
@@ -99,9 +102,12 @@ def other_commands():
 @scenario
 def health_checks_of_compose_files():
     server = serve("-js -m 8222", read_only=False)
-    for check in ("wget --no-verbose --tries=1 --spider http://localhost:{}/healthz",
-                  "wget -q -T 30 -O /dev/null http://127.0.0.1:{}/varz", "nc -z localhost {}",
-                  "nc -zv -w 30 127.0.0.1 {}"):
+    for check in (
+        "wget --no-verbose --tries=1 --spider http://localhost:{}/healthz",
+        "wget -q -T 30 -O /dev/null http://127.0.0.1:{}/varz",
+        "nc -z localhost {}",
+        "nc -zv -w 30 127.0.0.1 {}",
+    ):
         server.output("/bin/sh", "-c", check.format(8222))
         assert server.exec("/bin/sh", "-c", check.format(9)).returncode == 1, check
     stop(server)
@@ -166,8 +172,12 @@ def a_pod_of_the_official_chart():
     folder, pids = image.new_folder(), image.new_folder()
     pids.chmod(0o777)
     settings = {
-        "server_name": "$SERVER_NAME", "port": 4222, "http_port": 8222, "pid_file": "/var/run/nats/nats.pid",
-        "lame_duck_duration": "30s", "lame_duck_grace_period": "10s",
+        "server_name": "$SERVER_NAME",
+        "port": 4222,
+        "http_port": 8222,
+        "pid_file": "/var/run/nats/nats.pid",
+        "lame_duck_duration": "30s",
+        "lame_duck_grace_period": "10s",
         "jetstream": {"store_dir": "/data", "max_memory_store": 0, "max_file_store": "10GB"},
     }
 
@@ -195,8 +205,11 @@ def a_schedule_in_a_time_zone():
     request(server, "$JS.API.STREAM.CREATE.cron", '{"name":"cron","subjects":["cron.*"],"allow_msg_schedules":true}')
     # Berlin is one or two hours ahead, so these hours include its present one and not that of UTC.
     hours = ",".join(str((time.gmtime().tm_hour + ahead) % 24) for ahead in (1, 2, 3))
-    headers = [f"Nats-Schedule:* * {hours} * * *", "Nats-Schedule-Target:cron.run",
-               "Nats-Schedule-Time-Zone:Europe/Berlin"]
+    headers = [
+        f"Nats-Schedule:* * {hours} * * *",
+        "Nats-Schedule-Target:cron.run",
+        "Nats-Schedule-Time-Zone:Europe/Berlin",
+    ]
     request(server, "cron.plan", "tick", *(f"--header={x}" for x in headers))
     request(server, "$JS.API.STREAM.MSG.GET.cron", '{"last_by_subj":"cron.run"}')
     stop(server)
@@ -207,20 +220,39 @@ def s3_by_name_with_the_system_authorities():
     bundle, folder = "/etc/ssl/certs/ca-certificates.crt", image.new_folder()
     authorities = (image.root / bundle[1:]).read_text()
     assert authorities.count("BEGIN CERTIFICATE") > 100
-    run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=s3.example.com", "-addext",
-        "subjectAltName=DNS:s3.example.com", "-keyout", folder / "key", "-out", folder / "certificate")
+    run(
+        "openssl",
+        "req",
+        "-x509",
+        "-newkey",
+        "rsa:2048",
+        "-nodes",
+        "-subj",
+        "/CN=s3.example.com",
+        "-addext",
+        "subjectAltName=DNS:s3.example.com",
+        "-keyout",
+        folder / "key",
+        "-out",
+        folder / "certificate",
+    )
     holder = Container(image, ["sleep", "3600"])
     network = f"/proc/{holder.pid}/ns/net"
     name_server.start(network, {"s3.example.com": "127.0.0.1"})
     store = subprocess.Popen(
         ["setpriv", "--pdeathsig", "KILL", "nsenter", f"--net={network}", sys.executable, "-c", EMPTY_BUCKET],
-        cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+        cwd=folder,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.DEVNULL,
+    )
     assert store.stdout.readline()
     # With the test's authority added to the image's file, the command must need no --s3-ca.
     status, output = finish(
         "archive s3://bucket/wiber --s3-endpoint https://s3.example.com --s3-path-style true --s3-region local",
-        network=network, environment={"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret"},
-        files={**name_server.RESOLV_CONF, bundle: authorities + (folder / "certificate").read_text()})
+        network=network,
+        environment={"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret"},
+        files={**name_server.RESOLV_CONF, bundle: authorities + (folder / "certificate").read_text()},
+    )
     store.kill()
     assert b"/bucket" in store.stdout.read(), (status, output)
 

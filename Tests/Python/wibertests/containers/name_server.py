@@ -2,6 +2,7 @@
 
 Usage: python -m wibertests.containers.name_server NAME=ADDRESS...
 """
+
 import socket
 import struct
 import subprocess
@@ -14,20 +15,20 @@ def start(network, addresses):
     """Starts the server in a network namespace. It ends with this process."""
     server = subprocess.Popen(
         ["setpriv", "--pdeathsig", "KILL", "nsenter", f"--net={network}", sys.executable, "-B", __file__,
-         *(f"{name}={address}" for name, address in addresses.items())], stdout=subprocess.PIPE)
+         *(f"{name}={address}" for name, address in addresses.items())], stdout=subprocess.PIPE)  # fmt: skip
     assert server.stdout.readline(), "the name server did not start"
 
 
 def reply(query, addresses):
     labels, end = [], 12
     while query[end]:
-        labels.append(query[end + 1:end + 1 + query[end]].decode())
+        labels.append(query[end + 1 : end + 1 + query[end]].decode())
         end += 1 + query[end]
     address, record = addresses.get(".".join(labels)), b""
-    if address and query[end + 1:end + 3] == b"\0\1":
+    if address and query[end + 1 : end + 3] == b"\0\1":
         record = struct.pack("!HHHIH", 0xC00C, 1, 1, 60, 4) + socket.inet_aton(address)
     header = struct.pack("!HHHHH", 0x8180 if address else 0x8183, 1, bool(record), 0, 0)
-    return query[:2] + header + query[12:end + 5] + record
+    return query[:2] + header + query[12 : end + 5] + record
 
 
 if __name__ == "__main__":

@@ -39,20 +39,23 @@ async def buckets(connection):
     """Creates a mirror and a sourcing bucket with the settings that nats.go sends."""
     stream = connection.jetstream(timeout=TIMEOUT)
     live = await connection.subscribe("live.>")
-    origin = await stream.create_key_value(
-        bucket="A", direct=True, republish=RePublish(src=">", dest="live.>")
-    )
+    origin = await stream.create_key_value(bucket="A", direct=True, republish=RePublish(src=">", dest="live.>"))
     await origin.put("k", b"old")
     await origin.put("k", b"new")
     await live.next_msg(TIMEOUT)
     update = await live.next_msg(TIMEOUT)
     assert (update.data, update.headers["Nats-Last-Sequence"]) == (b"new", "1"), update
     shared = {"max_msgs_per_subject": 1, "discard": "new", "allow_rollup_hdrs": True, "allow_direct": True}
-    await api(connection, "STREAM.CREATE.KV_M", name="KV_M", mirror={"name": "KV_A"},
-              mirror_direct=True, **shared)
+    await api(connection, "STREAM.CREATE.KV_M", name="KV_M", mirror={"name": "KV_A"}, mirror_direct=True, **shared)
     rules = [{"src": "$KV.A.>", "dest": "$KV.B.>"}]
-    await api(connection, "STREAM.CREATE.KV_B", name="KV_B", subjects=["$KV.B.>"],
-              sources=[{"name": "KV_A", "subject_transforms": rules}], **shared)
+    await api(
+        connection,
+        "STREAM.CREATE.KV_B",
+        name="KV_B",
+        subjects=["$KV.B.>"],
+        sources=[{"name": "KV_A", "subject_transforms": rules}],
+        **shared,
+    )
     merged = await stream.key_value("B")
     assert (await eventually(lambda: merged.get("k"))).value == b"new"
     mirrored = await eventually(lambda: stream.get_last_msg("KV_M", "$KV.A.k", direct=True))
@@ -68,8 +71,14 @@ async def buckets(connection):
 
 async def failover(connection):
     stream = connection.jetstream(timeout=1)
-    await api(connection, "STREAM.CREATE.S", name="S", subjects=["s.*"], num_replicas=3,
-              subject_transform={"src": "s.*", "dest": "t.{{wildcard(1)}}"})
+    await api(
+        connection,
+        "STREAM.CREATE.S",
+        name="S",
+        subjects=["s.*"],
+        num_replicas=3,
+        subject_transform={"src": "s.*", "dest": "t.{{wildcard(1)}}"},
+    )
     patient = connection.jetstream(timeout=TIMEOUT)
     await patient.add_stream(name="M", mirror=StreamSource("S"), num_replicas=3)
     await patient.add_stream(name="D", sources=[StreamSource("S")], num_replicas=3)
@@ -87,6 +96,7 @@ async def failover(connection):
         if count == 20:
             print("copying", flush=True)
     for name in ["M", "D"]:
+
         async def is_complete():
             return (await stream.stream_info(name)).state.messages >= count
 

@@ -43,9 +43,7 @@ ORIGIN = {"name": "ORDERS", "external": {"api": "shop.API", "deliver": "deliver.
 
 def migrate(step, remote, user, *options):
     command = [BINARY, "migrate", step, remote, "--config", "cluster.yaml", *options]
-    return subprocess.run(
-        command + ["--server", WIBER[0], "--token", user], capture_output=True, text=True
-    )
+    return subprocess.run(command + ["--server", WIBER[0], "--token", user], capture_output=True, text=True)
 
 
 async def await_copies(client, expected):

@@ -46,9 +46,7 @@ async def connect(urls, **options):
     async def ignore(_):
         pass
 
-    return await nats.connect(
-        urls, error_cb=ignore, max_reconnect_attempts=-1, reconnect_time_wait=0.1, **options
-    )
+    return await nats.connect(urls, error_cb=ignore, max_reconnect_attempts=-1, reconnect_time_wait=0.1, **options)
 
 
 async def api(client, endpoint, query=None, allowed=()):

@@ -58,7 +58,7 @@ class Link:
             index = self.rest.find(marker, start)
             if index >= 0:
                 said = bytes(self.rest[:index])
-                del self.rest[:index + len(marker)]
+                del self.rest[: index + len(marker)]
                 return said
             start = max(0, len(self.rest) - len(marker))
             try:
@@ -95,11 +95,11 @@ def frames(data):
                     raise ValueError
                 total = int(words[-1])
                 headers = int(words[-2]) if sizes == 2 else 0
-                if rest[total:total + 2] != b"\r\n":
+                if rest[total : total + 2] != b"\r\n":
                     raise ValueError
                 body = (rest[:headers], rest[headers:total])
                 found.append((verb.decode(), words[1], words[2], reply) + body)
-                rest = rest[total + 2:]
+                rest = rest[total + 2 :]
             elif verb in (b"+OK", b"PONG", b"-ERR"):
                 found.append((line.decode("latin-1"),))
             elif verb not in (b"INFO", b"PING"):
@@ -142,6 +142,7 @@ class Answers:
 
 def ordered(plain):
     """Normalizes the order in which one message reaches several subscriptions."""
+
     def message(frame):
         return (frame[1], frame[3], frame[5]) if len(frame) > 2 else id(frame)
 
@@ -226,7 +227,7 @@ def shrunk(steps, differs):
     while size:
         index = len(current) - size
         while index >= 0:
-            attempt(current[:index] + current[index + size:])
+            attempt(current[:index] + current[index + size :])
             index -= size
         size //= 2
     for index in reversed(range(len(current))):
@@ -248,16 +249,14 @@ def shrink_step(index, current, attempt):
         size = 64
         while size:
             step = current()[index]
-            parts = step.data.split(separator) if separator else [
-                step.data[i:i + 1] for i in range(len(step.data))
-            ]
+            parts = step.data.split(separator) if separator else [step.data[i : i + 1] for i in range(len(step.data))]
             at = len(parts) - size
             while at >= 0:
-                data = separator.join(parts[:at] + parts[at + size:])
+                data = separator.join(parts[:at] + parts[at + size :])
                 candidate = list(current())
                 candidate[index] = Step(step.connection, data)
                 if attempt(candidate):
-                    parts = parts[:at] + parts[at + size:]
+                    parts = parts[:at] + parts[at + size :]
                 at -= size
             size //= 2
 

@@ -21,7 +21,7 @@ def without_repeats(wiber, nats):
     kept = []
     for line in nats:
         index = len(kept)
-        if line != HINT or kept[-1:] != [HINT] or wiber[index:index + 1] == [HINT]:
+        if line != HINT or kept[-1:] != [HINT] or wiber[index : index + 1] == [HINT]:
             kept.append(line)
     return kept
 
@@ -66,7 +66,7 @@ def hints_before_damage(data, wiber, nats):
     if wiber[-1:] != ["closed"] or HINT not in nats:
         return False
     index = len(nats) - 1 - nats[::-1].index(HINT)
-    return nats[:index] + nats[index + 1:] == wiber
+    return nats[:index] + nats[index + 1 :] == wiber
 
 
 RULES = [
@@ -91,7 +91,7 @@ def reason(steps, answers):
         for text, applies in RULES:
             if applies(steps[index].data, one, other):
                 return text
-    if goes_on_after_error(steps[:index + 1], wiber, one, other):
+    if goes_on_after_error(steps[: index + 1], wiber, one, other):
         return "after a client's -ERR nothing is done"
     data = steps[index].data if index < len(steps) else b""
     if counts_no_responders(data, ended_by_unheard(steps, wiber), one, other):

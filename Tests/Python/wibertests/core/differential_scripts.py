@@ -18,7 +18,7 @@ ODD_BYTES = b" \t\r\n\x00\x01\x0b\x0c\x7f\x80\xff.*>{}'\"-+:0"
 ODD_NUMBERS = [
     "-1", "+1", "0", "00", "007", "1x", "x", "1.0", "1e1", "0x1", "1048577", "999999999",
     "1000000000", "0000000001", "99999999999999999999", "18446744073709551616", "١",
-]
+]  # fmt: skip
 
 
 @dataclass
@@ -93,7 +93,7 @@ class Generator:
             f"{w}.é", f"{w}.日本", f"{w}.\x01", f"{w}.\x7f", f"{w}.A", f"{w}.-1", f"{w}.\x0b",
             f"{w}.{'x' * 300}", f"{w}" + ".y" * 40, f"{w}.*.>", "..",
             f"{w}.*", f"{w}.>", f"{w}.*.*", ".", f"{w}.a b",
-        )
+        )  # fmt: skip
 
     def gap(self):
         """The whitespace between two arguments, usually one space."""
@@ -155,7 +155,7 @@ class Generator:
             ("account", self.pick("", "A", None, 1)), ("new_account", self.pick(True, False, 1)),
             ("unknown", self.pick(1, None, "x", [1, [2, {"a": {}}]], {"b": [True]})),
             ("no_responders", self.pick(True, None, 1)),
-        ])
+        ])  # fmt: skip
 
     def odd_json(self, text):
         return self.pick(
@@ -166,7 +166,7 @@ class Generator:
             '{"name":"\\u00e9\\ud83d\\ude00"}', '{"name":"\\ud800"}', '{"name":"\\x"}',
             '{"name":"tab\there"}', '{"a":' * 40 + "1" + "}" * 40, "{\t\"verbose\" :\ttrue }",
             '{"protocol":01}', '{"protocol":-0}', '{"protocol":1E0}', '{"x":nul}', "nonsense",
-        )
+        )  # fmt: skip
 
     def subscribe(self, c):
         names = self.names.setdefault(c, [])
@@ -246,7 +246,7 @@ class Generator:
             b"NATS/1.0\r\n\r\n", b"NATS/1.0\r\nKey: Value\r\n\r\n", b"NATS/1.0\r\na:b\r\nA: c\r\n\r\n",
             b"NATS/1.0 503\r\n\r\n", b"NATS/1.0 100 Idle Heartbeat\r\n\r\n", b"garbage", b"\x00\xff",
             b"NATS/1.0\r\nNats-Msg-Id: 1\r\n\r\n", b"",
-        )
+        )  # fmt: skip
         payload = self.payload()
         total = len(block) + len(payload)
         headers = self.pick(0, 1, total, total + 1) if self.odd(0.15) else len(block)
@@ -274,7 +274,7 @@ class Generator:
             f"UNSUB {subject} 1\r\n", f"CONNECT {subject}\r\n", f"INFO {subject}\r\n",
             f"PING {subject}\r\n", f"+OK {subject}\r\n", f"-ERR {subject}\r\n",
             f"HPUB {subject} 0 1\r\n1\r\n", f"PUB  {subject}   1\r\n1\r\n",
-        ).encode()
+        ).encode()  # fmt: skip
 
     def big(self):
         size = PAYLOAD_MAX + self.pick(-1, 0, 0, 1 if self.wildness else 0)
@@ -287,14 +287,15 @@ class Generator:
             return self.pick(
                 b"PONG\r\n", b"+OK\r\n", b"ping\n", b"PING  \r\n", b"PINGxyz\r\n", b"PONGS\r\n",
                 b"+ok then\r\n", b"INFO {}\r\n", b"info \t{\"a\":1}\n", b"INFO{}\r\n", b"PING\r\nPING\r\n",
-            )
+            )  # fmt: skip
         return self.pick(
-            b"INFO\r\n", b"INFO x\r\n", b"INFO 5\r\n", b"-ERR 'x'\r\n", b"-ERR\r\n", b"-err x\n", b"\r\n", b"\n", b" PING\r\n", b"PIN\r\n", b"\x00",
+            b"INFO\r\n", b"INFO x\r\n", b"INFO 5\r\n", b"-ERR 'x'\r\n", b"-ERR\r\n", b"-err x\n",
+            b"\r\n", b"\n", b" PING\r\n", b"PIN\r\n", b"\x00",
             b"MSG a 1 1\r\nx\r\n", b"HMSG a 1 1 1\r\nx\r\n", b"RS+ a\r\n", b"A+ x\r\n", b"LS+ x\r\n",
             b"QUIT\r\n", b"GET / HTTP/1.1\r\n\r\n", b"P", b"PU", b"SUB", b"+", b"-E", b"PUB\r\n",
             b"SUB\r\n", b"SUB \r\n", b"PUB \r\n", b"UNSUB\r\n", b"HPUB\r\n", b"CONNECT\r\n", b"SUB\n\r\n",
             b"UNSUB  \n", b"CONNECT \r\n", b"INFO \r\n", b"-ERR \r\n", "é\r\n".encode(),
-        )
+        )  # fmt: skip
 
     # Damage
 
@@ -306,12 +307,18 @@ class Generator:
                 position = self.random.randrange(min(len(data), data.find(b"\n") % 9999 + 1) + 1)
             byte = bytes([self.random.choice(ODD_BYTES)])
             match self.random.randrange(7):
-                case 0: data = data[:position] + data[position + 1:]
-                case 1 | 2: data = data[:position] + byte + data[position:]
-                case 3: data = data[:position] + byte + data[position + 1:]
-                case 4: data = data[:position]
-                case 5: data = data[:position] + data[max(0, position - 4):]
-                case 6: data = data[:position] + data[position:].swapcase()
+                case 0:
+                    data = data[:position] + data[position + 1 :]
+                case 1 | 2:
+                    data = data[:position] + byte + data[position:]
+                case 3:
+                    data = data[:position] + byte + data[position + 1 :]
+                case 4:
+                    data = data[:position]
+                case 5:
+                    data = data[:position] + data[max(0, position - 4) :]
+                case 6:
+                    data = data[:position] + data[position:].swapcase()
         return data
 
     def damaged(self, data):

@@ -225,9 +225,7 @@ async def secure(urls, handshake_first):
         tls = ssl.create_default_context(cafile="certs/ca.pem")
         if not login:
             tls.load_cert_chain("certs/billing.pem", "certs/billing.key")
-        client = await connect(
-            url, tls=tls, tls_handshake_first=handshake_first, connect_timeout=30, **login
-        )
+        client = await connect(url, tls=tls, tls_handshake_first=handshake_first, connect_timeout=30, **login)
         assert (await client.jetstream().publish("orders", b"python", timeout=30)).seq > 0
         await client.close()
 

@@ -199,6 +199,7 @@ def check_compression():
     client.compressed_count = 0
     client.socket.sendall(frame(COMPRESSED | BINARY_DATA, data[:99]) + frame(FINAL, data[99:]))
     assert [client.message() for _ in payloads] == payloads and client.compressed_count > 0
+
     # One small frame expands to many times the budget, and the node never holds it.
     def peak():
         status = pathlib.Path(f"/proc/{node.process.pid}/status").read_text()

@@ -74,9 +74,7 @@ async def acknowledge(message, subscription, rest_of_batch=0):
 
 
 async def main(role, argument, urls):
-    connection = await nats.connect(
-        urls.split(","), dont_randomize=True, reconnect_time_wait=0.1, error_cb=complain
-    )
+    connection = await nats.connect(urls.split(","), dont_randomize=True, reconnect_time_wait=0.1, error_cb=complain)
     stream = connection.jetstream()
     config = ConsumerConfig(ack_wait=ACK_WAIT)
     if role == "create":

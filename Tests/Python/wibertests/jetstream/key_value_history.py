@@ -76,9 +76,7 @@ async def client(url, writes):
         try:
             if connection is None or not connection.is_connected:
                 bucket = None
-                connection = await nats.connect(
-                    url, allow_reconnect=False, reconnect_time_wait=0.1, error_cb=complain
-                )
+                connection = await nats.connect(url, allow_reconnect=False, reconnect_time_wait=0.1, error_cb=complain)
             bucket = bucket or await connection.jetstream(timeout=TIMEOUT).key_value("B")
             await operate(bucket, writes)
         except (TimeoutError, nats.errors.Error, OSError) as error:

@@ -200,9 +200,7 @@ def inactive_threshold(talk):
 @conversation
 def advisories_of_a_consumer(talk):
     kinds = ("CREATED", "DELETED", "MSG_NAKED", "MSG_TERMINATED", "PAUSE")
-    created, deleted, naked, terminated, paused = (
-        talk.subscribe(f"{ADVISORY}.{kind}.S.C") for kind in kinds
-    )
+    created, deleted, naked, terminated, paused = (talk.subscribe(f"{ADVISORY}.{kind}.S.C") for kind in kinds)
     sampled = talk.subscribe("$JS.EVENT.METRIC.CONSUMER.ACK.S.C")
     talk.store("ab")
     talk.consumer(sample_freq="100%")

@@ -1,4 +1,5 @@
 """A stand-in for the API server, with just enough for `helm template --dry-run=server`."""
+
 import json
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -7,7 +8,8 @@ from wibertests.kubernetes.helm import NAMESPACE
 
 KINDS = {
     "v1": {"ConfigMap": "configmaps", "Service": "services", "ServiceAccount": "serviceaccounts"},
-    "apps/v1": {"StatefulSet": "statefulsets"}, "batch/v1": {"Job": "jobs"},
+    "apps/v1": {"StatefulSet": "statefulsets"},
+    "batch/v1": {"Job": "jobs"},
     "policy/v1": {"PodDisruptionBudget": "poddisruptionbudgets"},
     "networking.k8s.io/v1": {"NetworkPolicy": "networkpolicies"},
 }
@@ -31,13 +33,18 @@ def start(folder):
     """Returns the server's objects by path, which the caller may change, and Helm's options for it."""
     server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
     groups = [{"name": x.split("/")[0], "versions": [{"groupVersion": x, "version": "v1"}]} for x in KINDS if "/" in x]
-    server.objects = {"/version": {"major": "1", "minor": "35", "gitVersion": "v1.35.0"},
-                      "/api": {"versions": ["v1"]}, "/apis": {"groups": groups}}
+    server.objects = {
+        "/version": {"major": "1", "minor": "35", "gitVersion": "v1.35.0"},
+        "/api": {"versions": ["v1"]},
+        "/apis": {"groups": groups},
+    }
     for version, kinds in KINDS.items():
         resources = [{"name": name, "kind": kind, "namespaced": True, "verbs": ["get"]} for kind, name in kinds.items()]
         server.objects[("/apis/" if "/" in version else "/api/") + version] = {
-            "groupVersion": version, "resources": resources}
+            "groupVersion": version,
+            "resources": resources,
+        }
     threading.Thread(target=server.serve_forever, daemon=True).start()
     (folder / "kubeconfig").touch(0o600)
     return server.objects, ["--dry-run=server", "--disable-openapi-validation", "--kubeconfig", folder / "kubeconfig",
-                            "--kube-apiserver", f"http://127.0.0.1:{server.server_port}"]
+                            "--kube-apiserver", f"http://127.0.0.1:{server.server_port}"]  # fmt: skip

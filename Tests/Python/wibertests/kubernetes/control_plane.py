@@ -2,6 +2,7 @@
 
 The controller follows Kubernetes' rules for `podManagementPolicy: Parallel` and `RollingUpdate`.
 """
+
 import copy
 import os
 import re
@@ -17,7 +18,8 @@ from wibertests.kubernetes.kubelet import Pod, run
 # Pods stop and start all the time here, so a command can meet an election or a node that catches up.
 # Only these failures are repeated, and each one is printed.
 UNSETTLED = re.compile(
-    r"leader|quorum|not up to date|is moving|UNKNOWN|timed out|in time|[Tt]ry again|Problem: Node \S+ is ")
+    r"leader|quorum|not up to date|is moving|UNKNOWN|timed out|in time|[Tt]ry again|Problem: Node \S+ is "
+)
 
 
 class Cluster:
@@ -92,7 +94,7 @@ class Cluster:
         key, certificate = self.folder / "key", self.folder / "certificate"
         command = ["openssl", "req", "-x509", "-config", "/dev/null", "-newkey", "ec", "-nodes", "-days", "90",
                    "-pkeyopt", "ec_paramgen_curve:P-256", "-subj", f"/CN={spec['commonName']}",
-                   "-keyout", key, "-out", certificate]
+                   "-keyout", key, "-out", certificate]  # fmt: skip
         authority = None
         if "ca" in issuer:
             if issuer["ca"]["secretName"] not in self.secrets:
@@ -102,7 +104,7 @@ class Cluster:
             names = [f"URI:{x}" for x in spec["uris"]] + [f"DNS:{x}" for x in spec["dnsNames"]]
             usages = [x.replace(" auth", "Auth") for x in spec["usages"] if x.endswith(" auth")]
             command += ["-CA", self.folder / "ca", "-addext", "subjectAltName=" + ",".join(names),
-                        "-addext", "extendedKeyUsage=" + ",".join(usages)]
+                        "-addext", "extendedKeyUsage=" + ",".join(usages)]  # fmt: skip
         run(*command, "-addext", f"basicConstraints=critical,CA:{'TRUE' if spec.get('isCA') else 'FALSE'}")
         data = {"tls.crt": certificate.read_text(), "tls.key": key.read_text()}
         self.secrets[spec["secretName"]] = {**data, "ca.crt": (authority or data)["tls.crt"]}
@@ -151,8 +153,9 @@ class Cluster:
         def is_done():
             with self.lock:
                 return len(self.pods) == self.replicas and all(
-                    self.is_available(name) and pod.template == self.set["template"]
-                    for name, pod in self.pods.items())
+                    self.is_available(name) and pod.template == self.set["template"] for name, pod in self.pods.items()
+                )
+
         eventually("the end of the rollout", is_done, 300)
 
     def claim(self, name, group):

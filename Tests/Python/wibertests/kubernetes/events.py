@@ -2,6 +2,7 @@
 
 Usage: python -m wibertests.kubernetes.events BINARY EMPTY_FOLDER SCENARIO...
 """
+
 import functools
 import json
 import os
@@ -25,8 +26,12 @@ from wibertests.rig.paths import ROOT
 
 SERVICE = f"wiber.{NAMESPACE}.svc"
 # Only the timing differs from the chart's defaults.
-QUICK = {"minReadySeconds": 0, "lameDuckSeconds": 1, "startupProbe": {"periodSeconds": 1},
-         "readinessProbe": {"periodSeconds": 1, "failureThreshold": 15}}
+QUICK = {
+    "minReadySeconds": 0,
+    "lameDuckSeconds": 1,
+    "startupProbe": {"periodSeconds": 1},
+    "readinessProbe": {"periodSeconds": 1, "failureThreshold": 15},
+}
 TOPICS = [{"name": "orders", "dedup": {"window": "1h"}}]
 
 
@@ -106,8 +111,10 @@ def members(cluster):
 
 def logged(cluster, name, pattern):
     """Waits for a line in the log of a pod, and returns the match."""
+
     def find():
         return name in cluster.pods and re.search(pattern, cluster.pods[name].log())
+
     return eventually(f"'{pattern}' in the log of {name}", find, 180)
 
 
@@ -176,8 +183,10 @@ def renew(cluster, load):
     cluster.kubectl(login)
     assert pod.exits == []
     [endpoint] = cluster.resources["PodMonitor", "wiber"]["spec"]["podMetricsEndpoints"]
-    authority, token = (cluster.secrets[x["name"]][x["key"]] for x in (
-        endpoint["tlsConfig"]["ca"]["secret"], endpoint["authorization"]["credentials"]))
+    authority, token = (
+        cluster.secrets[x["name"]][x["key"]]
+        for x in (endpoint["tlsConfig"]["ca"]["secret"], endpoint["authorization"]["credentials"])
+    )
     context = ssl.create_default_context(cadata=authority)
     request = ((pod.address, pod.port(endpoint["port"])), endpoint["path"], context)
     name = endpoint["tlsConfig"]["serverName"]
@@ -263,9 +272,14 @@ def secured(cluster):
     cluster.secrets["users"] = {"admin-token": "a" * 32, "metrics-token": "m" * 32, "shop": "s", "guest": "first"}
     users = [{"user": x, "passwordKey": x} for x in ("shop", "guest")]
     topics = TOPICS + [{"name": "single", "replicas": 1}]
-    values = {**QUICK, "tls": {"certManager": {"enabled": True}}, "config": {"topics": topics},
-              "auth": {"existingSecret": "users", "users": users}, "podMonitor": {"enabled": True},
-              "backup": {"enabled": True, "existingClaim": "backups"}}
+    values = {
+        **QUICK,
+        "tls": {"certManager": {"enabled": True}},
+        "config": {"topics": topics},
+        "auth": {"existingSecret": "users", "users": users},
+        "podMonitor": {"enabled": True},
+        "backup": {"enabled": True, "existingClaim": "backups"},
+    }
     # Argo CD also runs the hook before the first installation.
     assert cluster.run_hook(render(values)) is None
     cluster.install(**values)
@@ -328,8 +342,19 @@ def own_certificates(cluster):
     nodes = [{"id": f"wiber-{x}", "host": f"wiber-{x}.{domain}", "port": 4222} for x in range(15)]
     (folder / "nodes.yaml").write_text(json.dumps({"cluster": f"wiber.{NAMESPACE}", "nodes": nodes}))
     for name in ("nodes", "clients"):
-        run(sys.argv[1], "tls", "generate", "--config", folder / "nodes.yaml", "--out", folder / name,
-            "--host", SERVICE, "--host", f"*.{domain}")
+        run(
+            sys.argv[1],
+            "tls",
+            "generate",
+            "--config",
+            folder / "nodes.yaml",
+            "--out",
+            folder / name,
+            "--host",
+            SERVICE,
+            "--host",
+            f"*.{domain}",
+        )
     cluster.secrets["nodes"] = {x.name: x.read_text() for x in (folder / "nodes").iterdir() if x.name != "ca.key"}
     files = {"tls.crt": "wiber-14.pem", "tls.key": "wiber-14.key", "ca.crt": "ca.pem"}
     cluster.secrets["clients"] = {key: (folder / "clients" / name).read_text() for key, name in files.items()}
@@ -356,8 +381,11 @@ def main(binary, folder, *scenarios):
     run("ip", "address", "add", "10.77.0.1/24", "dev", "bridge")
     archive, documents = Path(folder, "image.tar"), Path(folder, "documents")
     documents.mkdir()
-    subprocess.run([ROOT / "packaging/build-image", "0", "amd64", "0", binary, documents, archive],
-                   env={**os.environ, "SOURCE_DATE_EPOCH": "0", "PYTHONDONTWRITEBYTECODE": "1"}, check=True)
+    subprocess.run(
+        [ROOT / "packaging/build-image", "0", "amd64", "0", binary, documents, archive],
+        env={**os.environ, "SOURCE_DATE_EPOCH": "0", "PYTHONDONTWRITEBYTECODE": "1"},
+        check=True,
+    )
     image = Image(archive, folder)
     for scenario in scenarios:
         cluster, start = Cluster(image), time.monotonic()

@@ -1,4 +1,5 @@
 """Renders the Helm chart."""
+
 import json
 import subprocess
 

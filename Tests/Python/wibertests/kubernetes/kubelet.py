@@ -3,6 +3,7 @@
 It implements the fields that the chart uses: commands, variables, volumes, probes, the preStop hook
 and the user. It ignores scheduling, resources, capabilities and seccomp.
 """
+
 import http.client
 import itertools
 import os
@@ -150,10 +151,16 @@ class Pod(threading.Thread):
             mounts[mount["mountPath"]] = f"{source}:ro" if mount.get("readOnly") else source
         command = [expand(x, variables) for x in self.definition["command"] + self.definition["args"]]
         return Container(
-            self.cluster.image, command, entrypoint=[], network=f"/run/netns/{self.network}",
-            mounts=mounts, environment=variables, hostname=self.name,
+            self.cluster.image,
+            command,
+            entrypoint=[],
+            network=f"/run/netns/{self.network}",
+            mounts=mounts,
+            environment=variables,
+            hostname=self.name,
             user=f"{security['runAsUser']}:{security['runAsGroup']}",
-            read_only=self.definition["securityContext"]["readOnlyRootFilesystem"])
+            read_only=self.definition["securityContext"]["readOnlyRootFilesystem"],
+        )
 
     def supervise(self):
         """Runs the probes until the container exits, fails a probe or is to be deleted."""

@@ -2,6 +2,7 @@
 
 Usage: python -m wibertests.kubernetes.manifests BINARY EMPTY_FOLDER
 """
+
 import json
 import os
 import re
@@ -35,7 +36,7 @@ EVERYTHING = {
     "extraVolumeMounts": [{"name": "keys", "mountPath": "/keys"}, {"name": "scratch", "mountPath": "/scratch"}],
     "service": {"type": "LoadBalancer"}, "networkPolicy": {"httpFrom": [{"ipBlock": {"cidr": "10.1.0.0/16"}}]},
     "backup": {"enabled": True, "existingClaim": "backups", "keep": 2, "extraArgs": ["--key-file=/keys/backup"]},
-}
+}  # fmt: skip
 VALID = [
     {}, {"replicas": 1}, {"replicas": 15}, EVERYTHING,
     {"backup": {"enabled": True, "s3URL": "s3://backups/wiber", "maxAge": ""}, "service": {"http": True}},
@@ -44,10 +45,12 @@ VALID = [
      "serviceAccount": {"create": False}, "antiAffinity": "none", "zoneSpread": "none"},
     {"tls": {"certManager": {"enabled": True, "issuerRef": {"kind": "ClusterIssuer", "name": "company"}},
              "clients": {"existingSecret": "public", "verify": True}}},
-]
+]  # fmt: skip
 INVALID = [
     ("image.repository", {"image": {"repository": ""}}),
-    ("replicas", {"replicas": 0}), ("replicas", {"replicas": 16}), ("replicaCount", {"replicaCount": 5}),
+    ("replicas", {"replicas": 0}),
+    ("replicas", {"replicas": 16}),
+    ("replicaCount", {"replicaCount": 5}),
     ("not both", {"tls": {"existingSecret": "a", "certManager": {"enabled": True}}}),
     ("renewBefore", {"tls": {"certManager": {"enabled": True, "duration": "720h"}}}),
     ("needs TLS", {"tls": {"clients": {"verify": True}}}),
@@ -56,14 +59,17 @@ INVALID = [
     ("auth.users", {"auth": {"existingSecret": "a"}, "config": {"authorization": {"users": [{"user": "a"}]}}}),
     ("ConfigMap", {"config": {"remotes": [{"name": "east", "token": "secret"}]}}),
     ("ConfigMap", {"config": {"leafnodes": {"remotes": [{"urls": ["tls://a:b@hub"]}]}}}),
-    ("config.nodes", {"config": {"nodes": []}}), ("config.tls.peers", {"config": {"tls": {"peers": False}}}),
-    ("not a pod", {"pausedPods": ["n1"]}), ("mqtt", {"ports": {"mqtt": 4222}}),
+    ("config.nodes", {"config": {"nodes": []}}),
+    ("config.tls.peers", {"config": {"tls": {"peers": False}}}),
+    ("not a pod", {"pausedPods": ["n1"]}),
+    ("mqtt", {"ports": {"mqtt": 4222}}),
     ("httpService.type", {"service": {"type": "LoadBalancer", "http": True}}),
     ("httpService.type", {"service": {"type": "NodePort", "http": True}}),
     ("one destination", {"backup": {"enabled": True}}),
     ("one destination", {"backup": {"enabled": True, "existingClaim": "a", "s3URL": "s3://b"}}),
     ("backup.maxAge", {"backup": {"enabled": True, "existingClaim": "a"}, "config": {"backup_max_age": "1h"}}),
-    ("keep", {"backup": {"keep": 0}}), ("schedule", {"backup": {"schedule": "daily"}}),
+    ("keep", {"backup": {"keep": 0}}),
+    ("schedule", {"backup": {"schedule": "daily"}}),
 ]
 
 
@@ -113,7 +119,9 @@ def check_services():
     services = {name: x["spec"] for (kind, name), x in resources.items() if kind == "Service"}
     assert services["wiber"]["type"] == "LoadBalancer" and services["wiber-http"]["type"] == "ClusterIP"
     assert {name for name, x in services.items() if 8222 in (y["port"] for y in x["ports"])} == {
-        "wiber-http", "wiber-nodes"}
+        "wiber-http",
+        "wiber-nodes",
+    }
     for host in ("wiber-http", "wiber-http.shop.svc", "wiber.shop.svc"):
         assert host in settings(resources)["http"]["allowed_hosts"]
         assert host in resources["Certificate", "wiber-0"]["spec"]["dnsNames"]
@@ -192,7 +200,7 @@ def check_monitoring():
 
 def check_names():
     """The longest name of a release still gives valid names and labels."""
-    for (kind, name) in render({**EVERYTHING, "nodeSettings": {}, "pausedPods": []}, release="x" * 53):
+    for kind, name in render({**EVERYTHING, "nodeSettings": {}, "pausedPods": []}, release="x" * 53):
         assert len(name) <= (52 if kind == "CronJob" else 63), name
     chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
     assert chart["version"] == chart["appVersion"] == run(BINARY, "--version").strip()

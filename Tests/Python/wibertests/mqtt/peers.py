@@ -26,8 +26,20 @@ class Device:
     Options in upper case are the properties of version 5. `code` is the reason code of CONNACK.
     """
 
-    def __init__(self, server, name="", version=V5, *, keeps=False, login=None, will=None, tls=None, websocket=False,
-                 patience=PATIENCE, **options):
+    def __init__(
+        self,
+        server,
+        name="",
+        version=V5,
+        *,
+        keeps=False,
+        login=None,
+        will=None,
+        tls=None,
+        websocket=False,
+        patience=PATIENCE,
+        **options,
+    ):
         self.is_v5, self.patience = version == V5, patience
         self.answers, self.messages, self.ends = queue.Queue(), queue.Queue(), queue.Queue()
         self.client = client = paho.Client(

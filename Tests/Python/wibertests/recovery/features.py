@@ -77,7 +77,7 @@ class Messages(Feature):
             "metadata": {"team": "a"}, "allow_direct": True, "compression": "s2",
             "consumer_limits": {"max_ack_pending": 50},
         }
-    }
+    }  # fmt: skip
 
 
 class Deletions(Feature):

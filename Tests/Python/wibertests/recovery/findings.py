@@ -20,8 +20,14 @@ from wibertests.recovery.sites import Site, add_consumer, api, ask, publish, pul
 from wibertests.rig.checks import expect
 
 # A machine that runs other tests at the same time can cause these for real.
-OF_THE_MACHINE = set("""no_quorum node_down topic_leaderless topic_under_replicated disk_slow disk_low clock_wrong
-    loop_busy consumers_unchecked node_unchecked""".split()) if not os.environ.get("WIBER_STRICT") else {"disk_low"}
+OF_THE_MACHINE = (
+    set(
+        """no_quorum node_down topic_leaderless topic_under_replicated disk_slow disk_low clock_wrong
+    loop_busy consumers_unchecked node_unchecked""".split()
+    )
+    if not os.environ.get("WIBER_STRICT")
+    else {"disk_low"}
+)
 
 
 async def get(node, path, user="ops"):

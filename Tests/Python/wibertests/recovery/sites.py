@@ -41,8 +41,13 @@ class Site:
         if follows:
             site, prefix = follows
             sections["remotes"] = [
-                {"name": f"{site.name}-{name}", "account": name, "urls": site.urls, "user": prefix + name,
-                 "password": "pw"}
+                {
+                    "name": f"{site.name}-{name}",
+                    "account": name,
+                    "urls": site.urls,
+                    "user": prefix + name,
+                    "password": "pw",
+                }
                 for name in ACCOUNTS
             ]
         lines = [f"{key}: {json.dumps(value)}\n" for key, value in sections.items()]

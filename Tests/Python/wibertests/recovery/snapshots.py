@@ -84,7 +84,9 @@ async def fill(client):
         await client.request(messages[index].reply, b"+ACK")
     await client.request(messages[3].reply, b"-NAK")
     await pull(client, "ORDERS", "work", 1)
-    await add_consumer(client, "ORDERS", "x" * 120, deliver_policy="new", filter_subject="orders.1", deliver_subject="out")
+    await add_consumer(
+        client, "ORDERS", "x" * 120, deliver_policy="new", filter_subject="orders.1", deliver_subject="out"
+    )
 
     bucket = {"name": "KV", "subjects": ["kv.>"], "max_msgs_per_subject": 2, "allow_rollup_hdrs": True}
     await succeed(client, "STREAM.CREATE.KV", bucket)
@@ -129,7 +131,9 @@ async def move(stream, source, target, **settings):
     assert response["type"].endswith(".stream_create_response") and "error" not in response, response
     assert response["state"]["messages"] == expected["messages"], response
     found = await describe(target, stream)
-    assert found == expected, [(key, str(found.get(key))[:300], str(value)[:300]) for key, value in expected.items() if found.get(key) != value]
+    assert found == expected, [
+        (key, str(found.get(key))[:300], str(value)[:300]) for key, value in expected.items() if found.get(key) != value
+    ]
 
 
 async def expect_redelivery(client, sequence, deliveries):

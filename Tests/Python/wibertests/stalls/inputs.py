@@ -61,6 +61,7 @@ NATS = "nats", "websocket"
 def subscribe(count, tokens, length, queues):
     def queue(number):
         return b"q%d" % (number % queues) if queues > 1 else b""
+
     return repeat(count, lambda n: b"SUB %s %s %d\r\n" % (pattern(n, tokens, length), queue(n), n))
 
 
@@ -68,6 +69,7 @@ def subscribe(count, tokens, length, queues):
 def publish(count, tokens, length, size, lines, subjects, server=False):
     def last(number):
         return b"%d" % (number % subjects) if subjects > 1 else b"a"
+
     headers, payload = b"k: v\r\n" * (lines - 1), bytes(size - min(size, 6 * lines + 12))
     return repeat(count, lambda n: message(subject(tokens, length, last(n)), payload, headers, server=server))
 
@@ -116,18 +118,23 @@ def create_consumers(count, filters, length, pushes):
 @step(*NATS, count=12, kind=9, size=14)
 def request(count, kind, size):
     names = [f"s.{number}" for number in range(size)]
-    return repeat(count, functools.cache(lambda _: [
-        lambda: api("STREAM.INFO.S", subjects_filter=">", deleted_details=True),
-        lambda: api("STREAM.LIST"),
-        lambda: api("CONSUMER.LIST.S"),
-        lambda: api("STREAM.PURGE.S", filter="s.*", keep=size),
-        lambda: api("DIRECT.GET.S", multi_last=names),
-        lambda: api("DIRECT.GET.S", seq=1, batch=size, next_by_subj="*.*"),
-        lambda: api("CONSUMER.MSG.NEXT.S.c0", batch=size),
-        lambda: api("STREAM.SNAPSHOT.S", deliver_subject="_INBOX.d"),
-        lambda: message(b"$SYS.REQ.ACCOUNT.PING.CONNZ", b'{"subscriptions_detail":true}'),
-        lambda: message(b"$SYS.REQ.USER.INFO"),
-    ][kind.bit_length() - 1]()))
+    return repeat(
+        count,
+        functools.cache(
+            lambda _: [
+                lambda: api("STREAM.INFO.S", subjects_filter=">", deleted_details=True),
+                lambda: api("STREAM.LIST"),
+                lambda: api("CONSUMER.LIST.S"),
+                lambda: api("STREAM.PURGE.S", filter="s.*", keep=size),
+                lambda: api("DIRECT.GET.S", multi_last=names),
+                lambda: api("DIRECT.GET.S", seq=1, batch=size, next_by_subj="*.*"),
+                lambda: api("CONSUMER.MSG.NEXT.S.c0", batch=size),
+                lambda: api("STREAM.SNAPSHOT.S", deliver_subject="_INBOX.d"),
+                lambda: message(b"$SYS.REQ.ACCOUNT.PING.CONNZ", b'{"subscriptions_detail":true}'),
+                lambda: message(b"$SYS.REQ.USER.INFO"),
+            ][kind.bit_length() - 1]()
+        ),
+    )
 
 
 # WebSocket
@@ -172,6 +179,7 @@ def frames(count, kind):
 def announce(count, tokens, length, queues):
     def queue(number):
         return b" q%d 9" % (number % queues) if queues > 1 else b""
+
     return repeat(count, lambda n: b"LS+ %s%s\r\n" % (pattern(n, tokens, length), queue(n)))
 
 

@@ -159,7 +159,10 @@ def search(protocol, seconds):
         except AssertionError as error:
             sys.exit(f"The node has ended in this trial: {protocol} '{json.dumps(trial)}'\n{error}")
         worst, count = sorted(worst + [(wait, trial)], key=lambda x: -x[0])[:4], count + 1
-    print(f"{protocol}: {worst[0][0] * 1_000:.0f} ms after {count} trials, with --trial '{json.dumps(worst[0][1])}'", flush=True)
+    print(
+        f"{protocol}: {worst[0][0] * 1_000:.0f} ms after {count} trials, with --trial '{json.dumps(worst[0][1])}'",
+        flush=True,
+    )
     return worst[0][0]
 
 

@@ -2,6 +2,7 @@
 
 Usage: python -m wibertests.systemd.service_manager BINARY UNIT EMPTY_FOLDER THREE_FREE_PORTS...
 """
+
 import os
 import re
 import signal

@@ -21,7 +21,7 @@ class Link:
         self.is_up, self.is_losing = True, False
 
     async def start(self):
-        self.server = await asyncio.NATSServer(self.serve, "127.0.0.1", self.port, is_complete=True).start()
+        self.server = await asyncio.start_server(self.serve, "127.0.0.1", self.port)
         return self
 
     async def serve(self, reader, writer):
@@ -117,7 +117,8 @@ async def reports_links(client, stream, count):
     await until(f"the errors of {stream}", probe)
 
 
-async def wiber_hub():
+async def start_edges():
+    """Starts a nats-server and a Wiber node as leaves. Returns their links and their client ports."""
     leaf_ports, (to_east, to_west, east_port, west_port, http_port) = PORTS[:3], PORTS[3:]
     # The links end on different nodes, so at least one does not end on a copy's leader.
     links = [await Link(to_east, leaf_ports).start(), await Link(to_west, leaf_ports[::-1]).start()]
@@ -134,8 +135,13 @@ leafnodes: {{ hubs: [{{ urls: ["nats-leaf://127.0.0.1:{to_west}"] }}] }}
 """
     # The proxies run on this thread, so it must not block until the node is ready.
     Cluster(settings, ["west"], name="west", ports=[west_port, free_port(), http_port], binary=BINARY).first.start()
+    return links, (east_port, west_port)
+
+
+async def wiber_hub():
+    links, ports = await start_edges()
     hub = await connect(WIBER)
-    east, west = [await connect(f"nats://127.0.0.1:{port}") for port in (east_port, west_port)]
+    east, west = [await connect(f"nats://127.0.0.1:{port}") for port in ports]
     for client, domain in (east, "hub"), (west, "hub"), (hub, "east"), (hub, "west"):
         await reaches(client, domain)
     readings = [

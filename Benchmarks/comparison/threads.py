@@ -24,7 +24,7 @@ from pathlib import Path
 from comparison.report import number, table
 from comparison.servers import PASSWORD, PATIENCE, Failure, Requester, retry
 from comparison.workloads import Bench
-from wibertests.rig.checks import expect
+from wibertests.rig.checks import expect, until
 from wibertests.rig.nodes import spawn
 from wibertests.rig.paths import ROOT
 
@@ -118,7 +118,7 @@ def reconnect(bench):
     command = [bench.generator, *(f"{name}={value}" for name, value in load.items())]
     with spawn(*command, stdout=subprocess.PIPE) as steady, contextlib.ExitStack() as held:
         # The publisher gets a head start, so that its own handshake is not part of the flood.
-        time.sleep(2 * bench.scale)
+        until(lambda: target.cluster.stream_info(target.names[0])["state"]["messages"] > 1, "the publisher")
         start, connect = time.monotonic(), partial(Requester, target.port, is_secure=True)
         with ThreadPoolExecutor(32) as pool:
             # During a flood, the node lets the oldest handshakes time out.

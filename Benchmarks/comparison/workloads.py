@@ -10,7 +10,7 @@ import statistics
 import tempfile
 import time
 from collections import namedtuple
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 
 from comparison.servers import PASSWORD, PATIENCE, Failure, Requester, run, start_servers
@@ -22,6 +22,15 @@ SERVERS = ("nats", "wiber")
 Target = namedtuple("Target", "cluster prefix names port")
 
 
+@cache
+def build_generator(directory):
+    generator = directory / "generator"
+    flags = "-std=c11 -D_GNU_SOURCE -O2 -flto -Wall -Wextra -Werror".split()
+    sources = Path(__file__).with_name("generator").glob("*.c")
+    run("gcc", *flags, "-o", generator, *sources, "-lssl", "-lm")
+    return generator
+
+
 class Bench:
     """The running clusters of one size, which consecutive rows share."""
 
@@ -29,10 +38,7 @@ class Bench:
         self.nodes, self.rounds, self.scale = nodes, options.rounds, options.scale
         self.directory = options.directory
         self.clusters, self.settings = {}, {}
-        self.generator = self.directory / "generator"
-        flags = "-std=c11 -D_GNU_SOURCE -O2 -flto -Wall -Wextra -Werror".split()
-        sources = Path(__file__).with_name("generator").glob("*.c")
-        run("gcc", *flags, "-o", self.generator, *sources, "-lssl", "-lm")
+        self.generator = build_generator(self.directory)
 
     def configure(self, settings):
         """Sets the options of the clusters, and stops those that have others."""

@@ -39,10 +39,12 @@ extension EndToEnd {
             let folder = files.temporaryDirectory.appending(path: "wiber-comparison-\(UUID())")
             defer { try? files.removeItem(at: folder) }
             let options =
-                "--servers wiber --nodes 1 --seconds 0.05 --rounds 1 --sessions 20 --directory"
+                "--servers wiber --nodes 1 --seconds 0.05 --rounds 1 --sessions 20 --devices 20"
             let command = try Command.run(
                 Python.script("comparison.mqtt")
-                    + options.split(separator: " ").map(String.init) + [folder.path],
+                    + options.split(separator: " ").map(String.init) + [
+                        "--directory", folder.path,
+                    ],
                 environment: ["WIBER_BINARY": try Settings.binary()],
                 within: .seconds(180)
             )

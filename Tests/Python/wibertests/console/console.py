@@ -10,7 +10,7 @@ import time
 
 from playwright.sync_api import expect
 
-from wibertests.console.support import wiber
+from wibertests.console.support import send_lines, wiber
 from wibertests.rig.browser import PHONE, Browser, assert_no_horizontal_overflow, button, figure
 from wibertests.rig.checks import until
 from wibertests.rig.connection import Connection
@@ -135,7 +135,7 @@ class Steps:
 
         # Opening the message paused the tail, which now falls more than 200 messages behind.
         subjects = ["orders.eu" if n % 100 == 1 else "orders.us" for n in range(2, 251)]
-        self.connect("n1", "".join(f"PUB {subject} hello\r\n" for subject in subjects)).close()
+        send_lines(self.cluster.first, "".join(f"PUB {subject} hello\r\n" for subject in subjects)).close()
         expect(figure(other, "Last sequence")).to_have_text("250")
         button(other, "Resume").click()
         expect(other.get_by_text("skipped 49 messages")).to_be_visible()
@@ -342,7 +342,7 @@ class Steps:
     def test_every_page_fits_a_phone(self):
         phone = self.browser.open(self.cluster.console, viewport=PHONE, color_scheme="dark")
         expect(phone.locator("html")).to_have_attribute("data-theme", "dark")
-        with self.connect("n1", ""), self.connect("n2", ""), self.connect("n3", ""):
+        with send_lines(self.cluster["n1"]), send_lines(self.cluster["n2"]), send_lines(self.cluster["n3"]):
             for path, text in PAGES.items():
                 self.visit(path, phone)
                 expect(phone.locator("main")).to_contain_text(text)

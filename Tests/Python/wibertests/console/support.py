@@ -1,6 +1,7 @@
 """The commands and audit records that the tests of the console share."""
 
 import json
+import socket
 import subprocess
 
 from wibertests.rig.checks import until
@@ -11,6 +12,15 @@ def wiber(cluster, *arguments, data=b""):
     """Runs a command against the cluster, with `data` as its input, and returns its output."""
     command = [BINARY, *arguments, "--server", cluster.first.url]
     return subprocess.run(command, input=data, stdout=subprocess.PIPE, check=True).stdout
+
+
+def send_lines(node, commands=""):
+    """Sends commands of the text protocol, and returns the socket once the node has read them."""
+    client = socket.create_connection(("127.0.0.1", node.port))
+    with client.makefile("rb") as lines:
+        client.sendall(commands.encode() + b"PING\r\n")
+        assert b"PONG\r\n" in lines
+    return client
 
 
 def audit_records(cluster):

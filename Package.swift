@@ -705,11 +705,7 @@ targets += [
     ),
     // These tests scan every source file, which takes minutes without optimization.
     .testTarget(name: "TidyTests", swiftSettings: settings + [.unsafeFlags(["-O"])]),
-    tests(
-        "EndToEndTests",
-        ["TestSetup", "WiberNATSProtocol", "Crypto"],
-        exclude: ["Clients"]
-    ),
+    tests("EndToEndTests", ["TestSetup", "WiberNATSProtocol", "Crypto"]),
 ]
 
 let package = Package(

@@ -4,7 +4,7 @@ import Testing
 extension EndToEnd {
     /// Measures the figures in docs/benchmarks.md.
     ///
-    /// `./dev check` makes a short run, which shows that the measurement works and that every
+    /// `./dev check --all` makes a short run, which shows that the measurement works and that every
     /// message is acknowledged. `./dev bench all` makes the full run.
     @Suite("Benchmarks")
     struct Benchmarks {

@@ -4,7 +4,7 @@ import Testing
 extension EndToEnd {
     /// Measures the speed of a catch-up and its effect on publishers, for docs/benchmarks.md.
     ///
-    /// The follower is 160 MB behind in `./dev check`. In `./dev bench all` it is 10 GB behind, which
+    /// The follower is 160 MB behind in `./dev check --all`. In `./dev bench all` it is 10 GB behind, which
     /// needs 30 GB of disk space.
     @Suite("Catch-up benchmarks")
     struct CatchUpBenchmarks {

@@ -4,7 +4,7 @@ import Testing
 extension EndToEnd {
     /// Runs the same load with the Swift client and the C client in turn.
     ///
-    /// `./dev check` makes one short round, which shows that the measurement works.
+    /// `./dev check --all` makes one short round, which shows that the measurement works.
     /// `./dev bench all` enforces the limit.
     @Suite("Benchmarks of the Swift client")
     struct ClientBenchmarks {

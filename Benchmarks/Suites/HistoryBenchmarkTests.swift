@@ -4,7 +4,7 @@ import Testing
 extension EndToEnd {
     /// Measures what a long history of updates costs, for docs/benchmarks.md (decision 38).
     ///
-    /// `./dev check` uses a small fraction of the load of `./dev bench all`.
+    /// `./dev check --all` uses a small fraction of the load of `./dev bench all`.
     @Suite("History benchmarks")
     struct HistoryBenchmarks {
         private static let rounds = 10

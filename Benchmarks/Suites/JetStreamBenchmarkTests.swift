@@ -5,7 +5,7 @@ import Testing
 extension EndToEnd {
     /// Runs the same JetStream load against Wiber and nats-server in turn.
     ///
-    /// `./dev check` makes one short round, which shows that the measurement works.
+    /// `./dev check --all` makes one short round, which shows that the measurement works.
     /// `./dev bench all` enforces the limits.
     @Suite("JetStream benchmarks against nats-server")
     struct JetStreamBenchmarks {

@@ -4,7 +4,7 @@ import Testing
 extension EndToEnd {
     /// Measures many clients and subscriptions.
     ///
-    /// `./dev check` uses a tenth of the load of `./dev bench all`.
+    /// `./dev check --all` uses a tenth of the load of `./dev bench all`.
     @Suite("Benchmarks with many clients", .serialized)
     struct ManyClientsBenchmarks {
         private struct Report: Decodable {

@@ -4,7 +4,7 @@ import Testing
 extension EndToEnd {
     /// Measures the cost of many messages, subjects and topics, for docs/benchmarks.md.
     ///
-    /// `./dev check` uses a small fraction of the load of `./dev bench all`.
+    /// `./dev check --all` uses a small fraction of the load of `./dev bench all`.
     @Suite("Size benchmarks")
     struct SizeBenchmarks {
         /// All messages are within the deduplication window, which startup scans for message IDs.

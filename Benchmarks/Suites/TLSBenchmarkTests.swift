@@ -4,7 +4,7 @@ import Testing
 extension EndToEnd {
     /// Runs the C client against Wiber and nats-server, with and without TLS.
     ///
-    /// `./dev check` makes one short round, which shows that the measurement works.
+    /// `./dev check --all` makes one short round, which shows that the measurement works.
     @Suite("Benchmarks of TLS")
     struct TLSBenchmarks {
         private let program = Settings.projectRoot.appending(path: ".build/clients/client_rate")

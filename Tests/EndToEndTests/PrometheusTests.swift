@@ -17,7 +17,7 @@ extension EndToEnd {
             let path = Settings.projectRoot.appending(path: ".build/clients/promtool").path
             try #require(
                 FileManager.default.isExecutableFile(atPath: path),
-                "No promtool at \(path). Run ./dev check to install it."
+                "No promtool at \(path). Run ./dev check --all to install it."
             )
             let command = try Command.run(
                 [path] + arguments,

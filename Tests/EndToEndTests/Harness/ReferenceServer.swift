@@ -12,7 +12,7 @@ final class ReferenceServer {
         let binary = Settings.projectRoot.appending(path: ".venv/bin/nats-server").path
         try #require(
             FileManager.default.isExecutableFile(atPath: binary),
-            "no .venv with nats-server: run ./dev check, which makes it"
+            "no .venv with nats-server: run ./dev check --all, which makes it"
         )
         port = try FreePorts.take(1)[0]
         let file = folder.appending(path: "nats-server.conf")

@@ -16,7 +16,7 @@ final class S3Server {
     init(in folder: URL) throws {
         try #require(
             FileManager.default.isExecutableFile(atPath: Python.interpreter),
-            "no .venv with moto: run ./dev check, which makes it"
+            "no .venv with moto: run ./dev check --all, which makes it"
         )
         let name = folder.appending(path: "s3-\(UUID().uuidString.prefix(8))").path
         let output = URL(filePath: name + ".out")

@@ -53,7 +53,7 @@ final class ClientProgram {
     {
         try #require(
             FileManager.default.isExecutableFile(atPath: library.command[0]),
-            "no \(library.command[0]): run ./dev check, which makes it"
+            "no \(library.command[0]): run ./dev check --all, which makes it"
         )
         self.role = role
         let file = folder.appending(path: "\(role)-\(UUID().uuidString)")

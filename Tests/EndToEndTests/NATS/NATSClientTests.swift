@@ -28,7 +28,7 @@ extension EndToEnd {
             let program = client.program
             try #require(
                 FileManager.default.isExecutableFile(atPath: program[0]),
-                "no \(program[0]): run ./dev check, which makes it"
+                "no \(program[0]): run ./dev check --all, which makes it"
             )
             return try Command.run(program + [scenario] + arguments, within: .seconds(60))
         }

@@ -48,7 +48,7 @@ final class ServerProcess: Sendable {
         defer { for word in words { free(word) } }
         var child: pid_t = 0
         let result = posix_spawn(&child, arguments[0], &actions, &attributes, words, [nil])
-        try #require(result == 0, "Cannot start \(arguments[0]). Run ./dev check to get it.")
+        try #require(result == 0, "Cannot start \(arguments[0]). Run ./dev check --all to get it.")
         pid.withLock { $0 = child }
     }
 

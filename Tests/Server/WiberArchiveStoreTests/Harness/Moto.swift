@@ -39,7 +39,7 @@ struct Moto: Decodable {
         let root = #filePath.replacing(/Tests.Server.WiberArchiveStoreTests.*/, with: "")
         try #require(
             FileManager.default.isExecutableFile(atPath: root + ".venv/bin/python"),
-            "no .venv with moto: run ./dev check, which makes it"
+            "no .venv with moto: run ./dev check --all, which makes it"
         )
         let (scratch, process, output) = (try Scratch(), Process(), Pipe())
         defer { withExtendedLifetime(scratch) {} }

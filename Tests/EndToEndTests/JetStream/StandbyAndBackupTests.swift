@@ -24,6 +24,11 @@ extension EndToEnd {
             try run("wibertests.recovery.feature_table")
         }
 
+        @Test(arguments: ["faults", "recovery", "healthy"])
+        func `the doctor and the metrics agree on a real cluster`(check: String) throws {
+            try run("wibertests.recovery.findings", check)
+        }
+
         @Test func `a standby says what prevents a failover`() throws {
             try run("wibertests.recovery.disasters", "hazards")
         }

@@ -93,7 +93,10 @@ async def faults():
 
 async def recovery():
     east = Site("east", settings="backup_max_age: 8s\n")
-    await add_stream(await east.connect("shop"), "orders", num_replicas=1)
+    shop = await east.connect("shop")
+    await add_stream(shop, "orders", num_replicas=1)
+    # The client would reconnect without end once its cluster is killed.
+    await shop.close()
     await agree(east, "backup_old")
     await east.run("backup", "--all", "--to", "saved")
     await agree(east)

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// A way for a client to reach a topic. Each one has a topic of its own name.
+/// A way for a client to connect, which is also the name of its topic.
 private enum Way: String, CaseIterable {
     case text, nats, websocket, leaf, mqtt, http
 }

@@ -124,11 +124,11 @@ public struct NodeLimits: Sendable {
     /// The time between two heartbeats to a node.
     public var heartbeatInterval = Instant.Span.milliseconds(50)
 
-    /// Creates the default limits.
     // MARK: Checks
 
     /// Whether each step of Raft also checks the invariants that take linear time.
     public var checksConsistency = true
 
+    /// Creates the default limits.
     public init() {}
 }

@@ -40,6 +40,7 @@ struct LostWrites {
     func loseTail(_ fault: Fault, _ random: inout RandomSource) {
         guard let path = victim.disk.newestWAL, let file = victim.disk.file(path) else { return }
         let start = file.lastWritten.upperBound
+        let earlier = lastWrites
         let (before, epoch) = (victim.durable.mapValues(\.through), victim.epoch)
         let writing = random.draw(100_000_000...400_000_000)
         // After a power cut, the guarantee covers writes older than 100 ms on a disk that syncs
@@ -59,8 +60,21 @@ struct LostWrites {
             victim.disk.file("durable")?.sync()  // The kernel writes it back.
             damage {
                 zero(path, from: start)
-                if let newest = victim.disk.newestWAL, newest != path { zero(newest, from: 4_096) }
+                // The log may have passed through several files. If one of them stayed, the lost
+                // tail would have only the newest writes, which the guarantee does not cover.
+                for (other, range) in lastWrites where other != path {
+                    if range != earlier[other] || other == victim.disk.newestWAL {
+                        zero(other, from: 4_096)
+                    }
+                }
             }
+        }
+    }
+
+    /// The byte range of the last write to each WAL file.
+    private var lastWrites: [String: Range<Int>] {
+        victim.disk.paths.filter { $0.hasPrefix("wal/") }.reduce(into: [:]) {
+            $0[$1] = victim.disk.file($1)?.lastWritten
         }
     }
 

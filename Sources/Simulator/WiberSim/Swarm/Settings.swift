@@ -213,9 +213,8 @@ package struct Settings {
         // In these seeds, a consumer lists only 8 messages of each key, and must read the others again.
         if scenario.hasConsumers, seed % 3 > 0 { memory.consumers = 1 << 20 }
         // In these seeds, ordinary traffic fills the sockets.
-        if scenario.hasDevices || seed % 29 < 10 {
-            network.clientBufferBytes = 512 << Int(seed % 4)
-        }
+        let hasSmallBuffers = scenario.hasDevices || seed % 29 < 10
+        if hasSmallBuffers { network.clientBufferBytes = 512 << Int(seed % 4) }
         // In these seeds, pauses and writability take effect late, and turns end in the middle of input.
         if seed % 37 < 12 {
             network.ioThread = IOThread(

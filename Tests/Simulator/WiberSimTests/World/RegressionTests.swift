@@ -17,6 +17,11 @@ struct RegressionTests {
     /// The newest come first.
     static let all = [
         Regression(
+            seed: 13,
+            scenario: .damage,
+            name: "the fault that loses the tail of a log left a WAL file in its middle"
+        ),
+        Regression(
             seed: 5_500_005,
             scenario: .consumers,
             name: "the checker counted a released reservation as a delivery"

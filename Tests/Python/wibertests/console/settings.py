@@ -68,7 +68,7 @@ class Steps:
         before = self.get(path)["config"]
         assert before["backoff"] == [60 * SECOND, 300 * SECOND], before
         assert before["metadata"]["wiber.key"] == "subject:2", before
-        expect_audit(self, "POST", path)
+        self.expect_audit("POST", path)
 
         button(self.page, "Edit").click()
         fill(self.dialog, {"Backoff": "", "Ack wait": "soon"})
@@ -78,7 +78,7 @@ class Steps:
         self.submit("Save")
         del before["backoff"], before["metadata"]["wiber.dlq"]
         assert self.get(path)["config"] == before | {"ack_wait": 7200 * SECOND}
-        expect_audit(self, "PATCH", path)
+        self.expect_audit("PATCH", path)
 
     def test_a_consumer_is_reset_forward_and_back(self):
         for fields, effect, pending in [
@@ -91,7 +91,7 @@ class Steps:
             expect(self.dialog).to_contain_text(effect)
             self.submit("Reset")
             expect(figure(self.page, "Pending")).to_have_text(pending)
-        expect_audit(self, "POST", "topics/orders/consumers/billing/reset")
+        self.expect_audit("POST", "topics/orders/consumers/billing/reset")
 
     def test_a_push_consumer_is_created_on_its_topic(self):
         self.go("topics/orders/consumers")
@@ -110,12 +110,12 @@ class Steps:
         self.perform("Delete bucket", {"Type “config” to confirm": "config"}, "Delete")
         expect(self.page.get_by_text("No key-value buckets yet")).to_be_visible()
         for method in ("POST", "PATCH", "DELETE"):
-            expect_audit(self, method, "kv/config")
+            self.expect_audit(method, "kv/config")
 
     def test_a_single_replica_is_marked_and_fixed(self):
         fields = {"Name": "files", "Kind": "Objects (files)", "Replicas": "1"}
         self.perform("Create bucket", fields, "Create")
-        expect_audit(self, "POST", "objects/files")
+        self.expect_audit("POST", "objects/files")
         for path in ("buckets", "topics"):
             self.go(path)
             expect(self.page.get_by_role("row").filter(has_text="One replica")).to_have_count(1)
@@ -126,7 +126,7 @@ class Steps:
         self.perform("Add replicas", {}, "Change")
         expect(self.page.get_by_text("There is only one replica")).to_have_count(0)
         until(lambda: len(self.get("topics/OBJ_files")["replicas"]) == 3, "three replicas")
-        expect_audit(self, "POST", "topics/OBJ_files/replicas")
+        self.expect_audit("POST", "topics/OBJ_files/replicas")
 
     def test_a_broken_mirror_is_fixed_and_promoted(self):
         self.go("topics")
@@ -140,8 +140,8 @@ class Steps:
         expect(figure(mirror, "State")).to_have_text("Up to date")
         self.perform("Promote", {"Type “copy” to confirm": "copy"}, "Promote")
         expect(button(self.page, "Publish message")).to_be_visible()
-        expect_audit(self, "POST", "topics/copy")
-        expect_audit(self, "POST", "topics/copy/promote")
+        self.expect_audit("POST", "topics/copy")
+        self.expect_audit("POST", "topics/copy/promote")
 
     def test_a_source_is_added_changed_and_removed(self):
         self.go("topics/copy/sources")
@@ -155,7 +155,7 @@ class Steps:
         self.perform("Remove", {}, "Remove")
         expect(self.page.get_by_text("No sources")).to_be_visible()
         for method in ("POST", "PATCH", "DELETE"):
-            expect_audit(self, method, "topics/copy/sources/orders")
+            self.expect_audit(method, "topics/copy/sources/orders")
 
     def test_a_remote_shows_its_state_without_secrets(self):
         self.go("topics")

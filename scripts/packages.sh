@@ -17,7 +17,7 @@ needed_by_console='/usr/bin/esbuild|esbuild
 /usr/share/nodejs/react-dom|node-react-dom
 /usr/share/javascript/dygraphs|libjs-dygraphs'
 needed_by_lint='/usr/bin/tsc|node-typescript
-/usr/share/python-wheels|python3-venv'
+/usr/share/doc/python3-venv|python3-venv'
 needed_as_root='/sbin/ip|iproute2
 /sbin/nft|nftables
 /sbin/mkfs.ext4|e2fsprogs
@@ -33,7 +33,7 @@ needed_to_package='/usr/bin/strip|binutils
 /usr/bin/xz|xz-utils
 /usr/bin/skopeo|skopeo
 /usr/share/doc/busybox|busybox
-/usr/share/python-wheels|python3-venv'
+/usr/share/doc/python3-venv|python3-venv'
 needed_by_mosquitto='/usr/share/doc/libdlt2|libdlt2
 /usr/share/doc/libwrap0|libwrap0'
 needed_by_tests=$needed_to_package'
@@ -65,6 +65,10 @@ packages() {
     if is_debian; then
         wanted+=$'\n'$needed_by_console
         if [ $# -gt 0 ]; then wanted+=$'\n'$needed_by_lint; fi
+    elif [ "${1:-}" = tests ]; then
+        echo "The tests with other clients and servers need Debian 12. Run them in the container swift:6.3-bookworm," >&2
+        echo "or run the short ./dev check here." >&2
+        exit 1
     else
         # Debian's packages include the static libraries. Other systems often keep them apart.
         wanted+=$'\nlibz.a|zlib1g-dev\nlibzstd.a|libzstd-dev\nlibcrypt.a|libcrypt-dev\nlibsodium.a|libsodium-dev'

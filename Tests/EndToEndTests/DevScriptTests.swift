@@ -46,7 +46,7 @@ extension EndToEnd {
         {
             let tests = URL(filePath: "/proc/self/exe").resolvingSymlinksInPath().path
             let command = try run(
-                "env -u WIBER_BINARY scripts/run-tests '\(tests)' --name skips --filter EndToEnd/UnprivilegedTests"
+                "env -u WIBER_BINARY scripts/run-tests '\(tests)' --partial --name skips --filter EndToEnd/UnprivilegedTests"
             )
             #expect(!command.isSuccess)
             #expect(command.output.contains("skipped a test"))

@@ -24,7 +24,7 @@ enum Tool {
 struct NotRoot: Error, CustomStringConvertible {
     let purpose: String
     var description: String {
-        "\(purpose) need root. Run `sudo ./dev privileged`."
+        "\(purpose) need root. Run `./dev check --all`, which asks for it."
     }
 }
 

@@ -99,6 +99,8 @@ PLAIN_SOURCE = """([port, token]) => new Promise((opened) => {
 
 
 def check_browser():
+    # This also tells the guide's first command where Glewlwyd is.
+    provider = example_provider()
     guide = Guide("follow-a-topic-in-a-browser.md", "browser")
     guide.start_servers()
     until(lambda: is_open(8000) and "is ready" in pathlib.Path("server-0.log").read_text(), "the servers")
@@ -107,7 +109,7 @@ def check_browser():
         for user, page in pages.items():
             page.goto(f"http://127.0.0.1:{PORTS[8000]}/")
             button(page, "Sign in").click()
-            example_provider().sign_in(page, user)
+            provider.sign_in(page, user)
             expect_page(page.get_by_role("status")).to_contain_text("Following")
         guide.run_next()
         expect_page(pages["alice"].get_by_role("listitem")).to_have_count(2)

@@ -13,8 +13,10 @@ package enum Programs {
     /// Returns the path of the binary under test, or skips the current test if `./dev` has not started it.
     @discardableResult
     package static func require() throws -> String {
-        guard let binary else { try Test.cancel(advice) }
-        return binary
+        if let binary { return binary }
+        // Swift Testing does not report the cancelled cases of a test with arguments.
+        print("➜ Test \(Test.current?.name ?? "") skipped: \(advice.rawValue)")
+        try Test.cancel(advice)
     }
 }
 

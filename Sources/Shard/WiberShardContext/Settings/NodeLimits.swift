@@ -82,7 +82,7 @@ public struct NodeLimits: Sendable {
     /// The minimum time between two overwrites of the write-ahead log for erased messages.
     public var erasePause = Instant.Span.seconds(2)
     /// Concurrent disk reads that serve the repairs of other nodes.
-    public var repairReads = 8
+    public var repairReads: Int { 8 }
 
     // MARK: Catching up
 

@@ -405,6 +405,14 @@ package enum Mutant: String, CaseIterable, Sendable {
     case standbyAppliesAtOnce
     /// A standby counts a topic as current before its mirror has the messages.
     case standbyLagTooLow
+    /// A switchover promotes as soon as the primary is closed, without its last data.
+    case switchoverSkipsLastData
+    /// A closed primary keeps its topics active.
+    case closedTopicsStayActive
+    /// The way back deletes the messages that only the old primary has.
+    case divergedMessagesDropped
+    /// The way back continues a log that has diverged from the primary's.
+    case divergedLogContinued
 
     // MARK: The application port
 

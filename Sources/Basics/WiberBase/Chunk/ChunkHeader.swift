@@ -46,7 +46,8 @@ public enum ChunkKind: UInt16, Sendable {
 ///     84    2     kind              see ``ChunkKind``
 ///     86    2     flags             1: a message has an ID, 2: a message has a TTL, 4: a removal
 ///                                   requests erasure, 8: a message has an event time, 16: a `time`
-///                                   entry must still follow, 32: the topic has consumer state
+///                                   entry must still follow, 32: the topic has consumer state,
+///                                   64: the log is fenced
 ///     88    8     liveMessages      from firstSequence on, once this chunk is applied
 ///     96    12·n  table             length u32, time - baseTime u32, CRC-32C of the body u32; the
 ///                                   highest bit of the length marks an erased body
@@ -79,6 +80,7 @@ public struct ChunkHeader: Equatable, Sendable {
     static let hasEventTimesFlag: UInt16 = 8
     static let awaitsTimeEntryFlag: UInt16 = 16
     static let hasStateFlag: UInt16 = 32
+    static let fencedFlag: UInt16 = 64
 
     /// The checksum of the header and table, which identifies the chunk's content.
     public var checksum: UInt32 = 0
@@ -126,6 +128,8 @@ public struct ChunkHeader: Equatable, Sendable {
     public var awaitsTimeEntry = false
     /// Whether the topic has consumers in its log once this chunk is applied.
     public var hasState = false
+    /// Whether a leader must confirm its metadata before it accepts a write (decision 110).
+    public var isFenced = false
     /// The number of messages in the topic after this chunk is applied.
     public var liveMessages: UInt64 = 0
     /// Whether any body is erased; if so, the original ``length`` must be computed from the table.
@@ -196,6 +200,7 @@ public struct ChunkHeader: Equatable, Sendable {
         header.hasEventTimes = flags & hasEventTimesFlag != 0
         header.awaitsTimeEntry = flags & awaitsTimeEntryFlag != 0
         header.hasState = flags & hasStateFlag != 0
+        header.isFenced = flags & fencedFlag != 0
         try header.checkRanges()
         return header
     }
@@ -252,6 +257,7 @@ public struct ChunkHeader: Equatable, Sendable {
         if hasEventTimes { flags |= Self.hasEventTimesFlag }
         if awaitsTimeEntry { flags |= Self.awaitsTimeEntryFlag }
         if hasState { flags |= Self.hasStateFlag }
+        if isFenced { flags |= Self.fencedFlag }
         bytes.appendInteger(flags)
         bytes.appendInteger(liveMessages)
     }

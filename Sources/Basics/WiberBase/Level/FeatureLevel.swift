@@ -18,10 +18,12 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable,
     public static let base = FeatureLevel(rawValue: 1)
     /// The level of the formats that release 0.2 adds (decision 93).
     public static let second = FeatureLevel(rawValue: 2)
+    /// The level of the formats that release 0.3 adds (decision 110).
+    public static let third = FeatureLevel(rawValue: 3)
     /// A level that only tests enable, so that upgrades stay tested (docs/testing.md).
     ///
     /// It gates one meta command, `markTestLevel`. Keep it one above the highest supported level.
-    public static let test = FeatureLevel(rawValue: 3)
+    public static let test = FeatureLevel(rawValue: 4)
 }
 
 /// The range of feature levels that a node supports.
@@ -32,7 +34,7 @@ public struct LevelRange: Hashable, Sendable, CustomStringConvertible {
     public let max: FeatureLevel
 
     /// The levels that this release supports.
-    public static let supported = LevelRange(.base, .second)
+    public static let supported = LevelRange(.base, .third)
     /// The levels that release 0.1 supports.
     public static let firstRelease = LevelRange(.base, .base)
     /// The supported levels and ``FeatureLevel/test``.

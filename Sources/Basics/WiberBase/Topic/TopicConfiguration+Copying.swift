@@ -201,5 +201,5 @@ extension TopicConfiguration {
     @inlinable public var isMirror: Bool { stream.copying.mirror != nil }
 
     /// Whether messages arrive with their sequences and timestamps, as in a restore or a mirror.
-    public var importsMessages: Bool { isRestoring || isMirror }
+    public var importsMessages: Bool { isInert || isMirror }
 }

@@ -1,17 +1,23 @@
 extension TopicConfiguration {
-    /// The state of a mirror that is ready to take the place of its origin (decision 94).
+    /// The state of an inert topic, which stores its settings and consumers but does not use them.
     ///
-    /// Such a *standby topic* has the origin's consumers, but does not run them. Its promotion gives
-    /// it ``settings``.
+    /// A *standby topic* mirrors its origin on a remote (decision 94). A *frozen* topic waits for a
+    /// change of its account's role, and a *parked* one for a user's command (decision 110).
     public struct Standby: Equatable, Sendable {
         /// A struct cannot contain itself, except through a list.
         private var box: [TopicConfiguration]
-        /// The name of the remote that has the origin.
+        /// The name of the remote that has the origin; empty if the topic is frozen or parked.
         public var remote: ByteString
         /// The topic whose leader keeps this one current; zero if `wiber migrate` does.
         public var supervisor = GroupID.zero
         /// The sequence before which `wiber migrate` has compared all messages with the origin's.
         public var verifiedBefore = Sequence.zero
+        /// The identity of the log that a frozen topic has; zero in any other topic.
+        public var history = UniqueID.zero
+        /// The saved topic from which a standby topic copies what both clusters share; zero for none.
+        public var seed = GroupID.zero
+        /// The topic that takes the place of a saved one, until it has the shared messages.
+        public var successor: Successor?
 
         /// The origin's settings.
         public var settings: TopicConfiguration {
@@ -46,6 +52,10 @@ extension TopicConfiguration {
         (stream.isMemory, stream.overhead) = (own.stream.isMemory, own.stream.overhead)
         stream.storesSubjects = own.stream.storesSubjects
         stream.allowsDirectGet = own.stream.allowsDirectGet
+        guard !standby.remote.isEmpty else {
+            stream.inheritedSubjects = [">"]
+            return
+        }
         var origin = Origin(name: own.name)
         (origin.remote, origin.mode) = (standby.remote, .passive)
         stream.copying.mirror = origin
@@ -63,23 +73,24 @@ extension TopicConfiguration {
     public var portable: TopicConfiguration {
         var topic = standby?.settings ?? self
         (topic.restoredFrom, topic.borrowed) = (nil, BorrowedArchive())
+        topic.fork = nil
+        topic.saved = nil
         topic.endRestore()
         return topic
     }
 
-    /// The settings after a promotion, or `nil` unless this is a standby topic.
+    /// The settings after a promotion, or `nil` if the topic is not inert or is being restored.
     public var promoted: TopicConfiguration? {
         guard var topic = standby?.settings else { return nil }
-        (topic.replicas, topic.replicaGoal) = (replicas, replicaGoal)
-        topic.restoredFrom = restoredFrom
-        return topic
+        topic.keepLocalState(of: self)
+        return topic.isParked ? topic.inert : topic
     }
 
     /// Whether the topic repeats a topic of a primary cluster exactly, and deletes nothing itself.
     public var isSupervised: Bool { standby.map { $0.supervisor != .zero } ?? false }
 
     /// Whether the topic takes no writes yet, so that its deletion loses nothing of its own.
-    public var isProvisional: Bool { isRestoring || standby != nil }
+    public var isProvisional: Bool { isRestoring || standby?.remote.isEmpty == false }
 
     /// The primary cluster's remote, if this is the topic that supervises an account's standby.
     public var primary: ByteString? {
@@ -100,6 +111,11 @@ extension TopicConfiguration {
 
     /// The lowest feature level that can store these settings.
     public var level: FeatureLevel {
+        if let standby, standby.settings.isParked || standby.remote.isEmpty || standby.seed != .zero
+        {
+            return .third
+        }
+        if isParked || fork != nil || saved != nil { return .third }
         let isNew =
             standby != nil || primary != nil || !borrowed.folders.isEmpty
             || stream.raisedMaxBytes > 0

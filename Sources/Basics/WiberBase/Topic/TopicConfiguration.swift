@@ -110,8 +110,14 @@ public struct TopicConfiguration: Equatable, Sendable {
     public var localRetention = LocalRetention()
     /// The objects of other topics in the archive that have the oldest messages.
     public var borrowed = BorrowedArchive()
-    /// The settings after a promotion, if this is a standby topic.
+    /// The settings that an inert topic gets when it becomes active.
     public var standby: Standby?
+    /// Whether the topic stays inert after a restore or a promotion, until a user activates it.
+    public var isParked = false
+    /// The log that this topic has continued since its promotion.
+    public var fork: Fork?
+    /// The former name, if a standby has renamed the topic to keep its messages.
+    public var saved: Saved?
     /// The settings of the JetStream API.
     public var stream = Stream()
 

@@ -10,7 +10,8 @@ public import WiberBase
 ///     topics        a 32-bit count, and the records
 ///     deletedNames  a 32-bit count, and the strings
 ///     accounts      a 32-bit count, and the records; absent if nothing is left
-///     notes         a 32-bit count, and the notes; absent if there are none
+///     notes         a 32-bit count, and the notes; absent if nothing is left
+///     roles         a 32-bit count, and each account with its role; absent if there are none
 public struct CheckpointPiece: Sendable {
     /// A piece's place in its checkpoint.
     struct Position: Sendable {
@@ -29,6 +30,8 @@ public struct CheckpointPiece: Sendable {
     public internal(set) var accounts: [AccountRecord] = []
     /// Some of the doctor's notes.
     var notes: [DoctorNote] = []
+    /// Some of the roles.
+    var roles: [(key: AccountName, value: AccountRole)] = []
 }
 
 extension CheckpointPiece {
@@ -74,6 +77,9 @@ extension CheckpointPiece {
         for _ in 0..<(reader.remaining == 0 ? 0 : try reader.integer(UInt32.self)) {
             piece.notes.append(try DoctorNote.decode(&reader))
         }
+        for _ in 0..<(reader.remaining == 0 ? 0 : try reader.integer(UInt32.self)) {
+            piece.roles.append((try reader.accountName(), try AccountRole(&reader)))
+        }
         return piece
     }
 }
@@ -85,6 +91,7 @@ public struct CheckpointEncoder: Sendable {
     private var deletedNames: ArraySlice<TopicName>
     private var accounts: ArraySlice<AccountRecord>
     private var notes: ArraySlice<DoctorNote>
+    private var roles: ArraySlice<(key: AccountName, value: AccountRole)>
     private var number: UInt32 = 0
 
     /// Starts a checkpoint, which later changes of `state` do not affect.
@@ -94,11 +101,13 @@ public struct CheckpointEncoder: Sendable {
         self.deletedNames = deletedNames[...]
         accounts = state.accounts.all[...]
         notes = state.notes.all[...]
+        roles = state.roles.sorted { $0.key < $1.key }[...]
     }
 
     /// Whether the last piece has been taken.
     public var isFinished: Bool {
         number > 0 && topics.isEmpty && deletedNames.isEmpty && accounts.isEmpty && notes.isEmpty
+            && roles.isEmpty
     }
 
     /// Takes the next piece, which exceeds `size` bytes by at most one element of each list.
@@ -106,10 +115,18 @@ public struct CheckpointEncoder: Sendable {
         var body = number == 0 ? cluster : []
         Self.take(&topics, into: &body, size) { $0.encode(into: &$1) }
         Self.take(&deletedNames, into: &body, size) { $1.appendString($0) }
-        if !accounts.isEmpty || !notes.isEmpty {
+        if !accounts.isEmpty || !notes.isEmpty || !roles.isEmpty {
             Self.take(&accounts, into: &body, size) { $0.encode(into: &$1) }
         }
-        if !notes.isEmpty { Self.take(&notes, into: &body, size) { $0.encode(into: &$1) } }
+        if !notes.isEmpty || !roles.isEmpty {
+            Self.take(&notes, into: &body, size) { $0.encode(into: &$1) }
+        }
+        if !roles.isEmpty {
+            Self.take(&roles, into: &body, size) { entry, bytes in
+                bytes.appendString(entry.key)
+                entry.value.encode(into: &bytes)
+            }
+        }
         var bytes = [MetaCommand.version]
         bytes.appendInteger(number)
         number += 1

@@ -102,6 +102,7 @@ public struct MetaCursor: Sendable {
             load?.deletedNames += piece.deletedNames
             for account in piece.accounts { _ = load?.state.accounts.store(account) }
             for note in piece.notes { load?.state.notes.store(note) }
+            for (account, role) in piece.roles { load?.state.roles[account] = role }
         }
         guard position.isLast else { return [] }
         unfinished?.followsManyDeletions = deletions >= Self.deletionsMin

@@ -50,6 +50,10 @@ extension MetaCommand {
     private static let standbyTag: UInt8 = 134
     /// The tag of the borrowed archive: its end, and then the folders as strings.
     private static let borrowedTag: UInt8 = 135
+    /// The tags of level 3: the flag of a parked topic, a fork, and a saved topic's name and count.
+    private static let parkedTag: UInt8 = 136
+    private static let forkTag: UInt8 = 137
+    private static let savedTag: UInt8 = 138
     private static let overheadMax: UInt64 = 1 << 10
 
     static func encodeSettings(of topic: TopicConfiguration, into bytes: inout [UInt8]) {
@@ -91,6 +95,7 @@ extension MetaCommand {
             for folder in topic.borrowed.folders { value.appendString(folder) }
             settings.append((borrowedTag, value))
         }
+        settings += failoverSettings(of: topic)
         bytes.appendInteger(UInt32(settings.count))
         for (tag, value) in settings {
             bytes.append(tag)
@@ -144,7 +149,7 @@ extension MetaCommand {
             } else if let limit = localLimits.first(where: { $0.tag == tag }) {
                 topic[keyPath: limit.path] = try value.integer(UInt64.self)
             } else {
-                throw .invalid(field: "setting", value: UInt64(tag))
+                try decodeFailoverSetting(tag, of: &topic, &value)
             }
             guard value.remaining == 0 else {
                 throw .invalid(field: "length", value: UInt64(value.remaining))
@@ -159,12 +164,53 @@ extension MetaCommand {
         topic.stream = stream
     }
 
+    private static func failoverSettings(
+        of topic: TopicConfiguration
+    ) -> [(tag: UInt8, value: [UInt8])] {
+        var settings: [(tag: UInt8, value: [UInt8])] = topic.isParked ? [(parkedTag, [])] : []
+        if let fork = topic.fork {
+            var value: [UInt8] = []
+            fork.encode(into: &value)
+            settings.append((forkTag, value))
+        }
+        if let saved = topic.saved {
+            var value: [UInt8] = []
+            value.appendString(saved.name)
+            value.appendInteger(saved.count)
+            settings.append((savedTag, value))
+        }
+        return settings
+    }
+
+    private static func decodeFailoverSetting(
+        _ tag: UInt8,
+        of topic: inout TopicConfiguration,
+        _ value: inout ByteReader
+    ) throws(CodecError) {
+        switch tag {
+        case parkedTag: topic.isParked = true
+        case forkTag: topic.fork = try TopicConfiguration.Fork(&value)
+        case savedTag:
+            topic.saved = TopicConfiguration.Saved(name: try value.byteString(limit: 255))
+            topic.saved?.count = try value.integer()
+        default: throw .invalid(field: "setting", value: UInt64(tag))
+        }
+    }
+
+    /// The history, the seed and the successor follow the settings only if one of them is set.
     private static func encode(_ standby: TopicConfiguration.Standby) -> [UInt8] {
         var bytes: [UInt8] = []
         bytes.appendString(standby.remote)
         bytes.appendInteger(standby.supervisor.rawValue)
         bytes.appendInteger(standby.verifiedBefore.rawValue)
-        return bytes + encode(standby.settings)
+        bytes += encode(standby.settings)
+        guard standby.history != .zero || standby.seed != .zero || standby.successor != nil else {
+            return bytes
+        }
+        standby.history.encode(into: &bytes)
+        bytes.appendInteger(standby.seed.rawValue)
+        standby.successor?.encode(into: &bytes)
+        return bytes
     }
 
     private static func standby(
@@ -179,6 +225,10 @@ extension MetaCommand {
             on: remote
         )
         (standby.supervisor, standby.verifiedBefore) = (supervisor, verified)
+        guard reader.remaining > 0 else { return standby }
+        standby.history = try UniqueID.decode(&reader)
+        standby.seed = try reader.identifier()
+        if reader.remaining > 0 { standby.successor = try TopicConfiguration.Successor(&reader) }
         return standby
     }
 }

@@ -60,6 +60,8 @@ public enum MetaCommand: Equatable, Sendable {
     case storeAccount(AccountRecord)
     /// Stores a silence, or the time of a backup.
     case note(DoctorNote)
+    /// Changes an account's role, or one of its inert topics.
+    case failover(FailoverCommand)
     /// The only command of ``FeatureLevel/test``, which the meta leader writes once at that level.
     case markTestLevel
 
@@ -93,6 +95,7 @@ public enum MetaCommand: Equatable, Sendable {
         case lostTopic = 41
         case storeAccount = 50
         case note = 51
+        case failover = 52
         case markTestLevel = 255
     }
 
@@ -114,8 +117,7 @@ public enum MetaCommand: Equatable, Sendable {
             Self.encode(replicas, into: &bytes)
         case .deleteTopic(let group): Self.encode(.deleteTopic, id: group.rawValue, into: &bytes)
         case .updateTopic(let group, let before, let after):
-            bytes.append(Tag.updateTopic.rawValue)
-            bytes.appendInteger(group.rawValue)
+            Self.encode(.updateTopic, id: group.rawValue, into: &bytes)
             bytes += Self.encode(before) + Self.encode(after)
         case .move(let group, let nodes): Self.encode(.move, group, nodes, into: &bytes)
         case .resize(let group, let nodes): Self.encode(.resize, group, nodes, into: &bytes)
@@ -162,6 +164,7 @@ public enum MetaCommand: Equatable, Sendable {
         case .storeAccount(let record):
             record.encode(after: Tag.storeAccount.rawValue, into: &bytes)
         case .note(let note): note.encode(after: Tag.note.rawValue, into: &bytes)
+        case .failover(let command): bytes += [Tag.failover.rawValue] + command.encoded
         case .markTestLevel: bytes.append(Tag.markTestLevel.rawValue)
         }
     }
@@ -188,10 +191,7 @@ public enum MetaCommand: Equatable, Sendable {
             for _ in 0..<(try count(&reader)) { nodes.append(try node(&reader)) }
             return .form(clusterID: cluster, nodes: nodes)
         case .bindStore:
-            return .bindStore(
-                node: try reader.identifier(),
-                storeID: try UniqueID.decode(&reader)
-            )
+            return .bindStore(node: try reader.identifier(), storeID: try UniqueID.decode(&reader))
         case .createTopic:
             let topic = try decodeTopic(&reader)
             return .createTopic(topic, replicas: try nodeIDs(&reader))
@@ -228,6 +228,7 @@ public enum MetaCommand: Equatable, Sendable {
         case .lostTopic: return .lostTopic(try decodeTopic(&reader))
         case .storeAccount: return .storeAccount(try AccountRecord.decode(&reader))
         case .note: return .note(try DoctorNote.decode(&reader))
+        case .failover: return .failover(try FailoverCommand(&reader))
         case .markTestLevel: return .markTestLevel
         case .restored: return .restored(try reader.identifier())
         case .abandonRestore: return .abandonRestore(try reader.identifier())

@@ -10,8 +10,10 @@ extension MetaState {
         case .recovered, .lostTopic: nil
         case .storeAccount(let record): accounts.refusal(of: record)
         case .note(let note): notes.refusal(of: note)
-        case .createTopic(let topic, _): refusal(ofNew: topic)
-        case .deleteTopic(let group), .claimTopic(let group, _), .expireTopic(let group, _):
+        case .failover(let command): refusal(of: command)
+        case .createTopic(let topic, _): refusal(byRoleOf: topic) ?? refusal(ofNew: topic)
+        case .deleteTopic(let group): refusal(ofUnknown: group) ?? refusal(ofStopping: group)
+        case .claimTopic(let group, _), .expireTopic(let group, _):
             refusal(ofUnknown: group)
         case .updateTopic(let group, let before, let after): refusal(of: after, before, group)
         case .move(let group, let nodes), .resize(let group, let nodes):
@@ -19,7 +21,7 @@ extension MetaState {
         case .drain(let node, let isDrained): refusal(ofDrain: node, isDrained)
         case .addNode(let record, let replaced): refusal(ofAdd: record, replacing: replaced)
         case .removeNode(let node): refusal(ofRemove: node)
-        case .abandonRestore(let group) where topic(group)?.configuration.standby != nil: nil
+        case .abandonRestore(let group) where topic(group)?.configuration.isProvisional == true: nil
         case .restored(let group), .abandonRestore(let group): refusal(ofRestored: group)
         case .promote(let groups): refusal(ofPromoting: groups)
         case .tagNode(let node, let tags): refusal(ofTagging: node, tags)

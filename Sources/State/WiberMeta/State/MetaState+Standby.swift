@@ -43,9 +43,18 @@ extension MetaState {
         guard groups.allSatisfy({ topic($0) != nil }) else {
             return "A topic no longer exists. Run `wiber topic ls` to list topics."
         }
+        // A promotion at level 3 also makes the topics consistent, and starts a new epoch.
+        for topic in groups.compactMap({ self.topic($0)?.configuration }) {
+            guard let role = roles[topic.account], topic.primary != nil || role.refusesTopics else {
+                continue
+            }
+            return "Promote the whole account with `wiber standby promote`."
+        }
         for group in standbys(among: groups) {
             guard let old = topic(group)?.configuration else { continue }
-            guard let new = old.promoted else { return "Topic \(old.name) is not a standby." }
+            guard old.isProvisional, let new = old.promoted else {
+                return "Topic \(old.name) is not a standby."
+            }
             if let text = refusal(ofSubjects: new.subjects, in: new.account, group) {
                 return "Nothing was promoted, because of topic \(old.name). \(text)"
             }
@@ -62,11 +71,13 @@ extension MetaState {
             return "Topic \(topic.name) belongs to `wiber standby`. Use that command."
         }
         guard let standby = topic.standby ?? before.standby else { return nil }
+        if before.standby?.remote.isEmpty == true { return before.inertText }
         var expected = TopicConfiguration(
             standby,
             identity: before.restoredFrom ?? .zero,
             in: before.account
         )
+        expected.keepLocalState(of: before)
         (expected.replicas, expected.replicaGoal) = (topic.replicas, topic.replicaGoal)
         guard before.standby == nil || topic != expected else { return nil }
         return "Topic \(topic.name) follows the settings of its origin. Change them there, or"

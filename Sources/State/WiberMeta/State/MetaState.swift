@@ -1,43 +1,5 @@
 public import WiberBase
 
-/// A change that a meta command made, to which the node must react.
-public enum MetaChange: Equatable, Sendable {
-    /// The cluster was formed.
-    case formed(UniqueID)
-    /// A node's store ID was recorded.
-    case storeBound(NodeID, UniqueID)
-    /// A topic was created.
-    case topicCreated(GroupID)
-    /// A topic was deleted; the value is its last record.
-    case topicDeleted(TopicRecord)
-    /// A topic's configuration changed.
-    case topicUpdated(GroupID, before: TopicConfiguration)
-    /// A topic's move started, made progress or ended.
-    case topicMoved(GroupID)
-    /// A topic's leader claimed the topic, and may now store messages.
-    case topicClaimed(GroupID)
-    /// A node's drain started or ended.
-    case drained(NodeID)
-    /// A node was added.
-    case nodeAdded(NodeID)
-    /// A node started to leave.
-    case nodeLeaving(NodeID)
-    /// A node was removed; the value is its last record.
-    case nodeForgotten(NodeRecord)
-    /// A node's address changed.
-    case nodeMoved(NodeID)
-    /// A node's tags changed.
-    case nodeTagged(NodeID)
-    /// A node's feature levels or release changed.
-    case nodeAnnounced(NodeID)
-    /// The cluster's feature level rose.
-    case levelRaised(FeatureLevel)
-    /// An account's JWT was stored or deleted.
-    case accountStored(AccountRecord)
-    /// The state was replaced by a checkpoint; the value is its list of deleted topics' names.
-    case checkpointLoaded(deletedNames: [TopicName])
-}
-
 /// The cluster's nodes and topics, which every node derives from the meta group's log.
 ///
 /// - A cluster forms once. A second `form` has no effect.
@@ -66,6 +28,8 @@ public struct MetaState: Equatable, Sendable {
     public internal(set) var accounts = AccountRecords()
     /// The silences, and the times of backups.
     public internal(set) var notes = DoctorNotes()
+    /// The roles of the accounts that have been a standby, or have been closed by one.
+    public internal(set) var roles: [AccountName: AccountRole] = [:]
     private var topics: [GroupID: TopicRecord] = [:]
     private var groupOfName: [TopicName: GroupID] = [:]
     private var subjects: [AccountName: SubjectIndex] = [:]
@@ -106,6 +70,8 @@ public struct MetaState: Equatable, Sendable {
     public func isMisplaced(_ group: GroupID) -> Bool { misplaced.contains(group) }
     /// The topics that have a placement constraint, oldest first.
     var placedTopics: [TopicRecord] { placed.sorted().compactMap { topics[$0] } }
+    var unsortedTopics: some Collection<TopicRecord> { topics.values }
+
     /// All topics, oldest first.
     public var allTopics: [TopicRecord] { topics.values.sorted { $0.group < $1.group } }
     /// Returns the node with this node number or member ID.
@@ -161,6 +127,7 @@ public struct MetaState: Equatable, Sendable {
         case .lostTopic(let topic): insert(topic, [], at: index)
         case .storeAccount(let record): accounts.store(record) ? [.accountStored(record)] : []
         case .note(let note): store(note)
+        case .failover(let command): apply(command)
         }
     }
 
@@ -202,7 +169,9 @@ public struct MetaState: Equatable, Sendable {
         _ replicas: [NodeID],
         at index: LogIndex
     ) -> [MetaChange] {
-        guard isValidReplicaSet(replicas), !hasLostSupervisor(configuration) else { return [] }
+        guard isValidReplicaSet(replicas), !hasLostSupervisor(configuration),
+            refusal(byRoleOf: configuration) == nil
+        else { return [] }
         // A restore may bring a delay queue before its target.
         if let target = configuration.delayTarget,
             groupOfName[TopicName(target, in: configuration.account)] == nil,
@@ -240,6 +209,16 @@ public struct MetaState: Equatable, Sendable {
         groupOfName[TopicName(DelayQueue.name(for: topic.name), in: topic.account)].flatMap {
             topics[$0]?.configuration.stream.isDelayQueue == true ? $0 : nil
         }
+    }
+
+    /// The parked or frozen delay queue of a topic that is in the same state.
+    private func inertQueue(of topic: TopicConfiguration) -> GroupID? {
+        guard !topic.isSupervised,
+            let group = groupOfName[TopicName(DelayQueue.name(for: topic.name), in: topic.account)],
+            let queue = topics[group]?.configuration, queue.owner != nil,
+            queue.standby?.remote.isEmpty == true, queue.isFrozen == topic.isFrozen
+        else { return nil }
+        return group
     }
 
     /// Tells the target of a delay queue that the queue was created or deleted.
@@ -288,14 +267,17 @@ public struct MetaState: Equatable, Sendable {
         if subjects[topic.account]?.isEmpty == true { subjects[topic.account] = nil }
     }
 
-    private mutating func delete(_ group: GroupID) -> [MetaChange] {
+    mutating func delete(_ group: GroupID) -> [MetaChange] {
         guard let topic = topics.removeValue(forKey: group) else { return [] }
         groupOfName[topic.configuration.qualifiedName] = nil
         reindex(group)
         unindex(subjectsOf: topic.configuration, group)
         addLoad(-1, to: topic.replicas)
+        endUnusedStandby(of: topic.configuration.account)
         // The restore that replaces a lost topic still needs its delayed messages.
-        let queue = topic.isLost ? nil : delayQueue(of: topic.configuration)
+        let queue =
+            topic.isLost
+            ? nil : delayQueue(of: topic.configuration) ?? inertQueue(of: topic.configuration)
         return [.topicDeleted(topic)] + (queue.map { delete($0) } ?? [])
             + noteDelayQueue(topic.configuration, exists: false)
     }
@@ -322,23 +304,39 @@ public struct MetaState: Equatable, Sendable {
     }
 
     private mutating func promote(_ groups: [GroupID]) -> [MetaChange] {
-        var before: [(group: GroupID, settings: TopicConfiguration)] = []
+        var promoted: [TopicRecord] = []
         for group in standbys(among: groups) {
-            guard let old = topics[group]?.configuration, let new = old.promoted else { continue }
-            before.append((group, old))
-            topics[group]?.configuration = new
-            index(subjectsOf: new, group)
-            reindex(group)
+            guard var record = topics[group], let new = record.configuration.promoted else {
+                continue
+            }
+            record.configuration = new
+            promoted.append(record)
         }
-        // A topic and its delay queue find each other only once both are promoted.
-        for (group, _) in before {
-            guard let topic = topics[group]?.configuration else { continue }
-            let hasQueue = delayQueue(of: topic) != nil
-            topics[group]?.configuration.stream.hasDelayQueue = hasQueue
-        }
+        let updates = replace(promoted)
+        for account in Set(promoted.map(\.configuration.account)) { endUnusedStandby(of: account) }
         let supervisors = groups.filter { topics[$0]?.configuration.primary != nil }
-        return supervisors.flatMap { delete($0) }
-            + before.map { .topicUpdated($0.group, before: $0.settings) }
+        return supervisors.flatMap { delete($0) } + updates
+    }
+
+    /// Gives topics new records at once, which may have other names and any other settings.
+    mutating func replace(_ records: [TopicRecord]) -> [MetaChange] {
+        var changes: [MetaChange] = []
+        for record in records {
+            guard let old = topics[record.group]?.configuration else { continue }
+            topics[record.group] = record
+            groupOfName[old.qualifiedName] = nil
+            groupOfName[record.configuration.qualifiedName] = record.group
+            unindex(subjectsOf: old, record.group)
+            index(subjectsOf: record.configuration, record.group)
+            reindex(record.group)
+            changes.append(.topicUpdated(record.group, before: old))
+        }
+        // A topic and its delay queue find each other only once both are active.
+        for record in records where record.configuration.standby == nil {
+            let hasQueue = delayQueue(of: record.configuration) != nil
+            topics[record.group]?.configuration.stream.hasDelayQueue = hasQueue
+        }
+        return changes
     }
 
     private mutating func claim(_ group: GroupID, _ new: TopicClaim) -> [MetaChange] {
@@ -348,13 +346,18 @@ public struct MetaState: Equatable, Sendable {
     }
 
     private mutating func expire(_ group: GroupID, _ claim: TopicClaim) -> [MetaChange] {
-        topics[group]?.claim == claim ? delete(group) : []
+        topics[group]?.claim == claim && topics[group]?.configuration.standby == nil
+            ? delete(group) : []
     }
 
     private mutating func restored(_ group: GroupID) -> [MetaChange] {
-        guard let before = topics[group]?.configuration, before.isRestoring else { return [] }
-        topics[group]?.configuration.endRestore()
-        return [.topicUpdated(group, before: before)]
+        guard var record = topics[group], record.configuration.isRestoring else { return [] }
+        record.configuration.endRestore()
+        if roles[record.configuration.account]?.isDemoted == true {
+            record.configuration.isParked = true
+        }
+        if record.configuration.isParked { record.configuration = record.configuration.inert }
+        return replace([record])
     }
 
     private mutating func move(

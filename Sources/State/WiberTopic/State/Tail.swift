@@ -20,6 +20,8 @@ public struct Tail: Equatable, Sendable {
     public var awaitsTimeEntry = false
     /// Whether the log has state entries that describe consumers.
     public var hasState = false
+    /// Whether the topic was closed, and no leader has confirmed that it is open again.
+    public var isFenced = false
 
     /// Creates the state of an empty log.
     public init() {}
@@ -42,6 +44,31 @@ public struct Tail: Equatable, Sendable {
         return true
     }
 
+    /// Returns the header of an entry that follows this state, and changes nothing.
+    func header(group: GroupID, entry: EntryID) -> ChunkHeader {
+        var header = ChunkHeader()
+        header.previousChecksum = checksum
+        header.group = group
+        header.index = entry.index
+        header.term = entry.term
+        header.baseSequence = nextSequence
+        header.baseLamport = nextLamport
+        header.firstSequence = firstSequence
+        header.liveBytes = liveBytes
+        header.liveMessages = liveMessages
+        header.awaitsTimeEntry = awaitsTimeEntry
+        header.hasState = hasState
+        header.isFenced = isFenced
+        return header
+    }
+
+    /// Builds the entry that sets or lifts the log's fence, and leaves log time alone.
+    public func fenceChunk(_ isFenced: Bool, group: GroupID, entry: EntryID) -> Chunk {
+        var header = header(group: group, entry: entry)
+        header.isFenced = isFenced
+        return trimChunk(header, [])
+    }
+
     /// Creates the state after a chunk whose latest timestamp is `lastTime`.
     ///
     /// A topic whose sequences start above 1 skips to `start` after its first entry, which has no
@@ -56,5 +83,6 @@ public struct Tail: Equatable, Sendable {
         checksum = header.checksum
         awaitsTimeEntry = header.awaitsTimeEntry
         hasState = header.hasState
+        isFenced = header.isFenced
     }
 }

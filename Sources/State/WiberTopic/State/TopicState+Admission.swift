@@ -202,25 +202,13 @@ extension TopicState {
         header.kind = kind
         header.hasState = hasState ?? header.hasState
         if kind == .time { header.awaitsTimeEntry = false }
-        var mayMove = openChunk.isEmpty && !configuration.importsMessages
+        var mayMove = openChunk.isEmpty && !configuration.importsMessages && !tail.isFenced
         if Mutant.mirrorMovesTime.isOn { mayMove = openChunk.isEmpty && !configuration.isRestoring }
         header.baseTime = mayMove ? max(wall, tail.lastTime.next) : tail.lastTime
         return Chunk.control(header, bytes: bytes)
     }
 
     func header(group: GroupID, entry: EntryID) -> ChunkHeader {
-        var header = ChunkHeader()
-        header.previousChecksum = tail.checksum
-        header.group = group
-        header.index = entry.index
-        header.term = entry.term
-        header.baseSequence = tail.nextSequence
-        header.baseLamport = tail.nextLamport
-        header.firstSequence = tail.firstSequence
-        header.liveBytes = tail.liveBytes
-        header.liveMessages = tail.liveMessages
-        header.awaitsTimeEntry = tail.awaitsTimeEntry
-        header.hasState = tail.hasState
-        return header
+        tail.header(group: group, entry: entry)
     }
 }

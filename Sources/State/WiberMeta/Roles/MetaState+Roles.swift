@@ -1,0 +1,100 @@
+public import WiberBase
+
+/// The roles of accounts (decision 110).
+extension MetaState {
+    /// The reason why an account that was a primary refuses a write.
+    public static let closedText =
+        "This account takes no writes in this cluster. Connect to its primary. `wiber standby status`"
+        + " shows the role."
+
+    /// Returns the role of an account, which is that of a primary unless a standby has changed it.
+    public func role(of account: AccountName) -> AccountRole {
+        if let role = roles[account] { return role }
+        let site = TopicConfiguration.Origin(name: "\(clusterID ?? .zero)/\(account)").key | 1
+        var role = AccountRole(site: site)
+        // A standby of release 0.2 has stored no role. All its topics have the same primary.
+        guard let remote = supervisor(of: account).flatMap(topic)?.configuration.primary,
+            let primary = lowestHistory(in: account)
+        else { return role }
+        role.state = .standby
+        role.followed = primary
+        role.family = primary
+        role.remote = remote
+        return role
+    }
+
+    /// Returns the topic whose leader makes an account follow a primary.
+    public func supervisor(of account: AccountName) -> GroupID? {
+        let group = group(named: TopicName(TopicConfiguration.supervisorName, in: account))
+        return group.flatMap(topic)?.configuration.primary == nil ? nil : group
+    }
+
+    /// Returns the topics of an account without its supervisor, oldest first.
+    public func topics(of account: AccountName) -> [TopicRecord] {
+        let own = unsortedTopics.lazy.filter {
+            $0.configuration.account == account && $0.configuration.primary == nil
+        }
+        return own.map(\.group).sorted().compactMap(topic)
+    }
+
+    /// Returns whether an account has a standby topic of a primary, or a frozen topic.
+    public func hasCopies(in account: AccountName) -> Bool {
+        unsortedTopics.contains {
+            $0.configuration.account == account && $0.configuration.history != nil
+        }
+    }
+
+    /// Returns the identity of a topic's log: its time of creation, and that of its account's data.
+    public func identity(of record: TopicRecord) -> UniqueID {
+        record.configuration.history
+            ?? UniqueID(
+                high: record.created.rawValue,
+                low: role(of: record.configuration.account).identity
+            )
+    }
+
+    private func lowestHistory(in account: AccountName) -> UInt64? {
+        unsortedTopics.lazy.filter { $0.configuration.account == account }.compactMap {
+            $0.configuration.history?.low
+        }.min()
+    }
+
+    mutating func apply(_ command: FailoverCommand) -> [MetaChange] {
+        guard let plan = try? FailoverPlan(command, in: self) else { return [] }
+        if let role = plan.role { roles[command.account] = role }
+        let updates = replace(plan.changed)
+        return plan.deleted.flatMap { delete($0) } + updates
+    }
+
+    /// Makes an account ordinary once its standby is stopped, and has no topics left.
+    mutating func endUnusedStandby(of account: AccountName) {
+        guard roles[account]?.state == .standby, supervisor(of: account) == nil,
+            !hasCopies(in: account)
+        else { return }
+        roles[account]?.leave()
+    }
+
+    func refusal(of command: FailoverCommand) -> String? {
+        do { _ = try FailoverPlan(command, in: self) } catch { return error.text }
+        return nil
+    }
+
+    /// Refuses a topic that the role of its account does not allow.
+    public func refusal(byRoleOf new: TopicConfiguration) -> String? {
+        guard let role = roles[new.account] else { return nil }
+        if new.isSupervised {
+            return role.isFollowing && new.history?.low == role.followed
+                ? nil : "This account no longer follows that primary."
+        }
+        let isHarmless = new.primary != nil || new.isParked && role.state == .standby
+        return role.refusesTopics && !isHarmless ? Self.closedText : nil
+    }
+
+    /// Refuses to delete a supervisor that a switchover or a promotion needs.
+    func refusal(ofStopping group: GroupID) -> String? {
+        guard let topic = topic(group)?.configuration, topic.primary != nil else { return nil }
+        var role = role(of: topic.account)
+        do { try role.stop() } catch { return error.text }
+        return nil
+    }
+}

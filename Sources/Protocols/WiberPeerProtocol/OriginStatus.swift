@@ -50,6 +50,8 @@ public struct OriginStatus: Sendable, Equatable {
         case incomplete
         /// The primary of a standby is another cluster or account than before.
         case replaced
+        /// The log of a former primary cannot take the next message; only from feature level 3 on.
+        case diverged
 
         /// The problem that stands for this one at feature level 1, whose nodes know no later ones.
         public var atBaseLevel: Problem { rawValue > Self.notImported.rawValue ? .denied : self }
@@ -111,6 +113,7 @@ public struct OriginStatus: Sendable, Equatable {
                     + " standby needs Wiber 0.2."
             case .incomplete:
                 "The standby lacks data of the primary. `wiber standby status` names the topics."
+            case .diverged: "The topic has diverged from its primary, and is being rebuilt."
             case .replaced:
                 "The remote is no longer the cluster and the account that this standby has followed."
                     + " Run `wiber standby promote`, or `wiber standby stop --delete-topics`."

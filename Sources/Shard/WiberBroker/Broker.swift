@@ -40,6 +40,7 @@ package final class Broker {
     package let admin: AdminService
     package let copies: CopyWriter
     package let validator: ImportValidator
+    package let logFences: LogFences
     package var republisher: Republisher { admission.republisher }
     package var fences: FenceTable { admission.fences }
 
@@ -66,6 +67,7 @@ package final class Broker {
         quotas = cluster.quotas
         commits = CommitQueue(lower)
         consumerLog = ConsumerLog(lower)
+        logFences = LogFences(lower, commits, consumerLog)
         idle = IdleExpiry(lower, commits)
         admission = PublishAdmission(lower, commits, idle)
         publisher = Publisher(lower, commits, idle, admission)
@@ -109,6 +111,7 @@ package final class Broker {
     /// are due.
     package func endTurn(of slot: GroupSlot) {
         consumerLog.load(slot)
+        logFences.endTurn(of: slot)
         timers.advance(slot)
         publisher.flush(slot)
         backups.endTurn(of: slot)

@@ -89,7 +89,8 @@ package final class ConsumerService: InterestOracle, TopicComponent {
         if topics[slot] != nil { return didUpdate(slot) }
         let group = groups[slot]
         guard group.electedAt != nil, group.id != .meta, group.isTermCommitted,
-            !group.configuration.isRestoring, let logged = consumerLog.consumers(slot),
+            !group.configuration.isRestoring, !group.awaitsReopening,
+            let logged = consumerLog.consumers(slot),
             consumerLog.isSettled(slot),
             // The logged deadlines are in cluster time.
             logged.count == 0 || context.shard.clock.isReady(electedAt: group.electedAt)
@@ -102,10 +103,12 @@ package final class ConsumerService: InterestOracle, TopicComponent {
     /// Follows a change of a topic's settings.
     package func didUpdate(_ slot: GroupSlot) {
         guard let topic = topics[slot] else { return }
-        guard topic.isStandby, groups[slot].configuration.standby == nil else {
+        guard topic.isStandby != groups[slot].configuration.isInert else {
             return topic.followPolicy()
         }
-        // A promoted topic takes over the origin's consumers, before its retention applies.
+        // A closed topic logs its acknowledgements. A promoted one takes over the origin's consumers,
+        // before its retention applies.
+        if !topic.isStandby { topic.handOver() }
         stopLeading(slot)
         groups.markDirty(slot)
     }

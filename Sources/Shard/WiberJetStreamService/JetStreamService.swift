@@ -53,6 +53,9 @@ package final class JetStreamService {
         router = RequestRouter(lower, responder, gateway, streams, pulls)
         commands = CommandGuard(lower, router)
         broker.publisher.requestHandler = leader
+        copies.connect { [unowned router] token, endpoint, payload, account in
+            router.submit(token, subject: endpoint, payload: payload, in: account)
+        }
     }
 
     /// The numbers of API requests that this node has answered, and of those that failed.

@@ -45,6 +45,8 @@ struct JetStreamProbe {
         case .messageDelete: try check(MessageDeleteRequest.table)
         case .streamExport: try check(ExportRequest.table)
         case .streamPromote: try check(PromoteRequest.table)
+        case .standbyInfo, .standbyChange: try check(RoleRequest.table)
+        case .standbyClose: try check(AccountRole.table)
         case .streamPurge: _ = try StreamPurgeRequest.decode(payload)
         case .streamRedrive: _ = try RedriveRequest(payload: payload)
         case .messageGet: _ = try MessageGetRequest.decode(payload)

@@ -10,6 +10,7 @@ public enum Endpoint: Sendable, CaseIterable {
     case snapshotAck, restoreChunk
     case consumerUnacked, consumerKeys, consumerRetry, consumerTerminate
     case streamExport, streamImport, streamPromote
+    case standbyInfo, standbyChange, standbyClose
 
     /// The node that carries out a request.
     public enum Performer: Sendable {
@@ -96,6 +97,9 @@ public enum Endpoint: Sendable, CaseIterable {
         case .streamExport: Row("STREAM.EXPORT", .stream, .leader, "stream_export")
         case .streamImport: Row("STREAM.IMPORT", .stream, .leader, "stream_import")
         case .streamPromote: Row("STREAM.PROMOTE", .stream, .entryNode, "stream_promote")
+        case .standbyInfo: Row("STANDBY.INFO", .none, .entryNode, "standby_info")
+        case .standbyChange: Row("STANDBY.CHANGE", .none, .entryNode, "standby_change")
+        case .standbyClose: Row("STANDBY.CLOSE", .none, .entryNode, "standby_close")
         case .snapshotAck: Row("SNAPSHOT.ACK", .streamAndMore, .replica, "")
         case .restoreChunk: Row("SNAPSHOT.RESTORE", .consumer, .entryNode, "")
         }
@@ -109,11 +113,12 @@ public enum Endpoint: Sendable, CaseIterable {
             .consumerCreate, .consumerDurableCreate, .consumerDelete, .consumerPause,
             .consumerReset,
             .consumerStepDown, .consumerUnpin, .consumerRetry, .consumerTerminate, .streamImport,
-            .streamPromote:
+            .streamPromote, .standbyChange, .standbyClose:
             true
         case .accountInfo, .streamNames, .streamList, .streamInfo, .messageGet, .consumerInfo,
             .consumerNames, .consumerList, .pull, .acknowledge, .flowControl, .directGet,
-            .snapshotAck, .restoreChunk, .consumerUnacked, .consumerKeys, .streamExport:
+            .snapshotAck, .restoreChunk, .consumerUnacked, .consumerKeys, .streamExport,
+            .standbyInfo:
             false
         }
     }

@@ -18,6 +18,12 @@ public struct ExportRequest: Equatable, Sendable {
     public var removedFrom: UInt64 = 0
     /// The first name of a consumer in a later page; empty for none.
     public var consumersFrom: ByteString = ""
+    /// Whether the settings in the outline say which log the topic continues.
+    public var wantsFork = false
+    /// The version of the account's role since which the topic takes no writes; 0 for any state.
+    ///
+    /// The leader then answers only with an outline that is final.
+    public var frozenSince: UInt64 = 0
     /// A random number that names a whole backup.
     public var backup: UInt64 = 0
     /// The number of its next block, from 0; a negative one ends the backup.
@@ -38,6 +44,7 @@ public struct ExportRequest: Equatable, Sendable {
             Field("outline", \.isOutline, .flag), Field("known", \.known, .unsigned),
             Field("removed_from", \.removedFrom, .unsigned),
             Field("consumers_from", \.consumersFrom, .text),
+            Field("fork", \.wantsFork, .flag), Field("frozen_since", \.frozenSince, .unsigned),
             Field("backup", \.backup, .unsigned), Field("block", \.block, .signed),
         ]
     )
@@ -51,6 +58,10 @@ public struct StreamNames: Equatable, Sendable {
     public var total: UInt64 = 0
     /// The number that stands for the cluster and the account; 0 if the server gives none.
     public var identity: UInt64 = 0
+    /// The account's role; `nil` from a server of release 0.2.
+    public var role: AccountRole?
+    /// Whether the user may close the account, and the cluster is able to.
+    public var mayClose = false
 
     /// The response's fields.
     public static let table = FieldTable(
@@ -58,6 +69,8 @@ public struct StreamNames: Equatable, Sendable {
         [
             Field("streams", \.names, .list(.text)), Field("total", \.total, .unsigned),
             Field("wiber_identity", \.identity, .unsigned),
+            Field("wiber_role", \.role, .optional(.object(AccountRole.table))),
+            Field("wiber_may_close", \.mayClose, .flag),
         ]
     )
 }
@@ -97,7 +110,9 @@ public struct StandbyOrigin: Equatable, Sendable {
 
     /// Describes a topic, or returns `nil` unless it came from somewhere else.
     public init?(_ topic: TopicConfiguration) {
-        guard let identity = topic.restoredFrom, topic.standby != nil || identity.low == 0 else {
+        guard let identity = topic.restoredFrom,
+            topic.standby?.remote.isEmpty == false || identity.low == 0
+        else {
             return nil
         }
         (remote, created) = (topic.standby?.remote ?? "", identity.high)

@@ -14,6 +14,8 @@ public struct StandbyStatus: Equatable, Sendable {
         case refuses
         /// It cannot be reached, or has no majority.
         case silent
+        /// It is a standby itself, is closed, or has older data than this cluster.
+        case unfit
         /// Another cluster answers at its address.
         case replaced
     }
@@ -22,8 +24,8 @@ public struct StandbyStatus: Equatable, Sendable {
     public struct Topic: Equatable, Sendable {
         /// The problem of a topic whose name is taken on the standby.
         public static let taken =
-            "This cluster has another topic of that name. To delete it, run `wiber standby start`"
-            + " with --replace."
+            "This cluster has another topic of that name. To rename it and follow the primary's,"
+            + " run `wiber standby start` with --replace."
 
         /// The start of the problem of a topic whose subjects are taken on the standby.
         public static let blocked = "It cannot be promoted, because its subjects overlap those of"
@@ -47,6 +49,10 @@ public struct StandbyStatus: Equatable, Sendable {
     public var completeUntil: Timestamp?
     /// The state of the primary.
     public var primary = Primary.unknown
+    /// The identity of the remote's data at its last answer; 0 before the first.
+    public var primaryIdentity: UInt64 = 0
+    /// Whether this standby can close its primary for a switchover.
+    public var mayClose = false
     /// The time of the primary's last answer to this node.
     public var lastContact: Timestamp?
     /// The last time at which this node has seen new messages or progress of consumers.
@@ -78,6 +84,8 @@ public struct StandbyStatus: Equatable, Sendable {
             Field("remote", \.remote, .text), Field("now", \.now, .optional(.time)),
             Field("complete_until", \.completeUntil, .optional(.time)),
             Field("primary", \.primary, .choice(primaryWords)),
+            Field("primary_identity", \.primaryIdentity, .unsigned),
+            Field("may_close", \.mayClose, .flag),
             Field("last_contact", \.lastContact, .optional(.time)),
             Field("last_write", \.lastWrite, .optional(.time)),
             Field("last_written", \.lastWritten, .text), Field("problem", \.problem, .text),
@@ -95,7 +103,7 @@ public struct StandbyStatus: Equatable, Sendable {
 
     private static let primaryWords: KeyValuePairs<String, Primary> = [
         "unknown": .unknown, "answers": .answers, "refuses": .refuses, "silent": .silent,
-        "replaced": .replaced,
+        "replaced": .replaced, "unfit": .unfit,
     ]
 
     private static let topicTable = FieldTable(

@@ -148,7 +148,7 @@ extension OriginStatus.Problem {
         switch self {
         case .missing: .streamNotFound
         case .unavailable, .unreachable: APIError(503, 10_008, text)
-        case .recreated, .behind, .replaced: APIError(500, 10_029, text)
+        case .recreated, .behind, .replaced, .diverged: APIError(500, 10_029, text)
         case .full: APIError(503, 10_077, text)
         case .tooLarge: APIError(400, 10_054, text)
         case .sealed: APIError(400, 10_109, text)

@@ -28,6 +28,7 @@ final class OutlineImporter: TopicComponent {
     private let diskReads: DiskReads
     private let groups: GroupTable
     private let topics: TopicWriter
+    private let meta: MetaStore
     private let commands: CommandRouter
     private let commits: CommitQueue
     private let consumerLog: ConsumerLog
@@ -47,6 +48,7 @@ final class OutlineImporter: TopicComponent {
         _ validator: ImportValidator
     ) {
         self.validator = validator
+        meta = lower.cluster.meta
         (shard, diskReads, groups) = (lower.shard, lower.storage.diskReads, lower.replicas.groups)
         (topics, commands) = (lower.topics, lower.cluster.commands)
         (self.commits, self.consumerLog, self.retention) = (commits, consumerLog, retention)
@@ -62,7 +64,12 @@ final class OutlineImporter: TopicComponent {
         guard let page = try? OutlineBlock(Block.decode(bytes[...])) else {
             return refuse("The block is not a valid outline.")
         }
-        guard page.identity == groups[slot].configuration.restoredFrom,
+        let topic = groups[slot].configuration
+        // Only the pages that this cluster makes itself have no version.
+        guard topic.isProvisional || page.version == 0 else { return refuse(topic.inertText) }
+        guard
+            page.identity
+                == (topic.isProvisional ? topic.restoredFrom : meta.identity(of: groups[slot].id)),
             page.sequences.upperBound <= groups.withTopic(slot, { $0.appliedNextSequence })
         else {
             return refuse("The standby does not have the messages that this outline describes.")

@@ -108,7 +108,10 @@ package final class CopyWriter {
         let next = groups.withTopic(slot) { [messages] in
             try? $0.importChunk(messages.value, group: id, entry: entry)
         }
-        guard let (chunk, count) = next else { return .refused(.recreated) }
+        guard let (chunk, count) = next else {
+            // Only a log that was active in this cluster has a fence, and can be ahead in time.
+            return .refused(groups.withTopic(slot) { $0.tail.isFenced } ? .diverged : .recreated)
+        }
         // A stored timestamp advances the clock of the whole cluster.
         guard chunk.lastTime <= shard.clock.clientLimit.hlc else { return .refused(.future) }
         guard validator.hasSpace(for: messages.value.prefix(count), slot) else {

@@ -91,6 +91,8 @@ extension CommitQueue {
                 "The subject belongs to topic \(name), which does not match"
                 + " Nats-Expected-Stream. The message was not stored."
             return .failed(.wrongTopic, text, count: count)
+        case .mirror where groups[slot].configuration.isInert:
+            return .failed(.copy, groups[slot].configuration.inertText, count: count)
         case .mirror:
             return .failed(.copy, "Topic \(name) is a mirror. Publish to its origin.", count: count)
         case .restoring:

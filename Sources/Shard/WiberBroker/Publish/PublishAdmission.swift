@@ -89,7 +89,7 @@ final class PublishAdmission: TopicComponent {
             && !log.groups.mustWait(group.id) && disk.fullDisk == nil
             && !groups.needsExhaustedReplica(slot)
             && shard.clock.isReady(electedAt: group.electedAt) && isSafeFromIdleExpiry(slot)
-            && (!group.configuration.isRestoring || meta.isCurrent)
+            && (!group.configuration.isRestoring || meta.isCurrent) && !group.awaitsReopening
             && (isUrgent || !throttle.holdsPublishes(slot))
     }
 

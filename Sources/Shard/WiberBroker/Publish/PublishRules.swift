@@ -22,7 +22,7 @@ struct PublishRules {
 
     init(_ topic: borrowing TopicConfiguration) {
         refusal =
-            topic.isMirror
+            topic.isMirror || topic.standby != nil
             ? .mirror : topic.isRestoring ? .restoring : topic.stream.isSealed ? .sealed : nil
         dedupKey = topic.dedupKey
         isDelayQueue = topic.stream.isDelayQueue

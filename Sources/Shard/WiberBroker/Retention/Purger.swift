@@ -54,7 +54,7 @@ package final class Purger: TopicComponent {
     /// Accepts a command as the topic's leader, or refuses it.
     func begin(_ command: TopicCommand, _ slot: GroupSlot, _ origin: CommandOrigin) {
         guard !shard.isStopping, disk.fullDisk?.isLogOpen ?? true,
-            groups[slot].raft?.refusal == nil,
+            groups[slot].raft?.refusal == nil, !groups[slot].awaitsReopening,
             topicSync.areTopicsKnown,  // Otherwise this node may have missed a retention hold.
             states[slot].purges.count < Self.purgesMax
         else { return commands.answer(origin, .notNow) }
@@ -96,6 +96,11 @@ package final class Purger: TopicComponent {
                 + " restore` to finish, or delete the topic."
         }
         if let text = Self.protectionText(command, groups[slot].configuration) { return text }
+        if groups[slot].configuration.isFrozen
+            || groups[slot].configuration.standby?.successor != nil
+        {
+            return groups[slot].configuration.inertText
+        }
         if groups[slot].configuration.isSupervised {
             // The primary's erasures arrive as plain deletions.
             guard case .erase(let sequence) = command, !groups[slot].topic.isLive(sequence) else {

@@ -420,7 +420,7 @@ package final class CommandRouter {
             return target.count == nodes.count ? .resize(group, to: target) : command
         case .deleteTopic, .updateTopic, .move, .settled, .drain, .addNode, .removeNode,
             .restored, .abandonRestore, .promote, .tagNode, .claimTopic, .expireTopic,
-            .storeAccount, .note:
+            .storeAccount, .note, .failover:
             return command
         }
     }

@@ -173,6 +173,7 @@ package final class TopicSync {
             expected.restoredFrom = actual.restoredFrom
             expected.stream.hasDelayQueue = actual.stream.hasDelayQueue
             expected.borrowed = actual.borrowed
+            expected.fork = actual.fork
             expected.isRestoring = actual.isRestoring
             expected.restoringNode = actual.restoringNode
             guard expected != actual, actual.standby == nil else { continue }

@@ -12,12 +12,18 @@ package import WiberShardContext
 /// Copying starts when the node takes over a topic's consumers, because the positions are part of
 /// the same state (decision 40).
 package final class CopyService: TopicComponent {
+    /// Starts a request to the JetStream API, whose response ends the admin command with the token.
+    package typealias Submit = (
+        _ token: UInt64, _ endpoint: String, _ payload: [UInt8], AccountName
+    ) -> Void
+
     private let context: DeliveryContext
     private let groups: GroupTable
     private let consumers: ConsumerService
     private let server: OriginServer
     private let client: OriginClient
     private let links: OriginLinks
+    private let roles: RoleTasks
 
     /// The copiers of each topic that has origins, by slot.
     private var copiers: [GroupSlot: [any OriginCopier]] = [:]
@@ -34,6 +40,7 @@ package final class CopyService: TopicComponent {
         server = OriginServer(consumers)
         client = OriginClient(context, server)
         links = OriginLinks(context)
+        roles = RoleTasks(context, links)
         context.lower.broker.republisher.publish = { [output = context.output] in
             output.outlet?.publish($0, hops: $2, in: $1)
         }
@@ -42,10 +49,14 @@ package final class CopyService: TopicComponent {
         }
     }
 
+    /// Sets the way to the JetStream API of this cluster.
+    package func connect(to submit: @escaping Submit) { links.submitLocally = submit }
+
     // MARK: - Group events
 
     /// Starts copying into a topic, if this node has become ready to.
     package func endTurn(of slot: GroupSlot) {
+        if slot == .meta { return roles.update() }
         guard groups[slot].copiesMessages, copiers[slot] == nil else {
             return
         }
@@ -123,12 +134,13 @@ package final class CopyService: TopicComponent {
     }
 
     /// Whether this node copies messages into any topic.
-    package var isCopying: Bool { !copiers.isEmpty }
+    package var isCopying: Bool { !copiers.isEmpty || roles.isBusy }
 
     /// Repeats the requests that have failed.
     package func sweep() {
         client.sweep()
         links.sweep()
+        roles.update()
         sweepCount += 1
         for slot in copiers.keys.sorted() {
             let interval = 1 + (copiers[slot]?.count ?? 0) / Self.copiersPerSweep

@@ -11,6 +11,8 @@ final class OriginLinks {
     private let shard: ShardContext
     private let output: ClientOutput
     let standbyMemory: StandbyMemory
+    /// Sends a request to this cluster's own API, which a higher layer answers.
+    var submitLocally: CopyService.Submit = { _, _, _, _ in }
 
     /// The most memory for messages that wait for a log, besides a little for each origin.
     private static let heldBytesMax = 128 << 20

@@ -1,6 +1,7 @@
 import WiberBackup
 import WiberBase
 import WiberJetStream
+import WiberMeta
 import WiberPeerProtocol
 import WiberShardContext
 
@@ -8,6 +9,8 @@ import WiberShardContext
 struct PrimaryFailure: Error {
     let problem: OriginStatus.Problem
     let text: String
+    /// Whether the remote answers, but its role forbids following it.
+    var isUnfit = false
 
     private static let advice: [OriginStatus.Problem: String] = [
         .unreachable: "The primary does not answer. If it is lost, run `wiber standby promote`.",
@@ -25,19 +28,25 @@ struct PrimaryFailure: Error {
             + " Raise its max_disk, or delete some of them on the primary."
     )
 
+    init(_ refusal: RoleRefusal) {
+        self =
+            refusal == .replaced ? PrimaryFailure(.replaced) : PrimaryFailure(.denied, refusal.text)
+        isUnfit = refusal != .replaced
+    }
+
     init(_ error: APIError) {
         // The standby keeps one such text for each topic.
         let text = String(decoding: error.text.utf8.prefix(512), as: UTF8.self)
         switch error.status {
         case _ where error.code == APIError.streamNotFound.code: self.init(.missing)
-        case 403: self.init(.denied, text)
+        case 400, 403: self.init(.denied, text)
         default: self.init(error.code == 10_039 ? .denied : .unavailable, text)
         }
     }
 }
 
 /// Sends a standby's requests to its primary, and calls their completions when its job runs.
-final class PrimaryClient {
+final class PrimaryClient: ExportClient {
     /// The payload of a response, which counts for the account as long as its lease exists.
     struct Payload {
         let bytes: [UInt8]
@@ -56,7 +65,7 @@ final class PrimaryClient {
     private let links: OriginLinks
     private let origin: TopicConfiguration.Origin
     private let account: AccountName
-    private let target: CopyTarget
+    private let storageLimit: () -> UInt64?
     private let wake: () -> Void
 
     private var channel: OriginChannel?
@@ -65,14 +74,37 @@ final class PrimaryClient {
     private var lastResponse = Instant.zero
 
     init(
+        _ remote: ByteString,
+        in account: AccountName,
+        _ shard: ShardContext,
+        _ links: OriginLinks,
+        storageLimit: @escaping () -> UInt64? = { nil },
+        wake: @escaping () -> Void
+    ) {
+        var origin = TopicConfiguration.Origin(name: TopicConfiguration.supervisorName)
+        origin.remote = remote
+        self.origin = origin
+        self.account = account
+        self.shard = shard
+        self.links = links
+        self.storageLimit = storageLimit
+        self.wake = wake
+    }
+
+    convenience init(
         _ target: CopyTarget,
         _ shard: ShardContext,
         _ links: OriginLinks,
         wake: @escaping () -> Void
     ) {
-        (self.shard, self.links, self.wake) = (shard, links, wake)
-        (origin, account) = (target.origin, target.account)
-        self.target = target
+        self.init(
+            target.origin.remote,
+            in: target.account,
+            shard,
+            links,
+            storageLimit: { target.storageLimit },
+            wake: wake
+        )
     }
 
     /// Returns whether a large response may be asked for now, and wakes the job later otherwise.
@@ -127,7 +159,7 @@ final class PrimaryClient {
             let lease = links.standbyMemory.lease(
                 payload.count,
                 for: account,
-                storageLimit: target.storageLimit
+                storageLimit: storageLimit()
             )
         else { return .failure(.outOfMemory) }
         return .success(Payload(bytes: Array(payload), lease: lease))

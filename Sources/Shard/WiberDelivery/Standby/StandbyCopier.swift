@@ -38,11 +38,16 @@ final class StandbyCopier: Job, OriginCopier {
     private lazy var client = PrimaryClient(target, shard, links) { [unowned self] in
         context.scheduler.wake(self)
     }
+    private lazy var local = LocalClient(owner, context, links) { [unowned self] in
+        context.scheduler.wake(self)
+    }
     private var phase = Phase.pausing(until: .zero)
     /// Whether the topic is known not to be promoted.
     private var isConfirmed = false
     /// Whether the last part has reached the end, so that the next one is probably small.
     private var isCaughtUp = false
+    /// Whether the last read of the saved topic has failed, so that the primary is asked next.
+    private var skipsSeed = false
 
     init(
         _ origin: TopicConfiguration.Origin,
@@ -59,6 +64,7 @@ final class StandbyCopier: Job, OriginCopier {
 
     override func run() {
         client.run()
+        local.run()
         if case .storing(let part) = phase { store(part) }
         if case .pausing(let until) = phase, until <= shard.now { request() }
         context.scheduler.wake(self, by: shard.now + .seconds(1))
@@ -76,6 +82,7 @@ final class StandbyCopier: Job, OriginCopier {
 
     func close(isRemoved: Bool) {
         client.close()
+        local.close()
         phase = .waiting
         context.scheduler.cancel(self)
     }
@@ -95,6 +102,8 @@ final class StandbyCopier: Job, OriginCopier {
         guard isCaughtUp || client.takeTurn() else { return }
         var query = ExportRequest()
         (query.from, query.waits, phase) = (next.rawValue, isCaughtUp, .waiting)
+        if !skipsSeed, let seed { return read(seed.name, before: seed.end) }
+        skipsSeed = false
         client.ask("STREAM.EXPORT.\(target.origin.name)", ExportRequest.table.encode(query)) {
             [unowned self] response in
             do throws(PrimaryFailure) {
@@ -106,28 +115,59 @@ final class StandbyCopier: Job, OriginCopier {
         }
     }
 
-    private func part(in response: PrimaryClient.Payload) throws(PrimaryFailure) -> Part {
+    /// The saved topic that has the next messages, and the sequence before which it has all.
+    private var seed: (name: ByteString, end: Sequence)? {
+        let topic = groups[target.slot].configuration
+        guard let group = topic.standby?.seed, group != .zero, let slot = groups.slotOfGroup[group],
+            let successor = groups[slot].configuration.standby?.successor,
+            successor.fork.history == topic.history,
+            let range = successor.ranges.first(where: { [next] in $0.contains(next) })
+        else { return nil }
+        return (groups[slot].configuration.name, range.upperBound)
+    }
+
+    /// Reads the next part from the saved topic instead of the primary (decision 110).
+    private func read(_ name: ByteString, before end: Sequence) {
+        var query = ExportRequest()
+        query.from = next.rawValue
+        local.ask("STREAM.EXPORT.\(name)", ExportRequest.table.encode(query)) {
+            [unowned self] response in
+            let part = try? part(in: response.get(), ofSeedBefore: end)
+            skipsSeed = part == nil
+            isCaughtUp = false
+            phase = part.map { .storing($0) } ?? .pausing(until: .zero)
+        }
+    }
+
+    private func part(
+        in response: PrimaryClient.Payload,
+        ofSeedBefore limit: Sequence? = nil
+    ) throws(PrimaryFailure) -> Part {
         shard.work.charge(bytes: 4 * response.bytes.count)
         guard let read = try? BackupPart(response.bytes) else { throw PrimaryFailure(.outdated) }
-        guard read.topic.backup == groups[target.slot].configuration.restoredFrom else {
-            throw PrimaryFailure(.recreated)
-        }
+        // An earlier successor may have passed these messages, after which they were deleted.
+        let isSameLog =
+            limit == nil
+            ? read.topic.backup == groups[target.slot].configuration.restoredFrom
+            : read.topic.firstSequence <= next && seed != nil
+        guard isSameLog else { throw PrimaryFailure(.recreated) }
         guard read.topic.nextSequence >= next, read.end >= next else {
             throw PrimaryFailure(.behind)
         }
+        let end = min(read.end, limit ?? read.end)
         let unread =
             read.topic.nextSequence.rawValue - min(read.end, read.topic.nextSequence).rawValue
         isCaughtUp = unread == 0
         let remaining = min(unread, max(1, read.topic.totals.messages))
         do {
             let messages = try context.lower.broker.validator.validate(
-                read.messages[...],
+                read.messages.prefix { $0.sequence < end },
                 target.slot
             )
             response.lease.add(read.messages.count * MemoryLayout<ImportedMessage>.stride)
             return Part(
                 messages: messages,
-                end: read.end,
+                end: end,
                 remaining: remaining,
                 lease: response.lease
             )

@@ -49,6 +49,10 @@ struct StandbyLedger {
         fileprivate var reachedRound: UInt64
         /// The time before which the standby has everything of this topic.
         fileprivate var completeUntil: Timestamp
+        /// The last round whose outline is applied.
+        fileprivate var completeRound: UInt64 = 0
+        /// Whether the local log cannot take the primary's next message.
+        var hasDiverged = false
 
         /// Whether the primary has deleted the topic.
         var isDeleted: Bool { (ready + [pending]).contains { $0?.isDeletion == true } }
@@ -69,6 +73,11 @@ struct StandbyLedger {
     /// The time before which the standby has everything that the primary has acknowledged.
     var completeUntil: Timestamp {
         topics.values.reduce(listed.start) { min($0, $1.completeUntil) }
+    }
+
+    /// Returns whether each topic has applied an outline of this round or a later one.
+    func isComplete(through round: UInt64) -> Bool {
+        listed.number >= round && topics.values.allSatisfy { $0.completeRound >= round }
     }
 
     /// The topics with a problem, and those that hold back ``completeUntil`` beyond `time`.
@@ -141,6 +150,7 @@ struct StandbyLedger {
         guard var topic = topics[name], !topic.ready.isEmpty else { return }
         let outline = topic.ready.removeFirst()
         topic.completeUntil = outline.round.start
+        topic.completeRound = outline.round.number
         if outline.isDeletion { topic.group = nil }
         let isOver =
             outline.isDeletion

@@ -13,15 +13,11 @@ import WiberTopic
 
 /// Keeps each standby topic of an account in step with the outlines of its origin (decision 94).
 final class StandbyTopics {
-    /// A page of an outline, and the response that has its encoding.
-    private typealias Page = (page: OutlineBlock, payload: PrimaryClient.Payload)
-
     /// The maximum number of topics in a primary's list, each of which costs time in every round.
     private static let countMax = 1 << 16
     /// The number of topics beyond a limit of this cluster that the status can still name.
     private static let excessMax = 1_024
-    /// The maximum number of pages of one outline.
-    private static let pagesMax = 4_096
+
     /// The time after which no command of an earlier supervisor is under way any more.
     private static let settlingTime = Instant.Span.seconds(10)
     /// The time by which a topic may trail the newest round before it counts as behind.
@@ -36,6 +32,8 @@ final class StandbyTopics {
     private let groups: GroupTable
     private let meta: MetaStore
     private let client: PrimaryClient
+    private let local: LocalClient
+    private let failback: Failback
     private let account: AccountName
     private let remote: ByteString
     private let supervisor: GroupID
@@ -48,11 +46,18 @@ final class StandbyTopics {
     private var starts: [Timestamp] = []
     /// Whether an earlier supervisor has logged a problem, and the primary has not answered since.
     private var hadProblems: Bool
-    private var isClosed = false
+
     /// The last time at which a topic's messages or consumers were seen to have changed.
     private(set) var lastWrite: (time: Timestamp, topic: ByteString)?
 
-    init(_ target: CopyTarget, _ context: DeliveryContext, _ client: PrimaryClient) {
+    init(
+        _ target: CopyTarget,
+        _ context: DeliveryContext,
+        _ client: PrimaryClient,
+        _ local: LocalClient
+    ) {
+        self.local = local
+        failback = Failback(target.account, context, local)
         (self.context, self.client, shard) = (context, client, context.shard)
         (groups, meta) = (context.lower.replicas.groups, context.lower.cluster.meta)
         (account, remote, supervisor) = (
@@ -80,15 +85,20 @@ final class StandbyTopics {
         return CopyPosition(next: Sequence(hasProblems ? 2 : 1), lastTime: completeUntil)
     }
 
-    func close() { isClosed = true }
+    /// Returns whether the standby has everything that the primary had in a round.
+    func isComplete(through round: UInt64) -> Bool {
+        ledger.isComplete(through: round) && !laggards.contains { $0.problem != nil }
+    }
 
     // MARK: The list
 
     /// The standby topics that this supervisor has created, or takes over from an earlier one.
-    private var own: [Group] {
+    private var own: [Group] { inert.filter(\.configuration.isSupervised) }
+
+    private var inert: [Group] {
         shard.work.charge(steps: groups.count)
         return groups.indices.filter { $0 != .meta && !groups[$0].isVacant }.map { groups[$0] }
-            .filter { $0.account == account && $0.configuration.isSupervised }
+            .filter { $0.account == account && $0.configuration.isInert }
     }
 
     /// The longest list that the standby accepts, which follows from the limits on its topics.
@@ -101,17 +111,15 @@ final class StandbyTopics {
         return min(min(limit, shard.limits.clients.topics ?? .max) + Self.excessMax, Self.countMax)
     }
 
-    /// Refuses a primary that is not the one whose data the standby has.
-    ///
-    /// Following an empty replacement of a lost primary would delete the only copy.
-    func check(identity new: UInt64) throws(PrimaryFailure) {
-        guard new != meta.identity(of: account) else {
-            throw PrimaryFailure(.denied, "The remote is this cluster. Correct its `urls`.")
-        }
-        guard own.allSatisfy({ $0.configuration.restoredFrom?.low == new }) else {
-            throw PrimaryFailure(.replaced)
-        }
-        identity = new
+    /// Accepts only the outlines of this primary from now on; nothing is known yet if it `isNew`.
+    func follow(_ primary: UInt64, isNew: Bool) {
+        identity = primary
+        if isNew { ledger = StandbyLedger(completeUntil: .zero) }
+    }
+
+    /// Returns a round's steps for the topics that are saved, or that only this cluster has.
+    func leftovers(besides listed: [ByteString]) -> [StepQueue.Step] {
+        failback.steps(for: inert, listed: Set(listed))
     }
 
     /// Takes the primary's list, and returns the topics whose next outline is needed.
@@ -151,92 +159,83 @@ final class StandbyTopics {
     // MARK: Fetching
 
     /// Fetches the next outline of a topic, and gives the standby its settings.
+    ///
+    /// `frozenSince` is the version of the primary's role if it is closed for a switchover, or else 0.
     func fetch(
         _ name: ByteString,
         in round: StandbyLedger.Round,
+        frozenSince: UInt64,
         completion: @escaping (PrimaryFailure?) -> Void
     ) {
         var query = ExportRequest()
-        query.isOutline = true
+        query.wantsFork = true
+        query.frozenSince = frozenSince
         if shard.now.since(startedAt) > Self.settlingTime {
             query.known = ledger[name]?.version ?? 0
         }
-        fetch(query, name, after: []) { [unowned self] result in
+        client.fetchOutline(of: name, query, shard.work) { [unowned self] result in
             switch result {
             case .failure(let failure):
                 // The next list tells whether the topic is deleted, and why the primary is silent.
                 let isTold = failure.problem == .missing || failure.problem == .unreachable
                 if !isTold { ledger[name]?.problem = failure.text }
                 completion(failure)
-            case .success(let pages): take(pages, of: name, in: round) { completion(nil) }
-            }
-        }
-    }
-
-    private func fetch(
-        _ query: ExportRequest,
-        _ name: ByteString,
-        after earlier: [Page],
-        completion:
-            @escaping (Result<[Page], PrimaryFailure>) -> Void
-    ) {
-        client.ask("STREAM.EXPORT.\(name)", ExportRequest.table.encode(query)) {
-            [unowned self] response in
-            do throws(PrimaryFailure) {
-                let payload = try response.get()
-                let bytes = payload.bytes
-                shard.work.charge(bytes: 4 * bytes.count)
-                guard let page = try? OutlineBlock(Block.decode(bytes[...])),
-                    page.identity.low == identity,
-                    page.identity == earlier.first?.page.identity ?? page.identity
-                else { throw PrimaryFailure(.missing) }
-                payload.lease.add(bytes.count + 16 * page.removed.count)
-                let pages = earlier + [(page, payload)]
-                guard pages.count <= Self.pagesMax else {
-                    throw PrimaryFailure(.resources, "Its consumers and deletions are too many.")
+            case .success(let outline):
+                guard outline.head.identity.low == identity else {
+                    return completion(PrimaryFailure(.missing))
                 }
-                var next = ExportRequest()
-                (next.isOutline, next.removedFrom) = (true, page.nextRemoved.rawValue)
-                next.consumersFrom = page.consumers?.end ?? ""
-                guard next.isContinuation else { return completion(.success(pages)) }
-                fetch(next, name, after: pages, completion: completion)
-            } catch {
-                completion(.failure(error))
+                take(outline, of: name, in: round) { completion(nil) }
             }
         }
     }
 
     private func take(
-        _ pages: [Page],
+        _ fetched: FetchedOutline,
         of name: ByteString,
         in round: StandbyLedger.Round,
         completion: @escaping () -> Void
     ) {
-        guard let head = pages.first?.page else { return completion() }
+        let head = fetched.head
         var outline = StandbyLedger.Outline(round)
-        outline.end = pages.reduce(.zero) { max($0, $1.page.sequences.upperBound) }
+        outline.end = fetched.end
+        ledger[name]?.problem = nil
         guard let settings = head.configuration else {
             ledger[name]?.pending = outline
-            ledger[name]?.problem = nil
             return completion()
         }
-        outline.pages = pages.map(\.payload)
-        let isPartial = pages.contains { $0.page.consumers?.isPartial == true }
+        if let slot = groups.slotOfName[TopicName(name, in: account)],
+            standby(name) == nil || ledger[name]?.hasDiverged == true
+        {
+            return replace(slot, with: fetched, completion: completion)
+        }
+        outline.pages = fetched.payloads
+        let isPartial = fetched.pages.contains { $0.consumers?.isPartial == true }
         ledger[name]?.omission = isPartial ? Self.partialText : nil
-        noteActivity(pages.map(\.page), of: name, in: round)
+        noteActivity(fetched.pages, of: name, in: round)
         guard let command = command(for: settings, head.identity, of: name) else {
-            if standby(name) != nil {
-                ledger[name]?.pending = outline
-                ledger[name]?.version = head.version
-                ledger[name]?.problem = nil
-            }
+            ledger[name]?.pending = outline
+            ledger[name]?.version = head.version
             return completion()
         }
         // The next round fetches the outline again, and finds out whether the topic fits now.
         if case .abandonRestore = command { ledger.restart(name, wasNeeded: false) }
         ledger[name]?.version = 0
-        let commands = context.lower.cluster.commands
-        run(name, { commands.begin($0, command) }, completion: { _ in completion() })
+        local.commit(command, completion: noting(name) { _ in completion() })
+    }
+
+    /// Makes way for a topic of the primary, whose name another log has here.
+    private func replace(
+        _ slot: GroupSlot,
+        with outline: FetchedOutline,
+        completion: @escaping () -> Void
+    ) {
+        let name = groups[slot].configuration.name
+        guard failback.mayReplace(slot) else {
+            ledger[name]?.problem = StandbyStatus.Topic.taken
+            return completion()
+        }
+        if standby(name) != nil { ledger.restart(name, wasNeeded: true) }
+        failback.replace(slot, with: outline, completion: noting(name) { _ in completion() })
     }
 
     private func noteActivity(
@@ -263,6 +262,9 @@ final class StandbyTopics {
     ) -> MetaCommand? {
         var state = TopicConfiguration.Standby(settings, on: remote)
         (state.supervisor, state.settings.name) = (supervisor, name)
+        state.seed =
+            standby(name)?.configuration.standby?.seed
+            ?? failback.seed(for: name, history: identity)
         var wanted = TopicConfiguration(state, identity: identity, in: account)
         // The primary may itself have been a standby with too few nodes.
         var goal = settings.replicas
@@ -273,15 +275,12 @@ final class StandbyTopics {
             return .createTopic(wanted, replicas: [])
         }
         let (group, old) = (groups[slot].id, groups[slot].configuration)
-        guard old.isSupervised else {
-            ledger[name]?.problem = StandbyStatus.Topic.taken
-            return nil
-        }
+
         guard old.restoredFrom == identity else { return .abandonRestore(group) }
         // The operator of the standby may choose another number, until the primary's changes.
         guard old.standby?.settings.replicas == settings.replicas || old.replicas == wanted.replicas
         else { return .resize(group, to: Array(repeating: .zero, count: wanted.replicas)) }
-        (wanted.replicas, wanted.replicaGoal) = (old.replicas, old.replicaGoal)
+        wanted.keepLocalState(of: old)
         return wanted == old ? nil : .updateTopic(group, from: old, to: wanted)
     }
 
@@ -331,7 +330,8 @@ final class StandbyTopics {
         let problem = report?.origins.first?.problem
         if max(local, report?.next ?? .zero) >= end, problem != .behind { return true }
         // The origin may have been deleted or replaced, which only a new outline shows.
-        if problem == .missing || problem == .recreated {
+        ledger[name]?.hasDiverged = problem == .diverged
+        if problem == .missing || problem == .recreated || problem == .diverged {
             ledger[name]?.pending = nil
             ledger[name]?.version = 0
         }
@@ -344,17 +344,13 @@ final class StandbyTopics {
         to name: ByteString,
         _ completion: @escaping () -> Void
     ) {
-        let commands = context.lower.cluster.commands
         guard let group = ledger[name]?.group, outline.isDeletion || !outline.pages.isEmpty else {
             ledger.didApply(name)
             return completion()
         }
         var rest = outline
         let page = outline.isDeletion ? nil : rest.pages.removeFirst()
-        run(name) { token in
-            guard let page else { return commands.begin(token, .abandonRestore(group)) }
-            commands.begin(token, TopicCommand.importBlock(page.bytes).encoded, group)
-        } completion: { [unowned self] isDone in
+        let next = noting(name) { [unowned self] isDone in
             guard isDone else { return completion() }
             guard !outline.isDeletion else {
                 ledger.didApply(name)
@@ -362,21 +358,20 @@ final class StandbyTopics {
             }
             apply(rest, to: name, completion)
         }
+        guard let page else { return local.commit(.abandonRestore(group), completion: next) }
+        local.apply(page.bytes, to: group, completion: next)
     }
 
-    /// Runs a command for a topic, and keeps the reason for a refusal.
-    private func run(
+    /// Returns the completion of a command for a topic, which keeps the reason for a refusal.
+    private func noting(
         _ name: ByteString,
-        _ start: (_ token: UInt64) -> Void,
-        completion: @escaping (_ isDone: Bool) -> Void
-    ) {
-        start(
-            shard.commandToken { [weak self] outcome in
-                guard let self, !isClosed else { return }
-                if case .refused(let text) = outcome { ledger[name]?.refusal = text }
-                if case .done = outcome { ledger[name]?.refusal = nil }
-                completion(outcome == .done)
+        _ completion: @escaping (_ isDone: Bool) -> Void
+    ) -> (PrimaryFailure?) -> Void {
+        { [unowned self] failure in
+            if failure == nil || failure?.problem == .denied {
+                ledger[name]?.refusal = failure?.text
             }
-        )
+            completion(failure == nil)
+        }
     }
 }

@@ -3,6 +3,7 @@ import WiberBroker
 import WiberCluster
 import WiberConsumer
 import WiberJetStream
+import WiberMeta
 import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
@@ -13,12 +14,8 @@ import WiberTopic
 /// Each round applies the outlines that are due, lists the primary's topics, and fetches their next
 /// outlines. It logs only the time up to which the standby is complete, and whether it has problems.
 final class Supervisor: Job, OriginCopier {
-    /// A step for one topic, which calls its argument at its end.
-    private typealias Step = (@escaping () -> Void) -> Void
-
     private static let pause = Instant.Span.milliseconds(250)
-    /// The number of topics that a round works on at once.
-    private static let stepsMax = 16
+
     /// The lag from which the standby reports a problem, in nanoseconds.
     private static let lagMax: UInt64 = 60_000_000_000
     /// The maximum number of topics that the status names.
@@ -35,15 +32,19 @@ final class Supervisor: Job, OriginCopier {
     private lazy var client = PrimaryClient(target, shard, links) { [unowned self] in
         context.scheduler.wake(self)
     }
-    private lazy var topics = StandbyTopics(target, context, client)
+    private lazy var local = LocalClient(owner, context, links) { [unowned self] in
+        context.scheduler.wake(self)
+    }
+    private lazy var steps = StepQueue(context) { [unowned self] in context.scheduler.wake(self) }
+    private lazy var topics = StandbyTopics(target, context, client, local)
     private var round = StandbyLedger.Round()
     private var roundStart = Instant.zero
     /// The start of the next round; `nil` during one.
     private var nextRound: Instant? = .zero
-    private var steps: ArraySlice<Step> = []
-    private var runningCount = 0
-    /// The work that follows once all steps have ended.
-    private var afterSteps: (() -> Void)?
+    /// The remote's identity in its last list, and whether this standby may close it.
+    private var remote = (identity: UInt64(0), mayClose: false)
+    /// The first round in which the primary was closed for this switchover, and its role's version.
+    private var closure: (round: UInt64, version: UInt64)?
     private var failure: PrimaryFailure?
     /// The memory for the names of this round's list, and for their entries in the ledger.
     private var listLeases: [StandbyMemory.Lease] = []
@@ -65,22 +66,10 @@ final class Supervisor: Job, OriginCopier {
 
     override func run() {
         client.run()
+        local.run()
         if let due = nextRound, due <= shard.now { beginRound() }
-        // The commands of operators and clients have the same limit.
-        while runningCount < Self.stepsMax, context.scheduler.hasBudget,
-            context.lower.cluster.commands.taskCount < CommandRouter.tasksMax / 2,
-            let step = steps.popFirst()
-        {
-            runningCount += 1
-            context.scheduler.charge(steps: 64)
-            step { [weak self] in
-                guard let self else { return }
-                runningCount -= 1
-                context.scheduler.wake(self)
-            }
-        }
-        if steps.isEmpty, runningCount == 0, let next = afterSteps.take() { next() }
-        let check = shard.now + .milliseconds(steps.isEmpty ? 500 : 5)
+        steps.run()
+        let check = shard.now + steps.pause
         context.scheduler.wake(self, by: min(check, nextRound ?? check))
     }
 
@@ -90,18 +79,15 @@ final class Supervisor: Job, OriginCopier {
 
     func close(isRemoved: Bool) {
         client.close()
-        topics.close()
-        (steps, afterSteps) = ([], nil)
+        local.close()
+        steps.close()
         listLeases = []
         context.scheduler.cancel(self)
     }
 
     // MARK: Rounds
 
-    private func perform(_ new: [Step], then next: @escaping () -> Void) {
-        (steps, afterSteps) = (new[...], next)
-        context.scheduler.wake(self)
-    }
+    private var meta: MetaStore { context.lower.cluster.meta }
 
     private func beginRound() {
         (nextRound, roundStart) = (nil, shard.now)
@@ -109,11 +95,16 @@ final class Supervisor: Job, OriginCopier {
         context.lower.cluster.lookups.lookUp { [weak self] result in
             guard let self, !isCancelled else { return }
             guard case .current = result else { return endRound(PrimaryFailure(.resources)) }
+            // The promotion reads the logged position, which must stay as it is.
+            guard meta.state.role(of: owner).state != .promoting else {
+                nextRound = shard.now + Self.pause
+                return
+            }
             round = StandbyLedger.Round(number: round.number + 1, start: shard.clock.estimate)
             let due = topics.due(before: round)
             // A restart must not forget a deleted topic, however long the primary takes to answer.
             if topics.completeUntil < target.position.lastTime { logProgress() }
-            perform(
+            steps.perform(
                 due.map { name, outline in { [topics] in topics.apply(outline, to: name, $0) } }
             ) {
                 [unowned self] in list(after: [])
@@ -131,11 +122,16 @@ final class Supervisor: Job, OriginCopier {
                 let payload = try response.get()
                 let bytes = payload.bytes
                 shard.work.charge(formatted: bytes.count)
-                guard let page = try? StreamNames.table.decode(bytes), page.identity != 0 else {
+                guard let page = try? StreamNames.table.decode(bytes), let primary = page.primary
+                else {
                     throw PrimaryFailure(.outdated)
                 }
                 target.status.lastContact = shard.clock.estimate
-                try topics.check(identity: page.identity)
+                guard names.isEmpty || primary.identity == remote.identity else {
+                    throw PrimaryFailure(.unavailable)
+                }
+                remote = (primary.identity, page.mayClose)
+                guard try settleRole(with: primary) else { return }
                 try check(page.names, after: names)
                 payload.lease.add(page.names.count * Self.bytesPerTopic)
                 listLeases.append(payload.lease)
@@ -148,6 +144,41 @@ final class Supervisor: Job, OriginCopier {
                 endRound(error)
             }
         }
+    }
+
+    /// Returns whether the round goes on, or else commits the account's next role and ends the round.
+    private func settleRole(with primary: AccountRole) throws(PrimaryFailure) -> Bool {
+        let old = meta.state.role(of: owner)
+        var new = old
+        do {
+            let hasCopies = old.followed == primary.identity || meta.state.hasCopies(in: owner)
+            try new.follow(primary, on: target.origin.remote, hasCopies: hasCopies)
+            if hasLastData(of: primary, for: old) {
+                try new.beginPromotion(isPlanned: true, isForced: false, at: shard.clock.estimate)
+            }
+        } catch {
+            throw PrimaryFailure(error)
+        }
+        let isNew = old.isFollowing && old.followed != new.followed
+        // Below level 3, only the topics remember their primary.
+        if isNew, meta.level < .third { throw PrimaryFailure(.replaced) }
+        topics.follow(primary.identity, isNew: isNew)
+        guard meta.level >= .third, new != old || old.version == 0 else { return true }
+        local.commit(.setRole(new), after: old) { [unowned self] failure in
+            endRound(failure.map { PrimaryFailure(.resources, $0.text) })
+        }
+        return false
+    }
+
+    /// Returns whether the primary is closed for a switchover, and the standby has all its data.
+    private func hasLastData(of primary: AccountRole, for role: AccountRole) -> Bool {
+        guard role.state == .switching, primary.isClosed(for: role), primary.version > 0 else {
+            closure = nil
+            return false
+        }
+        if Mutant.switchoverSkipsLastData.isOn { return true }
+        if closure?.version != primary.version { closure = (round.number, primary.version) }
+        return closure.map { topics.isComplete(through: $0.round) } ?? false
     }
 
     private func check(_ page: [ByteString], after earlier: [ByteString]) throws(PrimaryFailure) {
@@ -166,16 +197,17 @@ final class Supervisor: Job, OriginCopier {
 
     private func fetch(_ names: [ByteString]) {
         var lost: PrimaryFailure?
-        let fetches: [Step] = topics.didList(names, in: round).map { name in
+        let fetches: [StepQueue.Step] = topics.didList(names, in: round).map { name in
             { [unowned self] done in
                 guard lost == nil else { return done() }
-                topics.fetch(name, in: round) { failure in
+                topics.fetch(name, in: round, frozenSince: closure?.version ?? 0) { failure in
                     if failure?.problem == .unreachable { lost = failure }
                     done()
                 }
             }
         }
-        perform(fetches) { [unowned self] in endRound(lost) }
+        steps.perform(fetches + topics.leftovers(besides: names)) { [unowned self] in endRound(lost)
+        }
     }
 
     private func endRound(_ new: PrimaryFailure?) {
@@ -184,14 +216,17 @@ final class Supervisor: Job, OriginCopier {
         }
         failure = new
         let (current, now) = (status, shard.clock.estimate)
-        let isLate = now.rawValue > topics.completeUntil.rawValue &+ Self.lagMax
+        let isFirstCopy = topics.completeUntil == .zero
+        let isLate = !isFirstCopy && now.rawValue > topics.completeUntil.rawValue &+ Self.lagMax
         let isIncomplete = isLate || current.topics.contains { !$0.problem.isEmpty }
         target.report(new?.problem ?? (isIncomplete ? .incomplete : nil))
         target.status.lag = UInt64(current.behindCount)
         logProgress()
         // A standby of many topics leaves the primary at least half of the time.
         let length = min(shard.now.since(roundStart), .seconds(new == nil ? 10 : 1))
-        nextRound = shard.now + max(Self.pause, length)
+        // Clients have no primary during a switchover, so its first rounds follow each other closely.
+        let isUrgent = new == nil && closure.map { round.number < $0.round + 50 } == true
+        nextRound = shard.now + (isUrgent ? .milliseconds(20) : max(Self.pause, length))
         context.scheduler.wake(self)
     }
 
@@ -223,8 +258,10 @@ final class Supervisor: Job, OriginCopier {
             case .unreachable, .unavailable, .unknownRemote: .silent
             case .replaced: .replaced
             case .resources: .unknown
-            default: .refuses
+            default: failure?.isUnfit == true ? .unfit : .refuses
             }
+        status.primaryIdentity = remote.identity
+        status.mayClose = remote.mayClose
         let laggards = topics.laggards
         (status.topicCount, status.behindCount) = (UInt64(topics.count), UInt64(laggards.count))
         status.topics = laggards.prefix(Self.laggardsMax).map { .init($0.name, $0.problem ?? "") }

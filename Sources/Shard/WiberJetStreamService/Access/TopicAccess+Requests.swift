@@ -23,7 +23,13 @@ extension TopicAccess {
             try checkSettings(new, of: topic, isNew: isNew)
             if (try? StandbyOrigin.field.decode(payload)) != nil { try checkStandby() }
         case .streamExport, .consumerKeys: try checkRead(of: topic, filters: [])
-        case .streamImport, .streamPromote: try checkStandby()
+        case .streamImport, .streamPromote, .standbyChange: try checkStandby()
+        case .standbyClose:
+            guard permissions.mayClose else {
+                throw Forbidden(
+                    "closing an account needs an `allow` rule for exactly $JS.API.STANDBY.CLOSE."
+                )
+            }
         case .streamDelete: if topic == TopicConfiguration.supervisorName { try checkStandby() }
         case .consumerCreate, .consumerDurableCreate:
             guard let consumer = ConsumerCreateRequest.uncheckedSettings(payload) else { return }
@@ -60,7 +66,7 @@ extension TopicAccess {
         case .accountInfo, .streamNames, .streamList, .streamPeerRemove, .streamInfo,
             .streamPurge, .streamStepDown, .messageDelete, .consumerDelete, .consumerInfo,
             .consumerNames, .consumerList, .consumerPause, .consumerReset, .consumerStepDown, .pull,
-            .acknowledge, .flowControl, .consumerUnpin, .snapshotAck, .restoreChunk:
+            .acknowledge, .flowControl, .consumerUnpin, .snapshotAck, .restoreChunk, .standbyInfo:
             break
         }
     }
@@ -148,7 +154,8 @@ extension TopicAccess {
             Result { () throws(Forbidden) in
                 guard let parsed = JetStreamSubject(message.subject) else { return }
                 // The list of topics is monitoring, which the role alone grants.
-                var needsPermission = parsed.endpoint != .streamList
+                var needsPermission =
+                    parsed.endpoint != .streamList && parsed.endpoint != .standbyInfo
                 // The unacknowledged messages and the keys are part of a consumer's state.
                 if parsed.endpoint == .consumerUnacked || parsed.endpoint == .consumerKeys,
                     !permissions.deniesPublish(to: message.subject)

@@ -13,7 +13,7 @@ import WiberTopic
 final class StreamExporter {
     private struct Waiting {
         let request: APIRequest
-        let part: Backups.Part
+        let query: ExportRequest
         let deadline: Instant
     }
 
@@ -26,6 +26,7 @@ final class StreamExporter {
     private let meta: MetaStore
     private let backups: Backups
     private let consumerLog: ConsumerLog
+    private let fences: LogFences
     private let responder: Responder
 
     private var waiting: [GroupSlot: [Waiting]] = [:]
@@ -34,6 +35,7 @@ final class StreamExporter {
     init(_ lower: JetStreamDependencies, _ responder: Responder) {
         (shard, groups, meta) = (lower.shard, lower.replicas.groups, lower.cluster.meta)
         (backups, consumerLog) = (lower.broker.backups, lower.broker.consumerLog)
+        fences = lower.broker.logFences
         self.responder = responder
     }
 
@@ -44,18 +46,38 @@ final class StreamExporter {
         guard max(query.from, query.removedFrom) < ImportedMessage.numberEnd else {
             throw .badRequest
         }
-        if query.isOutline {
-            return responder.respond(to: request, blocks: try outline(query, slot))
+        if !query.isOutline, query.backup > 0 { return try sendBlock(request, query, slot) }
+        guard query.isOutline || query.from > 0 else { throw .badRequest }
+        guard !isReady(query, slot), waiting[slot]?.count ?? 0 < Self.waitingMax else {
+            return answer(request, query, slot)
         }
-        if query.backup > 0 { return try sendBlock(request, query, slot) }
-        guard query.from > 0 else { throw .badRequest }
-        let part = Backups.Part(from: Sequence(query.from), hasDeleted: !query.omitsDeleted)
-        guard query.waits, part.start == end(slot), waiting[slot]?.count ?? 0 < Self.waitingMax
-        else {
-            return send(part, for: request, slot)
-        }
-        let entry = Waiting(request: request, part: part, deadline: shard.now + Self.waitMax)
+        let entry = Waiting(request: request, query: query, deadline: shard.now + Self.waitMax)
         waiting[slot, default: []].append(entry)
+    }
+
+    /// Returns whether a part has a message, or an outline is final, if the request waits for that.
+    private func isReady(_ query: ExportRequest, _ slot: GroupSlot) -> Bool {
+        guard query.isOutline else { return !query.waits || Sequence(query.from) != end(slot) }
+        guard query.frozenSince > 0 else { return true }
+        let group = groups[slot]
+        let role = meta.state.role(of: group.account)
+        groups.retryLater(slot)
+        guard role.version >= query.frozenSince, group.configuration.standby?.remote.isEmpty == true
+        else { return false }
+        // A standby's copier confirms its metadata, so it needs no fence.
+        guard role.state == .promoting, !role.isDemoted else { return fences.settle(slot) }
+        return group.applied == group.lastEntry.index
+    }
+
+    private func answer(_ request: APIRequest, _ query: ExportRequest, _ slot: GroupSlot) {
+        guard query.isOutline else {
+            let part = Backups.Part(from: Sequence(query.from), hasDeleted: !query.omitsDeleted)
+            return backups.beginPart(collect(for: request, after: []), part, slot)
+        }
+        guard isReady(query, slot), let page = try? outline(query, slot) else {
+            return responder.fail(request, .unavailable)
+        }
+        responder.respond(to: request, blocks: page)
     }
 
     private func end(_ slot: GroupSlot) -> Sequence {
@@ -69,7 +91,8 @@ final class StreamExporter {
         let (group, contents) = (groups[slot], groups[slot].topic.contents)
         var page = OutlineBlock(sequences: contents.firstSequence..<contents.nextSequence)
         page.identity = meta.identity(of: group.id)
-        let settings = group.configuration.portable
+        var settings = group.configuration.portable
+        if query.wantsFork { settings.fork = group.configuration.fork }
         var state = MetaCommand.encode(settings)
         for number in [page.identity.high, group.applied.rawValue] { state.appendInteger(number) }
         page.version = state.withUnsafeBytes(shard.digester).low >> 1 | 1
@@ -93,16 +116,16 @@ final class StreamExporter {
 
     // MARK: Parts
 
-    /// Answers the requests that have waited for a topic's next message.
+    /// Answers the requests that have waited for a topic's next message, or for its last entry.
     func endTurn(of slot: GroupSlot) {
-        guard !waiting.isEmpty, let entries = waiting[slot] else { return }
-        let end = end(slot)
-        let isDue: (Waiting) -> Bool = { [now = shard.now] in
-            $0.part.start < end || $0.deadline <= now
+        guard !waiting.isEmpty, let entries = waiting.removeValue(forKey: slot) else { return }
+        for entry in entries {
+            if entry.deadline <= shard.now || isReady(entry.query, slot) {
+                answer(entry.request, entry.query, slot)
+            } else {
+                waiting[slot, default: []].append(entry)
+            }
         }
-        let rest = entries.filter { !isDue($0) }
-        waiting[slot] = rest.isEmpty ? nil : rest
-        for entry in entries where isDue(entry) { send(entry.part, for: entry.request, slot) }
     }
 
     func sweep() {
@@ -115,10 +138,6 @@ final class StreamExporter {
         for entry in waiting.removeValue(forKey: slot) ?? [] {
             responder.fail(entry.request, .unavailable)
         }
-    }
-
-    private func send(_ part: Backups.Part, for request: APIRequest, _ slot: GroupSlot) {
-        backups.beginPart(collect(for: request, after: []), part, slot)
     }
 
     /// Returns the token of a command whose block is added to the response.

@@ -15,6 +15,7 @@ final class StreamAPI {
     private let redriver: Redriver
     private let stepDowns: LeaderStepDown
     private let importer: OutlineReceiver
+    private let roles: RoleAPI
     let editor: StreamEditor
     let exports: StreamExporter
     let snapshots: SnapshotSender
@@ -33,6 +34,7 @@ final class StreamAPI {
         redriver = Redriver(lower, responder, queue)
         stepDowns = LeaderStepDown(lower, responder, queue)
         importer = OutlineReceiver(lower, responder, queue)
+        roles = RoleAPI(lower, responder, queue)
         exports = StreamExporter(lower, responder)
         snapshots = SnapshotSender(lower, responder, describer, gateway)
         restores = SnapshotReceiver(lower, responder, describer, gateway)
@@ -44,7 +46,16 @@ final class StreamAPI {
             switch request.endpoint {
             case .accountInfo: catalog.describeAccount(request)
             case .streamNames, .streamList:
-                try catalog.list(request, StreamListRequest.table.decodeOptional(payload))
+                try catalog.list(
+                    request,
+                    StreamListRequest.table.decodeOptional(payload),
+                    mayClose: permissions?.mayClose != false
+                )
+            case .standbyInfo: roles.describe(request)
+            case .standbyChange: try roles.change(request, RoleRequest.table.decode(payload))
+            case .standbyClose: roles.learn(request, of: try AccountRole.table.decode(payload))
+            case .streamPromote where roles.takesPromotion(request):
+                try roles.change(request, RoleRequest(.promote))
             case .streamRestore: try restores.begin(request, payload, with: permissions)
             case _: try editor.begin(request, payload)
             }

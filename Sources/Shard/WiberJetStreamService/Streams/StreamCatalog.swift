@@ -3,6 +3,7 @@ import WiberBase
 import WiberCluster
 import WiberJSON
 import WiberJetStream
+import WiberMeta
 import WiberReplica
 import WiberShardContext
 
@@ -45,7 +46,7 @@ final class StreamCatalog {
     }
 
     /// Answers `STREAM.NAMES` or `STREAM.LIST`.
-    func list(_ request: APIRequest, _ query: StreamListRequest) throws(APIError) {
+    func list(_ request: APIRequest, _ query: StreamListRequest, mayClose: Bool) throws(APIError) {
         guard query.subject.utf8.count <= Self.filterLengthMax else { throw .badRequest }
         respond(to: request) { [unowned self] json in
             let slots = sortedSlots(of: request.account, capturing: query.subject).filter { slot in
@@ -53,7 +54,14 @@ final class StreamCatalog {
                     && query.after.utf8.lexicographicallyPrecedes(groups[slot].nameBytes)
             }
             if query.listsHidden {
-                json.field("wiber_identity", meta.identity(of: request.account))
+                let role = meta.state.role(of: request.account)
+                // A standby of release 0.2 knows no roles, and must not take another standby for its primary.
+                json.field(
+                    "wiber_identity",
+                    role.state == .primary || role.state == .closed ? role.identity : 0
+                )
+                json.object("wiber_role") { AccountRole.table.write(role, into: &$0) }
+                json.field("wiber_may_close", mayClose && meta.level >= .third)
             }
             let offset = min(max(0, Int(query.offset)), slots.count)
             let isNames = request.endpoint == .streamNames

@@ -57,11 +57,18 @@ struct StreamPlanner {
         case (.resize(let count), let record?): return resize(record, to: count)
         case (.restate(var new), let record?):
             let old = record.configuration
-            guard old.standby != nil, old.restoredFrom == new.restoredFrom else {
+            guard old.standby != nil, old.isProvisional, old.restoredFrom == new.restoredFrom else {
                 throw .invalidStream("the stream is not a standby for that origin")
             }
             (new.replicas, new.replicaGoal) = (old.replicas, old.replicaGoal)
             return new == old ? nil : Step(command: .updateTopic(record.group, from: old, to: new))
+        case (.promote([]), let record?) where record.configuration.awaitsActivation:
+            let role = meta.state.role(of: stream.account)
+            return Step(
+                command: .failover(
+                    FailoverCommand(.activate(record.group), in: stream.account, after: role)
+                )
+            )
         case (.promote(let others), _?):
             return try promote([stream.name] + others, in: stream.account)
         case (.delete, let record?): return Step(command: .deleteTopic(record.group))
@@ -85,6 +92,7 @@ struct StreamPlanner {
         _ requested: TopicConfiguration,
         besides record: TopicRecord?
     ) throws(APIError) -> Step? {
+        if let text = meta.state.refusal(byRoleOf: requested) { throw .invalidStream(text) }
         let topic = try checkOrigins(of: requested, replacing: record?.configuration)
         if let record {
             guard !record.isLost, !record.configuration.isRestoring else { throw .streamOffline }
@@ -138,6 +146,12 @@ struct StreamPlanner {
             guard topic.standby != nil || topic.primary != nil else { continue }
             if let supervisor = topic.standby?.supervisor, meta.state.topic(supervisor) != nil {
                 throw .invalidStream("its account follows a primary. Run `wiber standby promote`")
+            }
+            // Only the promotion of an account makes a topic agree with those that it copies.
+            if topic.isFrozen
+                || topic.isSupervised && topic.portable.copiesMessages && meta.level >= .third
+            {
+                throw .invalidStream("it depends on other topics. Run `wiber standby promote`")
             }
             let queue = groups.slot(named: DelayQueue.name(for: name).utf8, in: account)
             let parts = [slot, queue].compactMap { $0 }.map { groups[$0] }

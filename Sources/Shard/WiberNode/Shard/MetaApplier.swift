@@ -126,11 +126,17 @@ final class MetaApplier {
     private func topicUpdated(_ id: GroupID, _ before: TopicConfiguration) {
         guard let slot = replicas.groups.slotOfGroup[id], let record = cluster.meta.state.topic(id)
         else { return }
+        if before.name != record.configuration.name {
+            // The readers of the old name must find the topic that takes it.
+            jetStream.pulls.topicDeleted(slot)
+            text.topicDeleted(slot, "Topic '\(before.name)' was replaced. Subscribe again.")
+            replicas.groups.rename(slot, to: record.configuration.qualifiedName)
+        }
         let effective = replicas.lifecycle.withLongestWindow(record.configuration, id)
         replicas.groups.configure(slot, record.configuration, effective: effective)
         consumers.didUpdate(slot)
         copies.didUpdate(slot)
-        if before.isProvisional, !record.configuration.isProvisional {
+        if before.isInert, !record.configuration.isInert {
             // The restored messages may be old, so idle time counts from now.
             broker.idle.markUsed(slot)
             shard.trace(.info, "topic restored", [("topic", record.configuration.qualifiedName)])

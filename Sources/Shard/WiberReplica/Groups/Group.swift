@@ -19,7 +19,7 @@ package final class Group {
     /// The topic's name in UTF-8.
     ///
     /// It is empty in a vacant slot.
-    package let nameBytes: [UInt8]
+    @exclusivity(unchecked) package internal(set) var nameBytes: [UInt8]
     /// The members that the metadata assigns a replica to, including those still being added.
     package internal(set) var replicas: [NodeID]
     /// The voters with which the group was created.
@@ -111,6 +111,13 @@ package final class Group {
         // Reading through `inout` avoids a copy of all settings.
         func copies(_ topic: inout TopicConfiguration) -> Bool { topic.copiesMessages }
         return copies(&configuration)
+    }
+
+    /// Whether the log says that the topic was closed, but this node's metadata does not.
+    package var awaitsReopening: Bool {
+        // Reading through `inout` avoids a copy of the whole state.
+        func isFenced(_ topic: inout TopicState) -> Bool { topic.tail.isFenced }
+        return isFenced(&topic) && !configuration.isInert
     }
 
     /// The subject of messages that were published without one.

@@ -8,10 +8,11 @@ import WiberTopic
 extension GroupTable {
     /// Returns the topic's folder in the archive.
     package func archiveFolder(_ slot: GroupSlot) -> String {
-        ArchiveName.folder(
+        let topic = self[slot].configuration
+        return ArchiveName.folder(
             cluster: log.superblock.clusterID,
             group: self[slot].id,
-            topic: self[slot].qualifiedName
+            topic: TopicName(topic.saved?.name ?? topic.name, in: topic.account)
         )
     }
 

@@ -108,6 +108,15 @@ package final class GroupTable {
         return slot
     }
 
+    /// Changes the name by which a topic is found, before it gets the settings with that name.
+    package func rename(_ slot: GroupSlot, to name: TopicName) {
+        let old = groups[slot].qualifiedName
+        if slotOfName[old] == slot { slotOfName[old] = nil }
+        slotOfName[name] = slot
+        groups[slot].nameBytes = name.name.utf8
+        invalidateNameCaches()
+    }
+
     /// Frees the slot of a deleted topic.
     func remove(at slot: GroupSlot) {
         let group = groups[slot]

@@ -1,0 +1,83 @@
+import WiberBackup
+import WiberBase
+import WiberCluster
+import WiberJetStream
+import WiberMeta
+import WiberShardContext
+
+/// Turns the frozen topics of an account into those of a primary (decision 110).
+///
+/// It waits until each topic has stopped copying, and records where its log ends. One command then
+/// activates all topics.
+final class Promotion: RoleTask {
+    /// The time after which a forced promotion goes on without the topics that do not answer.
+    private static let patience = Instant.Span.seconds(15)
+    /// The number of topics in one meta command.
+    private static let endsPerCommand = 4_096
+
+    private lazy var steps = StepQueue(context) { [unowned self] in context.scheduler.wake(self) }
+    /// The topics that have failed in this attempt, with the reasons.
+    private var failures: [ByteString: String] = [:]
+
+    override func run() {
+        super.run()
+        steps.run()
+        context.scheduler.wake(self, by: context.shard.now + steps.pause)
+    }
+
+    override func close() {
+        steps.close()
+        super.close()
+    }
+
+    override func attempt() {
+        failures = [:]
+        var ends: [(GroupID, Sequence)] = []
+        var query = ExportRequest()
+        query.frozenSince = initial.version
+        let reads: [StepQueue.Step] = frozen.filter { $0.configuration.fork == nil }.map { record in
+            { [unowned self] done in
+                local.fetchOutline(of: record.configuration.name, query, context.shard.work) {
+                    [unowned self] result in
+                    switch result {
+                    case .success(let outline): ends.append((record.group, outline.end))
+                    case .failure(let failure): failures[record.configuration.name] = failure.text
+                    }
+                    done()
+                }
+            }
+        }
+        steps.perform(reads) { [unowned self] in record(ends[...]) }
+    }
+
+    private var frozen: [TopicRecord] {
+        context.lower.cluster.meta.state.topics(of: owner).filter {
+            $0.configuration.isFrozen && !$0.isLost
+        }
+    }
+
+    private func record(_ ends: ArraySlice<(GroupID, Sequence)>) {
+        guard isCurrent else { return }
+        guard !ends.isEmpty else { return finish() }
+        let batch = Dictionary(ends.prefix(Self.endsPerCommand)) { first, _ in first }
+        local.commit(.noteEnds(batch), after: role) { [unowned self] failure in
+            if let failure { return retry(because: failure.text) }
+            record(ends.dropFirst(Self.endsPerCommand))
+        }
+    }
+
+    private func finish() {
+        let maySkip = role.isForced && context.shard.now.since(startedAt) > Self.patience
+        if !maySkip, let (name, reason) = failures.min(by: { $0.key < $1.key }) {
+            return retry(because: "Topic \(name) is not ready. \(reason)")
+        }
+        for name in failures.keys.sorted() {
+            context.shard.trace(
+                .warning,
+                "topic promoted without its checks: it may repeat messages",
+                [("topic", TopicName(name, in: owner))]
+            )
+        }
+        change { $0.finishPromotion(skipping: failures.count) }
+    }
+}

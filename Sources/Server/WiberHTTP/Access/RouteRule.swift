@@ -107,7 +107,7 @@ struct RouteRule: Sendable {
         "GET /api/topics/{name}/series", "GET /api/topics/{name}/consumers/{consumer}/series",
         "GET /api/account", "GET /api/buckets", "GET /api/objects/{name}", "GET /api/kv/{name}",
         "GET /api/kv/{name}/{key}", "GET /api/kv/{name}/{key}/history",
-        "GET /api/mqtt/sessions", "GET /api/standby",
+        "GET /api/mqtt/sessions", "GET /api/standby", "GET /api/standby/role",
     ]
 
     /// The routes with which a reader takes bulk data out of one account.
@@ -138,7 +138,7 @@ struct RouteRule: Sendable {
         "GET /api/topics/{name}/backup", "POST /api/topics/{name}/restore",
         "POST /api/topics/{name}/restored",
         "POST /api/backups", "POST /api/standby", "DELETE /api/standby",
-        "POST /api/standby/promote",
+        "POST /api/standby/promote", "POST /api/standby/role",
         "POST /api/topics/{name}/promote", "POST /api/topics/{name}/sources",
         "PATCH /api/topics/{name}/sources/{source}", "DELETE /api/topics/{name}/sources/{source}",
         "POST /api/kv", "PATCH /api/kv/{name}", "DELETE /api/kv/{name}",

@@ -31,28 +31,56 @@ struct StandbyRoutes: Sendable {
                     "Invalid remote: use letters, digits, `_` or `-`."
                 )
             }
-            return try await change("CREATE", Self.settings(following: remote))
+            return try await change(
+                "CREATE",
+                RoleRequest.supervisorSettings(following: ByteString(remote))
+            )
         }
         router.checked(.delete, "/api/standby") { _, _ in try await change("DELETE") }
         router.checked(.post, "/api/standby/promote") { request, _ in
             _ = try await AdminRoutes.body(of: request)
-            return try await change("PROMOTE")
+            _ = try await call("INFO")
+            let response = try await change("PROMOTE")
+            try await awaitPromotion()
+            return response
+        }
+        router.checked(.get, "/api/standby/role") { _, _ in .json(try await role("INFO").bytes) }
+        router.checked(.post, "/api/standby/role") { request, _ in
+            .json(try await role("CHANGE", Array(AdminRoutes.body(of: request))).bytes)
         }
     }
 
-    private static func settings(following remote: String) -> String {
-        let source = #"{"name":"\#(name)","external":{"api":"$JS.\#(remote).API"}}"#
-        return #"{"name":"\#(name)","description":"Keeps this account a standby of \#(remote).","#
-            + #""metadata":{"wiber.replicas":"default"},"sources":[\#(source)]}"#
+    private func role(_ verb: String, _ payload: [UInt8] = []) async throws -> EncodedObject {
+        try await api.call("STANDBY.\(verb)", payload) {
+            JetStreamFailure(JetStreamCalls.status(of: $0, isChange: verb != "INFO"), $0.text)
+        }
     }
 
-    private func change(_ verb: String, _ payload: String = "") async throws -> Response {
+    private func awaitPromotion() async throws {
+        for _ in 0..<100 {
+            let report = try RoleReport.table.decode(await role("INFO").bytes)
+            guard report.role.state == .promoting else {
+                guard report.isStarted else { return }
+                throw JetStreamFailure(
+                    .badRequest,
+                    "Nothing was promoted, because the standby has never followed its primary."
+                )
+            }
+            try await Task.sleep(for: .milliseconds(50))
+        }
+        throw JetStreamFailure(
+            .gatewayTimeout,
+            "The promotion is still in progress. GET /api/standby/role shows its state."
+        )
+    }
+
+    private func change(_ verb: String, _ payload: [UInt8] = []) async throws -> Response {
         _ = try await call(verb, payload)
         return .json(Array(#"{"status":"done"}"#.utf8))
     }
 
-    private func call(_ verb: String, _ payload: String = "") async throws -> EncodedObject {
-        try await api.call("STREAM.\(verb).\(Self.name)", Array(payload.utf8)) { error in
+    private func call(_ verb: String, _ payload: [UInt8] = []) async throws -> EncodedObject {
+        try await api.call("STREAM.\(verb).\(Self.name)", payload) { error in
             switch error.code {
             case APIError.streamNotFound.code:
                 JetStreamFailure(

@@ -1,0 +1,98 @@
+import WiberAdminClient
+import WiberBase
+import WiberJetStream
+import WiberTerminal
+
+/// The role of one account, and the progress of its standby.
+struct StandbyState: Sendable {
+    /// The lag from which a standby is not healthy, in nanoseconds.
+    private static let lagMax: UInt64 = 60_000_000_000
+
+    let standby: Standby
+    let report: RoleReport
+    /// The supervisor's status; `nil` if the account has none.
+    var status: StandbyStatus?
+
+    var account: AccountName { standby.account }
+    var role: AccountRole { report.role }
+
+    /// Whether the account takes writes, and has nothing left of a standby.
+    var isPrimary: Bool { role.state == .primary && !report.isStarted && report.copyCount == 0 }
+
+    var hasProblem: Bool {
+        guard let status else { return !isPrimary }
+        return !status.problem.isEmpty || status.topics.contains { !$0.problem.isEmpty }
+    }
+
+    var isHealthy: Bool { label == "following" || label == "primary" }
+
+    /// The state in the status table, in capitals if it needs an operator.
+    var label: String {
+        switch role.state {
+        case .closed: return "CLOSED"
+        case .switching: return "SWITCHING OVER"
+        case .cancelling: return "UNDOING"
+        case .promoting: return "PROMOTING"
+        case .primary, .standby: break
+        }
+        if isPrimary { return role.owesNotice ? "PROMOTED" : "primary" }
+        guard let status else { return "STOPPED" }
+        return switch status.primary {
+        case .silent: "NO CONTACT"
+        case .refuses, .unfit: "REFUSED"
+        case .replaced: "PRIMARY REPLACED"
+        case _ where hasProblem: "INCOMPLETE"
+        case .unknown: "connecting"
+        case .answers: status.lag.map { $0 < Self.lagMax ? "following" : "BEHIND" } ?? "copying"
+        }
+    }
+
+    /// The meaning of the role and the next step, unless the account is at rest.
+    var advice: String? {
+        let text =
+            role.advice
+            ?? (label == "STOPPED" ? "The standby is stopped. Run `wiber standby start`." : nil)
+        return text.map { role.note.isEmpty ? $0 : "\($0) \(role.note)" }
+    }
+
+    /// A line for each topic that holds the standby back.
+    var laggards: [String] {
+        guard let status else { return [] }
+        let rest = status.behindCount - min(status.behindCount, UInt64(status.topics.count))
+        return status.topics.map { topic in
+            "\(TopicName(topic.name, in: account)): "
+                + (topic.problem.isEmpty ? "It has not caught up." : topic.problem)
+        } + (rest > 0 ? ["\(Units.count(rest, "more topic")) have not caught up."] : [])
+    }
+
+    /// A line for each topic with messages that the primary has never had.
+    var savedLines: [String] {
+        let rest = report.saved.reduce(report.savedCount) { $0 - min($0, $1.count) }
+        return report.saved.map {
+            "\(TopicName($0.origin, in: account)): Saved \(Units.count($0.count, "message")) that only this cluster had in topic \($0.name)."
+        }
+            + (rest > 0
+                ? ["Other topics that start with SAVED_ have \(Units.count(rest, "more message"))."]
+                : [])
+    }
+
+    var fields: [String: Any] {
+        var fields: [String: Any] = [
+            "account": account.description, "remote": (status?.remote ?? role.remote).text,
+            "state": label.lowercased(), "role": "\(role.state)", "epoch": role.epoch,
+            "topics": status?.topicCount ?? report.copyCount,
+            "behind": (status?.topics ?? []).map {
+                ["topic": $0.name.text, "problem": $0.problem]
+            },
+            "saved_messages": report.savedCount,
+        ]
+        fields["saved"] = report.saved.map { saved -> [String: Any] in
+            ["topic": saved.name.text, "of": saved.origin.text, "messages": saved.count]
+        }
+        fields["lag_seconds"] = status?.lag.map { Double($0) / 1e9 }
+        fields["complete_until"] = status?.completeUntil?.rfc3339
+        fields["last_contact"] = status?.lastContact?.rfc3339
+        fields["problem"] = status?.problem.isEmpty == false ? status?.problem : advice
+        return fields
+    }
+}

@@ -51,6 +51,8 @@ extension WiberClient {
         ///
         /// The client dials no server, starts no TLS and sends no credentials.
         package var connectedSocket: (@Sendable () throws -> CInt)?
+        /// Is called on the event loop, at most once a second, when a part of a message has arrived.
+        package var onPartialMessage: (@Sendable () -> Void)?
 
         /// Creates the default settings.
         public init(name: String? = nil) { self.name = name }

@@ -32,6 +32,7 @@ final class LinkHandler: ChannelInboundHandler {
     private var owesPong = false
     private var hasFailed = false
     private var isGreeted = false
+    private var nextPartialNotice = NIODeadline.distantPast
 
     init(
         address: String,
@@ -71,8 +72,15 @@ final class LinkHandler: ChannelInboundHandler {
         if bytes.readableBytes > 0 {
             bytes.discardReadBytes()
             partial = bytes
+            notePartialMessage()
         }
         sendPong(context)
+    }
+
+    private func notePartialMessage() {
+        guard let notify = connection.options.onPartialMessage, nextPartialNotice <= .now() else { return }
+        nextPartialNotice = .now() + .seconds(1)
+        notify()
     }
 
     /// Handles the first `INFO`, and starts TLS before any further byte is read.

@@ -8,6 +8,8 @@ public struct ExportRequest: Equatable, Sendable {
     public var from: UInt64 = 0
     /// Whether the leader holds the request for up to 5 seconds, until it has such a message.
     public var waits = false
+    /// The size in bytes after which a part takes no further log entry; 0 for the maximum.
+    public var size: UInt64 = 0
     /// Whether the part has nothing of deleted messages.
     public var omitsDeleted = false
     /// Whether the request is for the outline.
@@ -40,7 +42,7 @@ public struct ExportRequest: Equatable, Sendable {
         Self(),
         [
             Field("from", \.from, .unsigned), Field("wait", \.waits, .flag),
-            Field("no_deleted", \.omitsDeleted, .flag),
+            Field("no_deleted", \.omitsDeleted, .flag), Field("size", \.size, .unsigned),
             Field("outline", \.isOutline, .flag), Field("known", \.known, .unsigned),
             Field("removed_from", \.removedFrom, .unsigned),
             Field("consumers_from", \.consumersFrom, .text),

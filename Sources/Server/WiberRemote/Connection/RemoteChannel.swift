@@ -14,7 +14,7 @@ struct RemoteChannel: Sendable {
     /// Runs until the operations end, or reports why the channel has failed.
     func run(_ operations: AsyncStream<RemoteOperation>) async {
         do {
-            let relay = Relay(try await link.connection().client)
+            let relay = Relay(try await link.connection(reportingTo: send).client)
             try await withThrowingTaskGroup(of: Void.self) { group in
                 let (inboxes, adder) = AsyncStream<(Relay.Inbox, Bool)>.makeStream()
                 group.addTask { try await read(inboxes, adder) }

@@ -1,6 +1,7 @@
 import Logging
 import WiberClient
 import WiberConfig
+import WiberShardContext
 
 /// The connection to one remote, which is made for the first channel and shared by all others.
 ///
@@ -39,10 +40,13 @@ actor RemoteLink {
         return await task.value
     }
 
-    func connection() async throws -> JetStream {
+    /// Returns the shared client; a new one reports the progress of large messages to `sink`.
+    func connection(reportingTo sink: @escaping RemotePool.Sink) async throws -> JetStream {
         if attempt == nil || failedAt.map({ $0 + Self.retryPause <= .now }) == true {
             let task = Task { [settings, clientName] in
-                try await settings.connect(as: clientName, reconnectTimeout: Self.reconnectTimeout)
+                try await settings.connect(as: clientName, reconnectTimeout: Self.reconnectTimeout) { options in
+                    options.onPartialMessage = { Task { await sink(.progressed(settings.route)) } }
+                }
             }
             (attempt, failedAt) = ((task, (attempt?.number ?? 0) + 1), nil)
         }

@@ -50,7 +50,7 @@ struct BackupSession {
     /// The position of a backup, and the block that is being built.
     struct Cursor {
         /// The bytes of chunks after which a part ends.
-        private static let partBytes = (sent: 2 << 20, read: 32 << 20)
+        private static let partReadMax = 32 << 20
 
         /// The messages that existed when the backup started.
         let contents: TopicContents
@@ -58,9 +58,12 @@ struct BackupSession {
         let start: Sequence
         /// Whether this is a part for a standby, which ends early and has no consumers.
         let isPart: Bool
+        private let partSize: Int
+        /// Whether the block had no space for the rest of the last chunk.
+        private(set) var isInsideChunk = false
         /// The next sequence to add.
         private(set) var next: Sequence
-        var writer = BlockWriter()
+        private var writer = BlockWriter()
         var messages = MessageBlockBuilder()
         /// Whether a disk read is in progress.
         var isReading = false
@@ -68,7 +71,7 @@ struct BackupSession {
         private var last = Sequence.zero
         /// The totals of the added messages that are not deleted.
         private var totals = BackupTotals()
-        private var bytes = (sent: 0, read: 0)
+        private var bytes = (head: 0, sent: 0, read: 0)
         private let window: IDWindow
         /// The removed messages that keep their bodies.
         private let finished: FinishedJobs.Window
@@ -88,14 +91,18 @@ struct BackupSession {
             (self.contents, self.window, isPart) = (contents, window, part != nil)
             start = part?.start ?? min(contents.firstSequence, window.first)
             next = start
+            partSize = part?.size ?? .max
             self.finished = finished
         }
 
         /// Whether any message is left to read.
-        var hasMore: Bool {
-            next < contents.nextSequence
-                && !(isPart
-                    && (bytes.sent >= Self.partBytes.sent || bytes.read >= Self.partBytes.read))
+        var hasMore: Bool { next < contents.nextSequence && !(isPart && isPartFull) }
+
+        /// A chunk may be an atomic batch, so a part ends inside one only if its format requires that.
+        private var isPartFull: Bool {
+            guard bytes.head + bytes.sent <= BackupPart.startMax else { return true }
+            return !isInsideChunk
+                && (bytes.sent + messages.byteCount >= partSize || bytes.read >= Self.partReadMax)
         }
 
         /// Whether every message before ``next`` has been added.
@@ -116,6 +123,7 @@ struct BackupSession {
 
         /// Adds a chunk's messages from ``next`` on, until the block is full.
         mutating func add(_ chunk: Chunk) {
+            isInsideChunk = false
             guard chunk.header.nextSequence > next, next < contents.nextSequence else { return }
             bytes.read += chunk.bytes.count
             var isFull = false
@@ -125,6 +133,7 @@ struct BackupSession {
                 if !isFull { next = message.sequence.next }
                 return !isFull
             }
+            isInsideChunk = isFull
             if !isFull { next = min(max(next, chunk.header.nextSequence), contents.nextSequence) }
         }
 
@@ -145,6 +154,13 @@ struct BackupSession {
             last = message.sequence
             if isLive { totals.add(BackupTotals(messages: 1, bytes: UInt64(message.length))) }
             return true
+        }
+
+        /// Returns the first block of the backup.
+        mutating func topicBlock(_ topic: TopicBlock) -> [UInt8] {
+            let block = writer.block(.topic, topic.payload)
+            bytes.head = block.count
+            return block
         }
 
         /// Returns a block with the messages that were added since the previous one.

@@ -19,9 +19,14 @@ package final class Backups {
         package let start: Sequence
         /// Whether the part has the IDs of deleted messages, and the bodies of ``FinishedJobs``.
         package let hasDeleted: Bool
+        /// The size in bytes after which the part takes no further chunk.
+        let size: Int
 
-        package init(from start: Sequence, hasDeleted: Bool) {
-            (self.start, self.hasDeleted) = (start, hasDeleted)
+        /// Creates a part, which has the maximum size if `size` is 0.
+        package init(from start: Sequence, hasDeleted: Bool, size: UInt64) {
+            self.start = start
+            self.hasDeleted = hasDeleted
+            self.size = min(size == 0 ? .max : Int(clamping: size), BackupPart.sizeMax)
         }
     }
 
@@ -131,7 +136,7 @@ package final class Backups {
         }
     }
 
-    /// Starts a backup of about 2 MiB, as a leader whose state is confirmed.
+    /// Starts a backup of some messages, as a leader whose state is confirmed.
     ///
     /// It has no consumers, and its last block gives the sequence at which the next part starts.
     package func beginPart(_ token: UInt64, _ part: Part, _ slot: GroupSlot) {
@@ -291,7 +296,7 @@ package final class Backups {
             totals: BackupTotals(messages: contents.liveMessages, bytes: contents.liveBytes),
             configuration: groups[slot].configuration
         )
-        let block = cursor.writer.block(.topic, topic.payload)
+        let block = cursor.topicBlock(topic)
         sessions[session]?.cursor = cursor
         sessions[session]?.pendingToken = nil
         sessions[session]?.lastUse = shard.now
@@ -314,7 +319,10 @@ package final class Backups {
             let before = cursor.next
             cursor.isReading = false
             guard chunks.allSatisfy({ reserve(for: $0, session, cursor) }) else { return }
-            for chunk in chunks { cursor.add(chunk) }
+            for chunk in chunks {
+                cursor.add(chunk)
+                if cursor.isInsideChunk || !cursor.hasMore { break }
+            }
             guard cursor.next > before || cursor.skipUnreadable() else {
                 return fail(session, Self.gapText)
             }

@@ -17,13 +17,15 @@ final class OriginLinks {
     /// The most memory for messages that wait for a log, besides a little for each origin.
     private static let heldBytesMax = 128 << 20
     /// The number of copies that start to catch up over one route at a time.
-    private static let turnsMax = 8
+    static let turnsMax = 8
 
     private var channels: [UInt64: OriginChannel] = [:]
     /// The start of the reply subjects in each account that has sent a request through the router.
     private var replyPrefixes: [AccountName: String] = [:]
     /// The channels that catch up on each route, followed by those that wait for their turn.
     private var turns: [OriginRoute: [UInt64]] = [:]
+    /// The state of each remote that a standby uses.
+    private var primaries: [RemoteRoute: PrimaryLink] = [:]
     /// The requests that delete the consumers of removed copies.
     private var deletions: [(route: OriginRoute, endpoint: String)] = []
     private var budget: SharedBudget
@@ -59,6 +61,14 @@ final class OriginLinks {
         channel.close()
     }
 
+    /// Returns the state that all requests of a standby on a route share.
+    func primary(on route: OriginRoute) -> PrimaryLink {
+        guard let remote = route.remote else { return PrimaryLink() }
+        let link = primaries[remote] ?? PrimaryLink()
+        primaries[remote] = link
+        return link
+    }
+
     /// Asks an origin once to delete a consumer, as soon as no other component is running.
     func deleteConsumer(_ name: String, of stream: ByteString, on route: OriginRoute) {
         deletions.append((route, "CONSUMER.DELETE.\(stream).\(name)"))
@@ -83,13 +93,16 @@ final class OriginLinks {
         switch event {
         case .received(let id, let messages, let areReplies):
             guard let channel = channels[id] else { return }
+            if let remote = channel.route.remote { primaries[remote]?.didProgress(at: shard.now) }
             messages.forEachMessage { message in
                 shard.work.charge(bytes: 64 + message.payload.count)
                 if areReplies { channel.receive(reply: message) } else { channel.receive(message) }
             }
+        case .progressed(let remote): primaries[remote]?.didProgress(at: shard.now)
         case .failed(let id, let problem): channels[id]?.fail(problem)
         case .reloaded(let remotes):
             shard.remotes = remotes
+            primaries = primaries.filter { remotes.contains($0.key) }
             for id in channels.keys.sorted() where channels[id]?.route.isCurrent(shard) == false {
                 channels[id]?.fail(.unreachable)
             }
@@ -122,10 +135,10 @@ final class OriginLinks {
     /// Returns whether a channel may ask for many messages now, and wakes it later otherwise.
     ///
     /// An origin disconnects a link for which all its streams send their backlog at once.
-    func takeTurn(_ channel: OriginChannel) -> Bool {
+    func takeTurn(_ channel: OriginChannel, among count: Int = turnsMax) -> Bool {
         if !channel.isInLine { turns[channel.route, default: []].append(channel.id) }
         channel.isInLine = true
-        return turns[channel.route]?.prefix(Self.turnsMax).contains(channel.id) == true
+        return turns[channel.route]?.prefix(count).contains(channel.id) == true
     }
 
     func endTurn(of channel: OriginChannel) {
@@ -133,7 +146,7 @@ final class OriginLinks {
         channel.isInLine = false
         turns[channel.route]?.removeAll { $0 == channel.id }
         let line = turns[channel.route] ?? []
-        if line.count >= Self.turnsMax { channels[line[Self.turnsMax - 1]]?.wake() }
+        for id in line.prefix(Self.turnsMax) { channels[id]?.wake() }
         if line.isEmpty { turns[channel.route] = nil }
     }
 

@@ -58,8 +58,16 @@ final class PrimaryClient: ExportClient {
     /// The longest response in JSON, in bytes; a page has 1,024 names of up to 255 bytes.
     private static let jsonBytesMax = 544 << 10
 
-    /// The time after which a request has failed; the primary holds one for up to 5 seconds.
-    private static let patience = Instant.Span.seconds(10)
+    /// The time that an overtaken request still gets, because the host orders only each channel.
+    private static let grace = Instant.Span.seconds(2)
+    /// The number of unanswered probes that are remembered.
+    private static let probesMax = 64
+
+    private struct Request {
+        let sent: Instant
+        let completion: (Response) -> Void
+        var deadline = Instant.distantFuture
+    }
 
     private let shard: ShardContext
     private let links: OriginLinks
@@ -69,9 +77,12 @@ final class PrimaryClient: ExportClient {
     private let wake: () -> Void
 
     private var channel: OriginChannel?
-    private var awaited: [UInt64: (deadline: Instant, completion: (Response) -> Void)] = [:]
+    private var awaited: [UInt64: Request] = [:]
+    private var probes: [(number: UInt64, sent: Instant)] = []
     private var arrived: [(number: UInt64, response: Response)] = []
     private var lastResponse = Instant.zero
+    /// The state of the route of the last channel.
+    private(set) var link = PrimaryLink()
 
     init(
         _ remote: ByteString,
@@ -108,14 +119,16 @@ final class PrimaryClient: ExportClient {
     }
 
     /// Returns whether a large response may be asked for now, and wakes the job later otherwise.
-    func takeTurn() -> Bool { links.takeTurn(openChannel()) }
+    func takeTurn() -> Bool {
+        let channel = openChannel()
+        return links.takeTurn(channel, among: link.turnCount)
+    }
 
     func endTurn() { if let channel { links.endTurn(of: channel) } }
 
     func ask(_ endpoint: String, _ payload: [UInt8], completion: @escaping (Response) -> Void) {
         let channel = openChannel()
-        if awaited.isEmpty { lastResponse = shard.now }
-        awaited[channel.nextRequest] = (shard.now + Self.patience, completion)
+        awaited[channel.nextRequest] = Request(sent: shard.now, completion: completion)
         // Without a remote, the request would go to the account's own clients.
         guard channel.route.remote != nil else { return channel.fail(.unknownRemote) }
         _ = channel.request(endpoint, payload)
@@ -130,11 +143,12 @@ final class PrimaryClient: ExportClient {
             lastResponse = shard.now
             request.completion(response)
         }
-        let isSilent = !awaited.isEmpty && lastResponse + Self.patience <= shard.now
-        let problem = channel?.failure ?? (isSilent ? .unreachable : nil)
+        let problem = channel?.failure ?? (reviewRequests() ? nil : .unreachable)
         let failed = awaited.filter { problem != nil || $0.value.deadline <= shard.now }
         for number in failed.keys { awaited[number] = nil }
-        if problem != nil { close(hasFailed: true) }
+        // The channel itself may be broken, if it has lost everything for that long.
+        let isBroken = awaited.isEmpty && failed.values.contains { $0.sent >= lastResponse }
+        if problem != nil || isBroken { close(hasFailed: true) }
         for (_, request) in failed.sorted(by: { $0.key < $1.key }) {
             request.completion(.failure(PrimaryFailure(problem ?? .unavailable)))
         }
@@ -142,7 +156,24 @@ final class PrimaryClient: ExportClient {
 
     func close(hasFailed: Bool = false) {
         if let channel = channel.take() { links.close(channel, hasFailed: hasFailed) }
-        (awaited, arrived) = ([:], [])
+        awaited = [:]
+        arrived = []
+        probes = []
+    }
+
+    /// Gives the lost requests a deadline, and returns `false` if the primary is silent.
+    private func reviewRequests() -> Bool {
+        guard let channel, let oldest = awaited.values.map(\.sent).min() else { return true }
+        guard !link.isSilent(since: oldest, at: shard.now) else { return false }
+        for (number, request) in awaited where link.hasOvertaken(requestOf: request.sent) {
+            awaited[number]?.deadline = min(request.deadline, shard.now + Self.grace)
+        }
+        if link.takeProbe(forRequestOf: oldest, at: shard.now) {
+            probes = probes.suffix(Self.probesMax - 1) + [(channel.nextRequest, shard.now)]
+            // Every release refuses this at once, and it needs no further permission.
+            _ = channel.request("STREAM.EXPORT.\(TopicConfiguration.supervisorName)", Array("{}".utf8))
+        }
+        return true
     }
 
     private func response(from payload: UnsafeRawBufferPointer) -> Response {
@@ -169,10 +200,13 @@ final class PrimaryClient: ExportClient {
         if let channel { return channel }
         let new = links.open(OriginRoute(to: origin, in: account, shard), wake: wake)
         new.onResponse = { [unowned self] number, message in
+            let sent = awaited[number]?.sent ?? probes.first { $0.number == number }?.sent
+            link.didAnswer(requestOf: sent ?? .zero)
             guard awaited[number] != nil, arrived.count < awaited.count else { return }
             arrived.append((number, response(from: message.payload)))
         }
         channel = new
+        link = links.primary(on: new.route)
         return new
     }
 }

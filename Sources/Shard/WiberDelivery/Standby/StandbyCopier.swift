@@ -104,10 +104,15 @@ final class StandbyCopier: Job, OriginCopier {
         (query.from, query.waits, phase) = (next.rawValue, isCaughtUp, .waiting)
         if !skipsSeed, let seed { return read(seed.name, before: seed.end) }
         skipsSeed = false
+        query.size = UInt64(client.link.partSize)
         client.ask("STREAM.EXPORT.\(target.origin.name)", ExportRequest.table.encode(query)) {
-            [unowned self] response in
+            [unowned self, sent = shard.now, wasHeld = query.waits] response in
             do throws(PrimaryFailure) {
-                phase = .storing(try part(in: response.get()))
+                let payload = try response.get()
+                phase = .storing(try part(in: payload))
+                if !wasHeld {
+                    client.link.didReceivePart(ofSize: payload.bytes.count, isLast: isCaughtUp, requestedAt: sent, at: shard.now)
+                }
                 target.status.lastContact = shard.clock.estimate
             } catch {
                 pause(error.problem == .unavailable ? .unreachable : error.problem)

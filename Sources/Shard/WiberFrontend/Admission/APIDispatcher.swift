@@ -56,6 +56,8 @@ final class APIDispatcher {
         guard let endpoint = route(message, from: client, admitted.origin, jetStream) else {
             return false
         }
+        // A standby keeps asking while a large response crosses a slow link (decision 111).
+        if endpoint == .streamExport { client.ping.progressedAt = router.shard.now }
         if endpoint.isAdministrative {
             let subject = String(decoding: message.subject, as: UTF8.self)
             let action = "publish \(subject)" + (link == nil ? "" : " in \(space.name)")

@@ -68,6 +68,8 @@ public enum RemoteOperation: Sendable {
 public enum RemoteEvent: Sendable {
     /// Messages have arrived on a channel's reply subjects, or on its deliver subject.
     case received(channel: UInt64, RemoteMessages, areReplies: Bool)
+    /// Bytes of a message that is still incomplete have arrived from a remote.
+    case progressed(RemoteRoute)
     /// A channel has lost its connection, or the remote has refused one of its actions.
     case failed(channel: UInt64, OriginStatus.Problem)
     /// The configuration file was reloaded.

@@ -116,9 +116,12 @@ public struct MessageBlockBuilder: Sendable {
     /// Creates a builder for a topic's first block.
     public init() {}
 
+    /// The size of the current block's messages, in bytes.
+    public var byteCount: Int { rows.count - Self.headSize }
+
     /// Whether the block has reached its target size or its maximum count.
     public var isFull: Bool {
-        rows.count - Self.headSize >= MessageBlock.target || count >= MessageBlock.countMax
+        byteCount >= MessageBlock.target || count >= MessageBlock.countMax
     }
 
     /// Adds a message, whose sequence and timestamp must follow those of the previous one.

@@ -5,8 +5,10 @@ public import WiberTopic
 ///
 /// It is a `topic` block whose ID is the topic's identity, any `messages` blocks, and an `end` block.
 public struct BackupPart: Sendable {
-    /// The highest offset of a block of messages; a leader ends a part after 2 MiB.
-    private static let startMax = 3 << 20
+    /// The size in bytes after which a part takes no further log entry, unless it asks for less.
+    public static let sizeMax = 2 << 20
+    /// The highest offset of a block of messages.
+    public static let startMax = 3 << 20
 
     /// The state of the whole topic.
     public let topic: TopicBlock

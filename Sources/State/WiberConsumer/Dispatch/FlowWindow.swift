@@ -1,7 +1,7 @@
-import WiberBase
+package import WiberBase
 
-/// The number of bytes that a push consumer may send without a reply to flow control.
-struct FlowWindow {
+/// The number of bytes that may be on their way to the reader of a push consumer, or to a standby.
+package struct FlowWindow {
     /// The window of a client doubles with each reply, as in nats-server.
     private static let clientSizes = (first: 2 << 20, range: 2 << 20...32 << 20)
     /// The window of a copy holds a few seconds of its link, so that other traffic gets through.
@@ -12,9 +12,9 @@ struct FlowWindow {
     private static let delays = (short: Instant.Span.seconds(1), long: Instant.Span.seconds(3))
 
     private let isForCopy: Bool
-    private(set) var bytes: Int
+    package private(set) var bytes: Int
 
-    init(isForCopy: Bool) {
+    package init(isForCopy: Bool) {
         self.isForCopy = isForCopy
         bytes = isForCopy ? Self.copySizes.first : Self.clientSizes.first
     }
@@ -22,7 +22,7 @@ struct FlowWindow {
     mutating func reset() { self = FlowWindow(isForCopy: isForCopy) }
 
     /// Adapts the window to a reply that has taken `delay`.
-    mutating func adapt(to delay: Instant.Span) {
+    package mutating func adapt(to delay: Instant.Span) {
         let range = isForCopy ? Self.copySizes.range : Self.clientSizes.range
         if !isForCopy || delay < Self.delays.short {
             let factor = isForCopy && delay < Self.promptDelay ? 4 : 2
